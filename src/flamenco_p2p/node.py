@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from flamenco_p2p import __version__, clock
+from flamenco_p2p import clock
 from flamenco_p2p.api.access import NetworkAccess
 from flamenco_p2p.api.app import make_app
 from flamenco_p2p.api.request_context import Farm
@@ -66,22 +66,14 @@ FILE_THREADS = 4
 
 
 class RunningNode(Struct, frozen=True):
-    """A running node. `url`: its address on this machine; `worker`: None if it does not render.
-
-    `cluster`: the farm as the node sees it. `fatal_error` gets an error after which the node must
-    be restarted. `stop_requested` is set when this machine's user stops the node. `temporary`
-    says when a temporary node should end.
-    `update` gets an order when the node is ready to restart with a new version.
-    """
-
-    url: str
+    url: str  # on this machine
     port: int
     port_was_taken: bool
     worker: WorkerService | None
     cluster: ClusterStatus
-    fatal_error: asyncio.Future[FarmError]
-    stop_requested: asyncio.Event
-    update: asyncio.Future[UpdateOrder]
+    fatal_error: asyncio.Future[FarmError]  # the node must be restarted after it
+    stop_requested: asyncio.Event  # by this machine's user
+    update: asyncio.Future[UpdateOrder]  # done when the node is ready to restart for it
     temporary: TemporaryNode | None = None
 
 
@@ -128,7 +120,6 @@ class _Node:
         self.stop_requested = asyncio.Event()
 
     async def open_cluster(self) -> None:
-        """Open this node's copy of the farm's data."""
         await asyncio.to_thread(make_private, self.folder.path)
         identity = await asyncio.to_thread(self.folder.identity)
         self.id = identity.node
@@ -143,7 +134,6 @@ class _Node:
         self.reads = self.cluster.reads
 
     async def open_artifacts(self) -> None:
-        """Open the logs, previews and thumbnails of jobs."""
         self.files = files = ArtifactFolder(self.folder.path / "job-files")
         self.logs, self.previews = TaskLogs(files, self.bus), Previews(files, self.bus)
         self.thumbnails, parts = Thumbnails(files, self.bus), ArtifactStore(files)
@@ -160,8 +150,9 @@ class _Node:
     async def open_manager(self) -> None:
         """Load the manager, which follows the farm until this node is elected."""
         cluster, reads = self.cluster, self.reads
-        scripts = await asyncio.to_thread(_script_folders, self.config, self.folder.path)
-        self.compiler = JobCompiler(scripts)
+        own_scripts = Path(self.config.job_types or self.folder.path / "job-types")
+        bundled_scripts = await asyncio.to_thread(bundled_folder, "jobtypes")
+        self.compiler = JobCompiler([own_scripts, bundled_scripts])
         self.stack.push_async_callback(self.compiler.close)
         self.settings = Settings(
             cluster.replica, reads, platform=os_name(), own_storage=str(self.own_storage),
@@ -206,7 +197,6 @@ class _Node:
         return manager.url.rstrip("/")
 
     async def open_transfers(self) -> None:
-        """Open what copies the files of jobs between machines."""
         folder, manager = self.folder.path, self.manager
         self.output_folders = await asyncio.to_thread(OutputFolders, folder / "homes.db")
         self.stack.callback(self.output_folders.close)
@@ -227,20 +217,17 @@ class _Node:
         manager.shaman.find_needed_blobs = self.transfers.disk_cache.retention.find
 
     async def open_software(self) -> None:
-        """Open what copies Blender, FFmpeg and new versions of this program between machines."""
         context = SoftwareContext(
             node=self.id, config=self.config, data_dir=self.folder.path, settings=self.settings,
             cluster=self.cluster.status, live_state=self.manager.live_state,
             blobs=self.blobs, transfers=self.transfers, worker=lambda: self.worker,
             is_submitting=lambda: self.submissions.is_busy,
         )  # fmt: skip
-        self.software = software = SoftwareService(context)
-        await software.updater.load()
-        self.bus.subscribe(software.copies.on_event)
-        self.cluster.leader_duties.may_raise_level = software.coordinator.may_raise_level
+        self.software = SoftwareService(context)
+        await self.software.load(self.bus)
+        self.cluster.leader_duties.may_raise_level = self.software.coordinator.may_raise_level
 
     async def open_submissions(self) -> None:
-        """Open what submits .blend files of this machine."""
         folder, node = self.folder.path, format_id(self.id)
         digests = await asyncio.to_thread(DigestCache, folder / "digests.db", clock.now_ms())
         self.stack.callback(digests.close)
@@ -289,19 +276,15 @@ class _Node:
             logs=self.logs,
             thumbnails=self.thumbnails,
             previews=self.previews,
-            farm_name=config.farm,
+            config=config,
             node_id=self.id,
-            node_name=config.name,
-            version=__version__,
-            platform=os_name(),
-            host=config.host,
             host_names=await host_names(config.names),
             cluster=cluster.status,
             transport=cluster.transport,
             snapshots=cluster.snapshots,
             artifact_replication=self.artifact_sync,
             token=self.token,
-            leave=cluster.departure.leave_farm,
+            departure=cluster.departure,
             stop=self.stop_requested.set,
             worker=lambda: self.worker,
             problems=lambda: tuple(line for one in watched for line in one.problem.splitlines()),
@@ -315,7 +298,6 @@ class _Node:
             lock=cluster.lock,
             applicant=cluster.applicant,
             url=lambda: self.server.url,
-            hand_over=cluster.departure.hand_over,
         )
         await self.stack.enter_async_context(
             self.server.running(make_app(farm), self.lines.own.server_context)
@@ -349,22 +331,16 @@ class _Node:
             transfers.disk_cache.retention.unreported_since_s = self.worker.unreported_since_s
             if self.config.temporary:
                 self.temporary = TemporaryNode(
-                    self.config, self.id, cluster.status, manager.live_state, manager.files
-                )
+                    self.config, self.id, cluster.status, manager.live_state, manager.files,
+                    self.worker, self.server.port,
+                )  # fmt: skip
                 self.bus.subscribe(self.temporary.on_event)
-                self._temporary_task = group.create_task(
-                    self.temporary.run(self.server.port, self.worker.run)
-                )
-            else:
-                group.create_task(self.worker.run())
+            group.create_task((self.temporary or self.worker).run())
 
     async def stop(self) -> None:
         """Stop what needs the other parts until its end, and end the requests that wait."""
-        if self.worker is not None and self.temporary is not None:
-            await self.temporary.leave(self.worker.stop)
-            self._temporary_task.cancel()
-        elif self.worker is not None:
-            await self.worker.stop()
+        if self.worker is not None:
+            await (self.temporary or self.worker).stop()
         await self.integrations.mqtt.close()
         self.bus.publish([LifeCycle(starting=False)])
         self.bus.close()
@@ -399,8 +375,3 @@ def _connected(view: ClusterStatus) -> list[Peer]:
         for node in view.other_nodes()
         if node.online and node.url
     ]
-
-
-def _script_folders(config: Config, folder: Path) -> list[Path]:
-    own = Path(config.job_types) if config.job_types else folder / "job-types"
-    return [own, bundled_folder("jobtypes")]

@@ -154,7 +154,7 @@ async def test_the_tables_are_not_migrated_while_a_machine_may_go_back_from_its_
     answers: list[bool] = []
 
     async def on_trial(updater: Updater) -> None:
-        updater.step = UpdateStep.ON_TRIAL
+        updater.step = UpdateStep.CANARY
         updaters.append(updater)
 
     async def watched(coordinator: Coordinator, real: Any = Coordinator.may_raise_level) -> bool:

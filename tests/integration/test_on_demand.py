@@ -218,7 +218,7 @@ async def like_amazon() -> AsyncIterator[tuple[str, list[int]]]:
 async def test_a_warning_is_read_with_a_token(
     like_amazon: tuple[str, list[int]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("flamenco_p2p.features.provider.temporary_node.INTERVAL_S", 0.01)
+    monkeypatch.setattr("flamenco_p2p.features.provider.temporary_node.WARNING_INTERVAL_S", 0.01)
     url, answers = like_amazon
     async with asyncio.timeout(LIMIT_S):
         await wait_for_warning(url)

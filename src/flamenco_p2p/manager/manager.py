@@ -17,7 +17,7 @@ from flamenco_p2p.farm.decisions import Proposer
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.features.hooks.manager import Hooks
-from flamenco_p2p.features.lock.manager import AccessChanges, TemporaryKeys, WaitingRoom
+from flamenco_p2p.features.lock.manager import AccessChanges, WaitingRoom
 from flamenco_p2p.features.migration.manager import JobImports
 from flamenco_p2p.features.provider.manager import ProviderRequests, QueueDemand
 from flamenco_p2p.files.artifacts.previews import Thumbnails
@@ -48,9 +48,7 @@ from flamenco_p2p.manager.work.ready_tasks import FrameGates, ReadyTasks
 from flamenco_p2p.manager.work.second_attempts import SecondAttempts
 from flamenco_p2p.manager.work.timeouts import TaskTimeouts
 from flamenco_p2p.manager.work.updates import TaskLogNotes, TaskUpdates
-from flamenco_p2p.manager.workers.availability import (
-    CapableWorkers,
-)
+from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.manager.workers.machines import Machines
 from flamenco_p2p.manager.workers.presence import PresenceWatch, WorkerHistory
 from flamenco_p2p.manager.workers.sessions import WorkerAdministration, WorkerSessions
@@ -150,7 +148,6 @@ class Manager:
         # Features.
         self.hooks = Hooks(context)
         self.access, self.waiting_room = AccessChanges(context), WaitingRoom()
-        temporary_keys = TemporaryKeys(context)
         demand = QueueDemand(context, self.forecast, workers.files)
         self.provider = ProviderRequests(context, demand, is_provisional)
         self.job_imports = JobImports(context, log_notes)
@@ -172,7 +169,7 @@ class Manager:
             self.worker_sessions.fail_silent_workers,
             self.provider.check,
             self.machines.remove_temporary_workers,
-            lambda _: temporary_keys.check(),
+            lambda _: self.access.expire_temporary_keys(),
             sleep.apply_all_schedules,
             self.task_timeouts.check,
             self.task_timeouts.move_waiting_tasks,

@@ -181,7 +181,7 @@ def _run_with_updates(start: _Start, *, open_page: bool) -> int:
     """Run the node; from its first update on, supervise it."""
     data_dir, signals = start.data_dir, start.signals
     is_supervised = supervisor.is_supervised()
-    if not is_supervised and read_state(data_dir).trial is not None:
+    if not is_supervised and read_state(data_dir).canary is not None:
         return supervisor.supervise(data_dir, sys.argv[1:], signals)
     end = _run_with_restarts(start, open_page=open_page, is_supervised=is_supervised)
     if isinstance(end, int):
@@ -190,7 +190,7 @@ def _run_with_updates(start: _Start, *, open_page: bool) -> int:
         print_line("The node has stopped.")
         return end
     print_line(f"The node restarts with version {end.order.build.version}.")
-    supervisor.begin_trial(data_dir, end.order)
+    supervisor.begin_canary(data_dir, end.order)
     if is_supervised:
         return 0 if signals.has_come else supervisor.EXIT_FOR_UPDATE
     arguments = [one for one in sys.argv[1:] if one != "--open"]

@@ -4,23 +4,42 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
-from typing import Final
+from typing import Final, TypeVar
 
 import click
 
-from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import AnyJson, call_farm, farm_options, yes_option
-from flamenco_p2p.cli.output import ago, confirm, print_json, print_line, print_note, short_id
+from flamenco_p2p import clock, routes
+from flamenco_p2p.cli.farm_requests import (
+    call,
+    call_farm,
+    call_for_result,
+    farm_options,
+    yes_option,
+)
+from flamenco_p2p.cli.output import (
+    ago,
+    confirm,
+    exit_if_json,
+    print_line,
+    print_note,
+    short_id,
+    wants_json,
+)
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.text import normalize_name
+from flamenco_p2p.features.lock import wire
+from flamenco_p2p.features.lock.records import LinkRole
 
 _JOIN_WAIT_S: Final = 60.0
 _POLL_S: Final = 0.25
 _PLAIN_LINK: Final = "Whoever has it, or records the traffic of this network, can use it."
+
+_Machine = wire.ShownMachine | wire.ShownWorker | wire.JoinRequest
+Named = TypeVar("Named", bound=_Machine | wire.ShownLink)
 
 
 @click.command()
@@ -32,19 +51,19 @@ def lock(*, yes: bool) -> None:
     It first lists the machines that stay in. New ones are let in with `admit` or `invite`.
     """
     state = _access()
-    if state["locked"]:
+    if state.locked:
         print_line("The farm is locked already. `flamenco-p2p access` shows who is let in.")
         return
     _print_machines(state)
-    for effect in state["effects"]:
+    for effect in state.effects:
         print_line(effect)
-    if not yes and not any(one["outdated"] for one in state["machines"]):
+    if not yes and not any(one.outdated for one in state.machines):
         confirm("Lock the farm?")
-    seen = None if yes else [one["id"] for one in state["machines"]]
-    link = call_farm(FarmClient.lock, seen)["link"]
+    seen = None if yes else tuple(one.id for one in state.machines)
+    link = call(routes.LOCK_FARM, body=wire.Locking(machines=seen)).link
     print_line("The farm is locked.")
     if link is not None:
-        print_line(f"This computer is not one of its machines. Its link: --manager {link['url']}")
+        print_line(f"This computer is not one of its machines. Its link: --manager {link.url}")
 
 
 @click.command()
@@ -52,7 +71,7 @@ def lock(*, yes: bool) -> None:
 @node_options
 def unlock(*, yes: bool) -> None:
     """Unlock the farm: everybody on its network can use it again."""
-    if not _access()["locked"]:
+    if not _access().locked:
         print_line("The farm is not locked.")
         return
     confirm("Let everybody on the network run programs on all machines? All links end.", yes=yes)
@@ -62,21 +81,19 @@ def unlock(*, yes: bool) -> None:
 
 @click.command()
 @farm_options
-def access(*, as_json: bool) -> None:
+def access() -> None:
     """Show whether the farm is locked, who is let in, and who asks to be."""
-    state = call_farm(FarmClient.access)
-    if as_json:
-        print_json(state)
-    elif not state["locked"]:
+    state = call_for_result(routes.FETCH_ACCESS)
+    if not state.locked:
         print_line("The farm is open to everybody on its network. Lock it: flamenco-p2p lock")
-    elif state["role"] != "everything":
-        print_line(f"The farm is locked. This link has the role “{state['role']}”.")
+    elif state.role != "everything":
+        print_line(f"The farm is locked. This link has the role “{state.role}”.")
     else:
         print_line("The farm is locked.")
         _print_machines(state)
         _print_links(state)
-        for one in state["requests"]:
-            print_line(f"{_applicant(one)} asks to join: flamenco-p2p admit {short_id(one['id'])}")
+        for one in state.requests:
+            print_line(f"{_label(one)} asks to join: flamenco-p2p admit {short_id(one.id)}")
 
 
 @click.command()
@@ -90,29 +107,29 @@ def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
     MACHINE is its name or fingerprint. It can be left out if only one asks.
     """
     state = _locked_access()
-    while state.get("more_requests") and not _matches(machine, state["requests"]):
+    while state.more_requests and not _matches(machine, state.requests):
         time.sleep(_POLL_S)
         state = _locked_access()
-    requests = state["requests"]
+    requests = state.requests
     if not requests:
         raise Refused(
             "No machine asks to join.",
             remedy="Start flamenco-p2p there, or get a code for it: `flamenco-p2p invite`.",
         )
-    one = _find(machine, requests, "machine that asks to join", _applicant)
+    one = _find(machine, requests, "machine that asks to join", _label)
     if decline:
-        call_farm(FarmClient.decline, one["id"])
-        print_line(f"“{one['name']}” stays out.")
+        call_farm(FarmClient.decline, one.id)
+        print_line(f"“{one.name}” stays out.")
         return
-    for old in state["machines"]:
-        if old["name"] == one["name"]:
+    for old in state.machines:
+        if old.name == one.name:
             print_line(
-                f"{_machine(old)} is let in already. If the new one replaces it, remove the old "
-                f"key: flamenco-p2p remove {short_id(old['id'])}"
+                f"{_label(old)} is let in already. If the new one replaces it, remove the old "
+                f"key: flamenco-p2p remove {short_id(old.id)}"
             )
-    confirm(f"Admit {_applicant(one)}?", yes=yes)
-    call_farm(FarmClient.admit, one["id"])
-    print_line(f"“{one['name']}” is admitted.")
+    confirm(f"Admit {_label(one)}?", yes=yes)
+    call_farm(FarmClient.admit, one.id)
+    print_line(f"“{one.name}” is admitted.")
 
 
 @click.command()
@@ -120,23 +137,18 @@ def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
     "--outside", is_flag=True, help="The machine is far away, as in a VPN: it never votes."
 )
 @farm_options
-def invite(*, outside: bool, as_json: bool) -> None:
+def invite(*, outside: bool) -> None:
     """Make a code with which one machine can join the locked farm."""
-    code = call_farm(FarmClient.create_code, outside=outside)
-    if as_json:
-        print_json(code)
-        return
-    print_line(
-        f"The code {code['code']} lets one machine in, within {code['valid_s'] // 60} minutes."
-    )
+    code = call_for_result(routes.CREATE_CODE, body=wire.CodeWanted(outside=outside))
+    print_line(f"The code {code.code} lets one machine in, within {code.valid_s // 60} minutes.")
     print_line("Start flamenco-p2p there, and enter the code on its page, or run:")
-    print_line(f"  flamenco-p2p join {code['code']} {code['address']}")
+    print_line(f"  flamenco-p2p join {code.code} {code.address}")
     if outside:
         print_line(
-            f"{code['address']} is the address on the farm's network. Replace it with the one that "
+            f"{code.address} is the address on the farm's network. Replace it with the one that "
             "the machine can reach: in the VPN, or the public one with the forwarded port."
         )
-    elif not code["nearby"]:
+    elif not code.nearby:
         print_line("The address is needed: nobody finds this node (--solo, --no-discovery).")
 
 
@@ -182,13 +194,13 @@ def _send_code(code: str, address: str) -> str:
 
 def _has_joined() -> bool:
     try:
-        cluster = call_farm(FarmClient.cluster)
-        admitted = call_farm(FarmClient.access)["machines"]
+        cluster = call(routes.GET_CLUSTER)
+        admitted = call(routes.FETCH_ACCESS).machines
     except FarmError:
         return False
-    roles = [node["role"] for node in cluster["nodes"] if node["online"]]
+    roles = [node.role for node in cluster.nodes if node.online]
     is_one_farm = len(admitted) > 1 and len(roles) > 1
-    return cluster["manager"] is not None and is_one_farm and "guest" not in roles
+    return cluster.manager is not None and is_one_farm and "guest" not in roles
 
 
 @click.command()
@@ -201,28 +213,28 @@ def remove(*, machine: str, yes: bool) -> None:
     MACHINE is its name or fingerprint, or one of Flamenco's workers. Its frames are requeued.
     """
     state = _locked_access()
-    one = _find(machine, [*state["machines"], *state["workers"]], "admitted machine", _machine)
-    confirm(f"Remove {_machine(one)} for good?", yes=yes)
-    if "node" not in one:
-        call_farm(FarmClient.delete_worker, one["id"])
-        print_line(f"“{one['name']}” is removed. If it has a link, revoke that, too.")
+    admitted: list[_Machine] = [*state.machines, *state.workers]
+    one = _find(machine, admitted, "admitted machine", _label)
+    confirm(f"Remove {_label(one)} for good?", yes=yes)
+    if not isinstance(one, wire.ShownMachine):
+        call_farm(FarmClient.delete_worker, one.id)
+        print_line(f"“{one.name}” is removed. If it has a link, revoke that, too.")
         return
-    call_farm(FarmClient.remove_machine, one["id"])
-    print_line(f"“{one['name']}” is removed.")
+    call_farm(FarmClient.remove_machine, one.id)
+    print_line(f"“{one.name}” is removed.")
     print_line("It keeps what it has seen. Change the passwords for mail, chat and MQTT, if any.")
 
 
 @click.group(invoke_without_command=True)
 @farm_options
 @click.pass_context
-def links(context: click.Context, *, as_json: bool) -> None:
+def links(context: click.Context) -> None:
     """List, add or revoke the links of the locked farm."""
     if context.invoked_subcommand is None:
         state = _locked_access()
-        if as_json:
-            print_json(state["links"])
-        else:
-            _print_links(state)
+        if wants_json():
+            exit_if_json(call_farm(FarmClient.access)["links"])
+        _print_links(state)
 
 
 @links.command()
@@ -232,23 +244,20 @@ def links(context: click.Context, *, as_json: bool) -> None:
     help="What it allows. Default: look.",
 )  # fmt: skip
 @farm_options
-def add(*, name: str, role: str, as_json: bool) -> None:
+def add(*, name: str, role: LinkRole) -> None:
     """Make a link for the person or program NAME.
 
     It is the farm's address for a browser, for --manager, for scripts and for Blender's add-ons.
     """
-    before = call_farm(FarmClient.access)["links"]
-    link = call_farm(FarmClient.add_link, name, role)
-    if as_json:
-        print_json(link)
-        return
-    print_line(link["url"])
+    before = call(routes.FETCH_ACCESS).links
+    link = call_for_result(routes.ADD_LINK, body=wire.LinkWanted(name=name, role=role))
+    print_line(link.url)
     print_note(f"This link has the role “{role}”, and is shown only now. {_PLAIN_LINK}")
     for old in before:
-        if old["name"] == normalize_name(name):
+        if old.name == normalize_name(name):
             print_note(
-                f"An older link “{old['name']}” still works, with the role “{old['role']}”. "
-                f"To end it: flamenco-p2p links revoke {short_id(old['id'])}"
+                f"An older link “{old.name}” still works, with the role “{old.role}”. "
+                f"To end it: flamenco-p2p links revoke {short_id(old.id)}"
             )
 
 
@@ -257,25 +266,25 @@ def add(*, name: str, role: str, as_json: bool) -> None:
 @node_options
 def revoke(*, name: str) -> None:
     """Revoke the link with this NAME or id, at once."""
-    link = _find(name, _locked_access()["links"], "link", lambda one: f"“{one['name']}”")
-    call_farm(FarmClient.revoke_link, link["id"])
-    print_line(f"The link “{link['name']}” is revoked.")
+    link = _find(name, _locked_access().links, "link", lambda one: f"“{one.name}”")
+    call_farm(FarmClient.revoke_link, link.id)
+    print_line(f"The link “{link.name}” is revoked.")
 
 
-def _access() -> AnyJson:
+def _access() -> wire.FarmAccess:
     """Return who is let in. Raises `Refused` unless the caller may change that."""
-    state = call_farm(FarmClient.access)
-    if state["role"] != "everything":
+    state = call(routes.FETCH_ACCESS)
+    if state.role != "everything":
         raise Refused(
-            f"That needs the role “everything”, not “{state['role']}”.",
+            f"That needs the role “everything”, not “{state.role}”.",
             remedy="Run the command on a machine of the farm.",
         )
     return state
 
 
-def _locked_access() -> AnyJson:
+def _locked_access() -> wire.FarmAccess:
     state = _access()
-    if not state["locked"]:
+    if not state.locked:
         raise Refused(
             "This farm is not locked, so everybody on its network is let in.",
             remedy="To lock it, run `flamenco-p2p lock`.",
@@ -284,59 +293,59 @@ def _locked_access() -> AnyJson:
 
 
 def _find(
-    text: str | None, candidates: Sequence[AnyJson], noun: str, label: Callable[[AnyJson], str]
-) -> AnyJson:
+    text: str | None, candidates: Sequence[Named], noun: str, label: Callable[[Named], str]
+) -> Named:
     """Return the one with this name, fingerprint or beginning of an id. Raises `Refused`."""
     matches = _matches(text, candidates)
     if len(matches) == 1:
         return matches[0]
     if not matches:
         raise Refused(f"There is no {noun} “{text}”.", remedy="See `flamenco-p2p access`.")
-    listed = ", ".join(f"{short_id(one['id'])}: {label(one)}" for one in matches)
+    listed = ", ".join(f"{short_id(one.id)}: {label(one)}" for one in matches)
     raise Refused(f"There are several: {listed}.", remedy="Give the id of one.")
 
 
-def _matches(text: str | None, candidates: Sequence[AnyJson]) -> list[AnyJson]:
+def _matches(text: str | None, candidates: Sequence[Named]) -> list[Named]:
     if text is None:
         return [*candidates]
     names = {normalize_name(text), text.upper()}
-    named = [one for one in candidates if names & {one["name"], one.get("fingerprint") or None}]
-    return named or [one for one in candidates if len(text) > 3 and one["id"].startswith(text)]
+    named = [one for one in candidates if names & {one.name, _fingerprint(one) or None}]
+    return named or [one for one in candidates if len(text) > 3 and one.id.startswith(text)]
 
 
-def _applicant(one: AnyJson) -> str:
-    details = (one.get("fingerprint") or "Flamenco's worker", one.get("address"))
-    return f"“{one['name']}” ({', '.join(filter(None, details))})"
+def _label(one: _Machine) -> str:
+    where = _state_of(one) if isinstance(one, wire.ShownMachine) else one.address
+    is_worker = not isinstance(one, wire.ShownMachine) and not _fingerprint(one)
+    details = ("Flamenco's worker" if is_worker else _fingerprint(one), where)
+    return f"“{one.name}” ({', '.join(filter(None, details))})"
 
 
-def _machine(one: AnyJson) -> str:
-    if "node" not in one:
-        return _applicant(one)
-    return f"“{one['name']}” ({one['fingerprint']}, {_state_of(one)})"
+def _fingerprint(one: _Machine | wire.ShownLink) -> str:
+    return one.fingerprint if isinstance(one, wire.ShownMachine | wire.JoinRequest) else ""
 
 
-def _state_of(one: AnyJson) -> str:
-    if one["outdated"]:
+def _state_of(one: wire.ShownMachine) -> str:
+    if one.outdated:
         return "must be updated first"
-    if one["replaced"]:
+    if one.replaced:
         return "not connected, replaced: the next lock leaves it out"
-    kinds = filter(one.get, ("outside", "temporary"))
-    return ", ".join(("on" if one["online"] else "not connected", *kinds))
+    kinds = ["outside"] * one.outside + ["temporary"] * one.temporary
+    return ", ".join(("on" if one.online else "not connected", *kinds))
 
 
-def _print_machines(state: AnyJson) -> None:
-    rows = [(one["name"], one["fingerprint"], _state_of(one)) for one in state["machines"]]
-    rows += [(one["name"], "", f"Flamenco's worker, {one['address']}") for one in state["workers"]]
+def _print_machines(state: wire.FarmAccess) -> None:
+    rows = [(one.name, one.fingerprint, _state_of(one)) for one in state.machines]
+    rows += [(one.name, "", f"Flamenco's worker, {one.address}") for one in state.workers]
     print_table(("machine", "fingerprint", "state"), rows, "The farm has no machines yet.")
 
 
-def _print_links(state: AnyJson) -> None:
+def _print_links(state: wire.FarmAccess) -> None:
     rows = [
         (
-            short_id(one["id"]), one["name"], one["role"], ago(one["created"]),
-            ago(one["used"]) if one["used"] else "never",
+            short_id(one.id), one.name, one.role, ago(one.created),
+            ago(one.used) if one.used else "never",
         )
-        for one in state["links"]
+        for one in state.links
     ]  # fmt: skip
     empty = "There are no links. Make one: flamenco-p2p links add NAME --role submit"
     print_table(("id", "link", "role", "made", "last used"), rows, empty)

@@ -26,16 +26,9 @@ from flamenco_p2p.api.request_context import (
     read_record,
 )
 from flamenco_p2p.config import parse_host
+from flamenco_p2p.farm import errors
 from flamenco_p2p.farm.decisions import is_removed
-from flamenco_p2p.farm.errors import (
-    Conflict,
-    Gone,
-    Locked,
-    NotAllowed,
-    NotManager,
-    Refused,
-    Unknown,
-)
+from flamenco_p2p.farm.errors import Conflict, Gone, NotAllowed, Unknown
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
 from flamenco_p2p.farm.levels import LOCKING
 from flamenco_p2p.farm.statuses import WorkerStatus
@@ -49,10 +42,12 @@ from flamenco_p2p.wire.cluster.peer_protocol import Address
 from flamenco_p2p.wire.json import rfc3339
 
 _EFFECTS: Final = (
-    "On the machines in the list nothing changes. Their lines are encrypted.",
+    "On the machines in the list nothing changes. Their connections are encrypted.",
     "Other browsers, scripts and Blenders need a link. New machines have to be admitted.",
     "Whoever may submit jobs can still run programs on every machine.",
 )
+
+_WORKER_POLL_S: Final = 0.25
 
 
 async def fetch_access(request: web.Request, farm: Farm) -> wire.FarmAccess:
@@ -128,7 +123,7 @@ def _effects(farm: Farm) -> tuple[str, ...]:
         effects.append("The lock does not protect the shared folders.")
     if any(map(settings.is_set, ("mqtt.client.broker", "chat.webhook", "mail.server"))):
         effects.append("Messages by mail, chat and MQTT still go to their readers.")
-    if farm.manager.provider.provider is not None:
+    if settings.has_provider:
         effects.append(
             "Machines that the provider starts from now on need a link with the role “everything” "
             "in FLAMENCO_P2P_CODE."
@@ -191,7 +186,7 @@ async def remove_machine(request: web.Request, farm: Farm) -> None:
     if node == farm.node_id:  # nobody would hear the answer of a manager that is removed
         await farm.hand_over()
         if (manager := farm.cluster.manager()) is None or not manager.here:
-            raise NotManager
+            raise errors.NotManager
         raise Conflict(
             f"“{machine.name}” manages the farm, and no other machine can take over now.",
             remedy="Switch it off, then remove it.",
@@ -226,11 +221,6 @@ async def record_link_use(request: web.Request, farm: Farm) -> None:
     await farm.manager.access.record_use(request.match_info["link"])
 
 
-# --- Handlers that let machines and Flamenco's workers into a locked farm.
-
-_WORKER_POLL_S: Final = 0.25
-
-
 async def ask_to_join(request: web.Request, farm: Farm) -> web.Response:
     key, machine, _ = await _read_application(request)
     if key in farm.lock.access.machines:
@@ -253,14 +243,11 @@ async def join_with_code(request: web.Request, farm: Farm) -> wire.Invitation:
     else:
         code, proof = await room.redeem(key, application.proof, proofs_of)
         outside = code.outside
-    outside = outside or _is_distant(context_of(request).client_address)
+    address = context_of(request).client_address
+    outside = outside or not (ipaddress.ip_address(address).is_private or Networks().has(address))
     await farm.manager.access.admit(key, structs.replace(machine, outside=outside), "used-code")
     farm.manager.waiting_room.leave(key.hex())
     return structs.replace(await _invitation(farm, key), proof=proof)
-
-
-def _is_distant(address: str) -> bool:
-    return not (ipaddress.ip_address(address).is_private or Networks().has(address))
 
 
 async def _read_application(
@@ -275,7 +262,7 @@ async def _read_application(
             remedy="Start this node with --join HOST.",
         )
     if not key:
-        raise Locked("This farm is locked, and only nodes may ask to join it.")
+        raise errors.Locked("This farm is locked, and only nodes may ask to join it.")
     application = await read_record(request, wire.Application, "application")
     if key in access.removed:
         raise Gone("This machine has left the farm or was removed, so it needs a new key.")
@@ -311,7 +298,7 @@ async def wait_until_admitted(request: web.Request, name: str) -> None:
             if worker.admitted is False or client_disconnected(request):
                 raise NotAllowed("This farm is locked, and has not let this worker in.")
             if (manager := farm.cluster.manager()) is None or not manager.here:
-                raise NotManager
+                raise errors.NotManager
             await asyncio.sleep(_WORKER_POLL_S)
     finally:
         room.leave(applicant_id)
@@ -349,6 +336,6 @@ async def join_farm(request: web.Request, farm: Farm) -> wire.JoinedFarm:
     try:
         named = Address(*parse_host(joining.address)) if joining.address else None
     except ValueError as error:
-        raise Refused(f"The address is invalid: {error}.") from None
+        raise errors.Refused(f"The address is invalid: {error}.") from None
     name = await farm.applicant.join(joining.code, named)
     return wire.JoinedFarm(name=name)

@@ -17,7 +17,7 @@ from flamenco_p2p.farm.errors import Conflict, NotAllowed, Refused, Unknown
 from flamenco_p2p.farm.ids import format_id, parse_id
 from flamenco_p2p.farm.levels import LOCKING
 from flamenco_p2p.farm.text import normalize_name
-from flamenco_p2p.features.lock import rules as rows
+from flamenco_p2p.features.lock import rules
 from flamenco_p2p.features.lock.records import Access, AdmittedMachine, Link, LinkRole
 from flamenco_p2p.features.lock.rules import CODE_BYTES, CODE_VALID_S, CodeProofs, format_code
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
@@ -28,6 +28,19 @@ _LINK_KEY_BYTES: Final = 16
 _LEVEL_WAIT_S: Final = 5.0  # a new farm raises its level after a moment
 _LEVEL_POLL_S: Final = 0.05
 
+GONE_AFTER_S: Final = 30.0
+ASK_AGAIN_S: Final = 8.0  # an applicant may first try the machine of the former manager
+MAX_WAITING: Final = 500
+MAX_WAITING_PER_ADDRESS: Final = 16
+MAX_CODES: Final = 10
+MAX_WRONG_CODES: Final = 20
+
+ProofsOf = Callable[[str], CodeProofs]
+"""Returns the proofs of a code for the connection on which it came. Blocks."""
+
+ABSENT_ROUNDS: Final = 60
+"""Of a second each. A node needs some to connect after its admission, or to a new manager."""
+
 
 class AccessChanges(ManagerPart):
     """Carries out what people request. Repeating a request changes nothing more."""
@@ -35,10 +48,10 @@ class AccessChanges(ManagerPart):
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
         self._locking = asyncio.Lock()
+        self._absent: dict[bytes, int] = {}  # for how many rounds, by temporary key
 
     async def access(self) -> Access:
-        """Return who is let in."""
-        return rows.parse_access(await self._reads.settings())
+        return rules.parse_access(await self._reads.settings())
 
     async def locked_access(self) -> Access:
         """Return who is let in. Raises `Conflict` in an open farm."""
@@ -86,24 +99,24 @@ class AccessChanges(ManagerPart):
                         remedy="Check the list of machines, and lock it again.",
                     )
             lock = secrets.token_hex(8)
-            values = rows.locking(lock, machines) | rows.naming(lock, name, clock.now_ms())
+            values = rules.locking(lock, machines) | rules.naming(lock, name, clock.now_ms())
             await self._change(values, "locked")
 
     async def unlock(self, locks: Collection[str], key: bytes) -> None:
         """End these locks, as asked on the machine with this key."""
         if locks:
-            await self._change(rows.unlocking(locks, key), "unlocked")
+            await self._change(rules.unlocking(locks, key), "unlocked")
 
     async def admit(self, key: bytes, machine: AdmittedMachine, deed: str = "admitted") -> None:
         """Let a machine in. `deed`: for the journal."""
         access = await self.locked_access()
-        await self._change(rows.admitting(access.locks, key, machine), deed, machine.name)
+        await self._change(rules.admitting(access.locks, key, machine), deed, machine.name)
 
     async def remove(self, key: bytes) -> None:
         """Keep a machine out for good."""
         access = await self.access()
         if (machine := access.machines.get(key)) is not None:
-            await self._change(rows.removing(access.locks, key), "locked-out", machine.name)
+            await self._change(rules.removing(access.locks, key), "locked-out", machine.name)
 
     async def add_link(self, name: str, role: LinkRole) -> tuple[str, str]:
         """Return the id and the key of a new link."""
@@ -116,12 +129,12 @@ class AccessChanges(ManagerPart):
         link = Link(
             name=name,
             role=role,
-            digest=rows.digest_of(key),
+            digest=rules.digest_of(key),
             created_ms=clock.now_ms(),
             verifier=verifier_of_link(key),
         )
-        await self._change(rows.adding_link(access.locks, link), "link-added", name, role)
-        return rows.link_id(link.digest), key
+        await self._change(rules.adding_link(access.locks, link), "link-added", name, role)
+        return rules.link_id(link.digest), key
 
     async def revoke_link(self, link: str) -> None:
         """End a link for good. Raises `Unknown`."""
@@ -129,16 +142,34 @@ class AccessChanges(ManagerPart):
         if link not in access.links:
             raise Unknown("There is no such link.", remedy="List them with `flamenco-p2p links`.")
         name = access.links[link].name
-        await self._change(rows.revoking(access.locks, link), "link-revoked", name)
+        await self._change(rules.revoking(access.locks, link), "link-revoked", name)
 
     async def record_use(self, link: str) -> None:
-        """Record that a link is being used."""
         access = await self.access()
         if link in access.links:
-            await self._change(rows.using(access.locks, link, clock.now_ms()))
+            await self._change(rules.using(access.locks, link, clock.now_ms()))
+
+    async def expire_temporary_keys(self) -> None:
+        """Do one round. A node that is only silent keeps its key while its worker is listed."""
+        access = self._settings.access
+        temporary = {key: one.node for key, one in access.machines.items() if one.temporary}
+        if not temporary:
+            self._absent.clear()
+            return
+        present = {one.id for one in self._nodes() if one.online or not one.temporary}
+        present |= {one.node for one in self._live_state.workers.values() if one.node}
+        self._absent = {
+            key: self._absent.get(key, 0) + 1
+            for key, node in temporary.items()
+            if parse_id(node) not in present
+        }
+        if gone := [key for key, rounds in self._absent.items() if rounds >= ABSENT_ROUNDS]:
+            deleted = rules.admissions(access.locks, gone)
+            await self._proposer.propose(ChangeAccess(rows={}, deleted=deleted))
+            self._absent = {key: rounds for key, rounds in self._absent.items() if key not in gone}
 
     async def _change(
-        self, values: rows.Rows, deed: str = "", name: str = "", detail: str = ""
+        self, values: rules.Rows, deed: str = "", name: str = "", detail: str = ""
     ) -> None:
         await self._proposer.propose(ChangeAccess(rows=values, deed=deed, name=name, detail=detail))
 
@@ -146,21 +177,6 @@ class AccessChanges(ManagerPart):
 def printable_name(name: str) -> str:
     """Return a name that somebody has sent, fit to be shown."""
     return normalize_name("".join(filter(str.isprintable, name)))[:80].strip()
-
-
-# --- Who waits to be let into a locked farm, and the codes that are valid.
-# Only the manager's memory has this: applicants ask again by themselves, and a new code is one
-# click.
-
-GONE_AFTER_S: Final = 30.0
-ASK_AGAIN_S: Final = 8.0  # an applicant may first try the machine of the former manager
-MAX_WAITING: Final = 500
-MAX_WAITING_PER_ADDRESS: Final = 16
-MAX_CODES: Final = 10
-MAX_WRONG_CODES: Final = 20
-
-ProofsOf = Callable[[str], CodeProofs]
-"""Returns the proofs of a code for the line on which it came. Blocks."""
 
 
 class Applicant(Struct, kw_only=True):
@@ -186,7 +202,10 @@ class Code(Struct, kw_only=True):
 
 
 class WaitingRoom:
-    """The applicants by id, and the codes."""
+    """Who waits to be admitted, and the valid codes.
+
+    They are only in the manager's memory: applicants ask again, and a new code is one click.
+    """
 
     def __init__(self) -> None:
         self._applicants: dict[str, Applicant] = {}
@@ -279,36 +298,3 @@ class WaitingRoom:
             "This code is wrong, was used already, or is older than ten minutes.",
             remedy="Check it, or get a new one on a machine of the farm: `flamenco-p2p invite`.",
         )
-
-
-# --- Takes the keys of temporary nodes that have left out of a locked farm's list.
-
-ABSENT_ROUNDS: Final = 60
-"""Of a second each. A node needs some to connect after its admission, or to a new manager."""
-
-
-class TemporaryKeys(ManagerPart):
-    """A node that has only fallen silent keeps its key as long as its worker is listed."""
-
-    def __init__(self, context: ManagerContext) -> None:
-        super().__init__(context)
-        self._absent: dict[bytes, int] = {}  # for how many rounds
-
-    async def check(self) -> None:
-        """Do one round."""
-        access = self._settings.access
-        temporary = {key: one.node for key, one in access.machines.items() if one.temporary}
-        if not temporary:
-            self._absent.clear()
-            return
-        present = {one.id for one in self._nodes() if one.online or not one.temporary}
-        present |= {one.node for one in self._live_state.workers.values() if one.node}
-        self._absent = {
-            key: self._absent.get(key, 0) + 1
-            for key, node in temporary.items()
-            if parse_id(node) not in present
-        }
-        if gone := [key for key, rounds in self._absent.items() if rounds >= ABSENT_ROUNDS]:
-            deleted = rows.admissions(access.locks, gone)
-            await self._proposer.propose(ChangeAccess(rows={}, deleted=deleted))
-            self._absent = {key: rounds for key, rounds in self._absent.items() if key not in gone}

@@ -33,7 +33,7 @@ from flamenco_p2p.client.connection import Connection
 from flamenco_p2p.farm.errors import FarmError, Locked, NotAllowed
 from flamenco_p2p.farm.ids import WorkerId, parse_id
 from flamenco_p2p.features.lock.records import Caller, Role
-from flamenco_p2p.features.lock.rules import find_link, is_still_valid, refusal, role_of_link
+from flamenco_p2p.features.lock.rules import find_link, is_still_valid, refusal
 from flamenco_p2p.features.lock.wire import CALLER_HEADER, LOCKED_HEADER, PROOF_HEADER, parse_caller
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
@@ -117,7 +117,7 @@ class Gate:
         if clock.now_ms() - access.used_ms.get(link, 0) > USE_RESOLUTION_MS:
             self._used_links.add(link)
             self._has_news.set()
-        return Caller(role=role_of_link(access.links[link].role), link=link, checked=True)
+        return Caller(role=Role[access.links[link].role.upper()], link=link, checked=True)
 
     def _refusal(self, request: web.Request, caller: Caller) -> NotAllowed | None:
         if not caller.via and (FORWARDED in request.headers or NODE_HEADER in request.headers):
@@ -152,7 +152,7 @@ class Gate:
                 stays = not caller.via or caller.via in admitted
             elif caller.checked:
                 stays = is_still_valid(caller, self._lock.access, admitted)
-            else:  # `Transport` replaces its plain lines itself, without a gap
+            else:  # `Transport` replaces its plaintext connections itself, without a gap
                 stays = (
                     route.name == "peer"
                     or _is_for_workers(request)

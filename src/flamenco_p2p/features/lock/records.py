@@ -90,7 +90,6 @@ class Access(Struct, frozen=True, kw_only=True):
         return any(one.machine.outside and not one.removed for one in last)
 
     def outside_nodes(self) -> frozenset[NodeId]:
-        """Return the nodes that are outside."""
         machines = self.machines.values()
         return frozenset(NodeId(parse_id(one.node) or b"") for one in machines if one.outside)
 

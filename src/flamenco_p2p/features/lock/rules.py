@@ -19,23 +19,32 @@ from msgspec import Struct
 
 from flamenco_p2p.farm.errors import Locked, NotAllowed, Refused
 from flamenco_p2p.farm.ids import NodeId, parse_id
+from flamenco_p2p.features.lock import records
 from flamenco_p2p.features.lock.records import (
-    ACCESS_PREFIX,
-    LINK_PREFIX,
     Access,
     Admission,
     AdmittedMachine,
     Caller,
     Link,
-    LinkRole,
     Role,
-    link_in,
 )
 from flamenco_p2p.rules.cluster.row_merge import Row
 
 Rows = dict[str, str]
 
 _LINK_ID_DIGITS: Final = 16
+
+_NEEDS: Final = {
+    Role.SUBMIT: "Ask for a link with the role “submit”.",
+    Role.EVERYTHING: "Use a machine of the farm, or ask for a link with the role “everything”.",
+}
+
+CODE_BYTES: Final = 5
+CODE_VALID_S: Final = 600
+
+_ALPHABET: Final = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"  # Crockford's: nothing that looks alike
+_LOOK_ALIKES: Final = str.maketrans("OIL", "011", " -")
+_CODE_LENGTH: Final = 8
 
 
 class KnownLock(Struct, frozen=True, kw_only=True):
@@ -56,9 +65,9 @@ class KnownLock(Struct, frozen=True, kw_only=True):
 def parse_access(stored: Mapping[str, str | None]) -> Access:
     """Return what the farm's stored settings say; rows of newer versions are ignored."""
     rows = [
-        (*[*key.removeprefix(ACCESS_PREFIX).split(".", 2), "", ""][:3], text)
+        (*[*key.removeprefix(records.ACCESS_PREFIX).split(".", 2), "", ""][:3], text)
         for key, text in sorted(stored.items())
-        if key.startswith(ACCESS_PREFIX) and text is not None
+        if key.startswith(records.ACCESS_PREFIX) and text is not None
     ]
     removals = {(lock, name) for lock, kind, name, _ in rows if kind == "removed"}
     unlocks = {(lock, name) for lock, kind, name, _ in rows if kind == "unlocked"}
@@ -106,7 +115,6 @@ def parse_access(stored: Mapping[str, str | None]) -> Access:
 
 
 def locking(lock: str, machines: Mapping[bytes, AdmittedMachine]) -> Rows:
-    """Return the rows that lock the farm with these machines in it."""
     rows = _rows([lock], "locked", True)
     for key, machine in machines.items():
         rows |= admitting([lock], key, machine)
@@ -124,7 +132,6 @@ def unlocking(locks: Iterable[str], key: bytes) -> Rows:
 
 
 def admitting(locks: Iterable[str], key: bytes, machine: AdmittedMachine) -> Rows:
-    """Return the rows that let a machine in."""
     return _rows(locks, f"machine.{key.hex()}", machine)
 
 
@@ -134,17 +141,14 @@ def admissions(locks: Iterable[str], keys: Iterable[bytes]) -> tuple[str, ...]:
 
 
 def removing(locks: Iterable[str], key: bytes) -> Rows:
-    """Return the rows that keep a key out for good."""
     return _rows(locks, f"removed.{key.hex()}", True)
 
 
 def adding_link(locks: Iterable[str], link: Link) -> Rows:
-    """Return the rows of a new link."""
     return _rows(locks, f"link.{link_id(link.digest)}", link)
 
 
 def revoking(locks: Iterable[str], link: str) -> Rows:
-    """Return the rows that end a link for good."""
     return _rows(locks, f"revoked.{link}", True)
 
 
@@ -155,7 +159,7 @@ def using(locks: Iterable[str], link: str, now_ms: int) -> Rows:
 
 def _rows(locks: Iterable[str], name: str, value: object) -> Rows:
     text = msgspec.json.encode(value).decode()
-    return {f"{ACCESS_PREFIX}{lock}.{name}": text for lock in sorted(locks)}
+    return {f"{records.ACCESS_PREFIX}{lock}.{name}": text for lock in sorted(locks)}
 
 
 def digest_of(link_key: str) -> str:
@@ -164,7 +168,6 @@ def digest_of(link_key: str) -> str:
 
 
 def link_id(digest: str) -> str:
-    """Return the id of the link with this digest."""
     return digest[:_LINK_ID_DIGITS]
 
 
@@ -221,19 +224,6 @@ def introduced_keys(access: Access, managers: Mapping[bytes, bytes]) -> frozense
     return frozenset(managers[key] for key in managers.keys() & access.machines.keys()) - known
 
 
-# --- Decide what a caller of a locked farm may do, and say why not.
-
-_NEEDS: Final = {
-    Role.SUBMIT: "Ask for a link with the role “submit”.",
-    Role.EVERYTHING: "Use a machine of the farm, or ask for a link with the role “everything”.",
-}
-
-
-def role_of_link(role: LinkRole) -> Role:
-    """Return the role that a link's word means."""
-    return Role[role.upper()]
-
-
 def refusal(caller: Caller, needed: Role) -> NotAllowed | None:
     """Return why a caller may not use a route; None if they may."""
     if caller.role >= needed:
@@ -260,19 +250,6 @@ def is_still_valid(caller: Caller, access: Access, admitted: frozenset[bytes]) -
     )
 
 
-# --- Codes with which machines join a locked farm, and the fingerprints of their keys.
-# Both machines prove that they know the code, together with the two keys that they see on their
-# line. A machine between them sees other keys, and would have to try 2^40 codes in ten minutes,
-# each of which takes a tenth of a second.
-
-CODE_BYTES: Final = 5
-CODE_VALID_S: Final = 600
-
-_ALPHABET: Final = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"  # Crockford's: nothing that looks alike
-_LOOK_ALIKES: Final = str.maketrans("OIL", "011", " -")
-_CODE_LENGTH: Final = 8
-
-
 class CodeProofs(NamedTuple):
     """What each side sends to show that it knows the code."""
 
@@ -290,7 +267,7 @@ def parse_secret(text: str) -> tuple[str, str]:
 
     Raises `Refused`.
     """
-    if key := link_in(text.strip()).removeprefix(LINK_PREFIX):
+    if key := records.link_in(text.strip()).removeprefix(records.LINK_PREFIX):
         return digest_of(key), key
     plain = text.strip().upper().translate(_LOOK_ALIKES)
     if len(plain) != _CODE_LENGTH or not set(plain) <= set(_ALPHABET):
@@ -307,7 +284,11 @@ def fingerprint(key: bytes) -> str:
 
 
 def code_proofs(code: str, *, newcomer: bytes, member: bytes, nonce: bytes) -> CodeProofs:
-    """Return both proofs for two keys and the newcomer's random bytes. Slow on purpose."""
+    """Return both proofs for the two keys of a connection and the newcomer's random bytes.
+
+    A machine in the middle sees other keys, and would have to try 2^40 codes in ten minutes. So
+    this is slow on purpose: a tenth of a second.
+    """
     salt = b"flamenco-p2p code 1\0" + newcomer + member + nonce
     secret = hashlib.scrypt(code.encode(), salt=salt, n=1 << 15, r=8, p=1, maxmem=1 << 26)
     return CodeProofs(*(hmac.digest(secret, side, "sha256") for side in (b"newcomer", b"farm")))
@@ -317,12 +298,6 @@ def _in_groups(data: bytes, length: int) -> str:
     number = int.from_bytes(data)
     text = "".join(_ALPHABET[number >> 5 * place & 31] for place in range(length))
     return "-".join(text[start : start + 4] for start in range(0, length, 4))
-
-
-# --- Decide which machine is a newcomer to a locked farm, and which of its rows are merged.
-# A newcomer's history was written outside the farm. It lacks what has let the machine in (its
-# admission or, after its removal, the unlock), or a removed machine has unlocked it. The farm never
-# merges into such a history, and takes from it only the jobs that it does not have.
 
 
 def record_of(access: Access, node: NodeId) -> tuple[str, ...]:
@@ -342,7 +317,10 @@ def _unlock(lock: str, key: str) -> str:
 def is_newcomer(access: Access, node: NodeId, record: Collection[str]) -> bool:
     """Return whether a node whose own history has this `record_of` it is new to the farm.
 
-    A machine that was off when the farm was locked lacks its admission, too, but did not apply.
+    A newcomer's history was written outside the farm. It lacks what has let the machine in (its
+    admission or, after its removal, the unlock), or a removed machine has unlocked it. The farm
+    never merges into such a history, and takes from it only the jobs that it does not have. A
+    machine that was off when the farm was locked lacks its admission, too, but did not apply.
     """
     if unknown := {*record}.difference(record_of(access, node)):
         removed = (one for one in chain(*access.admissions.values()) if one.removed)

@@ -9,8 +9,8 @@ import click
 import msgspec
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import AnyJson, call_farm, farm_options
-from flamenco_p2p.cli.output import age_text, print_json, print_line, print_note
+from flamenco_p2p.cli.farm_requests import as_result, call_farm, farm_options, given
+from flamenco_p2p.cli.output import age_text, print_line, print_note
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import local_node_token, node_options, target_node
 from flamenco_p2p.client.farm_client import FarmClient
@@ -20,6 +20,7 @@ from flamenco_p2p.features.hooks.commands import header_option, hook_for, timeou
 from flamenco_p2p.features.hooks.executables import HookCommand, load_command
 from flamenco_p2p.features.hooks.records import PROVIDER
 from flamenco_p2p.features.provider.rules import DEFAULT_HOURS, rough_duration
+from flamenco_p2p.features.provider.wire import ProviderStatus
 from flamenco_p2p.rules.settings.farm_settings import PROVIDER_HOURS
 from flamenco_p2p.rules.settings.validation import MAX_COUNT
 
@@ -27,54 +28,51 @@ from flamenco_p2p.rules.settings.validation import MAX_COUNT
 @click.group(invoke_without_command=True)
 @farm_options
 @click.pass_context
-def provider(context: click.Context, /, *, as_json: bool) -> None:
+def provider(context: click.Context, /) -> None:
     """Show or set who starts more machines when tasks wait.
 
     The machines run `flamenco-p2p --temporary`, and leave by themselves. The settings that begin
     with “provider.” limit the requests.
     """
     if context.invoked_subcommand is None:
-        _show(as_json=as_json)
+        _show()
 
 
-def _show(*, as_json: bool) -> None:
-    status = call_farm(FarmClient.provider)
-    if as_json:
-        print_json(status)
-        return
-    if status["is_set"]:
-        print_line(f"Provider: {status['host'] or 'a command'}, from {status['machine'] or '?'}.")
+def _show() -> None:
+    status = as_result(answer := call_farm(FarmClient.provider), ProviderStatus)
+    if status.is_set:
+        print_line(f"Provider: {status.host or 'a command'}, from {status.machine or '?'}.")
         if (command := _own_command(status)) is not None:
             print_line(f"  command  {shlex.join(command.argv)}")
             print_line(f"  folder   {command.folder}")
     else:
         print_line("No provider is set. Set one: flamenco-p2p provider set ADDRESS | -- COMMAND…")
-    print_line(f"Temporary machines: {status['running']} of at most {status['max_machines']}.")
-    if "hours_today" in status:  # a manager of version 0.2.0 does not count them
-        limit = f" of at most {most}" if (most := status["hours_per_day"]) else ", without a limit"
-        print_line(f"Machine hours today: {status['hours_today']:g}{limit}.")
-    elif status["is_set"]:
+    print_line(f"Temporary machines: {status.running} of at most {status.max_machines}.")
+    if "hours_today" in answer:  # a manager of version 0.2.0 does not count them
+        limit = f" of at most {most}" if (most := status.hours_per_day) else ", without a limit"
+        print_line(f"Machine hours today: {status.hours_today:g}{limit}.")
+    elif status.is_set:
         print_line(
             "Machine hours have no limit, as the manager's version knows none. Update it, then: "
             f"flamenco-p2p settings {PROVIDER_HOURS} {DEFAULT_HOURS}"
         )
-    for line in (status["summary"], *status["trouble"].splitlines()):
+    for line in (status.summary, *status.trouble.splitlines()):
         print_line(line)
     rows = [
-        (age_text((clock.local_now() - datetime.fromisoformat(one["time"])).total_seconds()),
-         str(one["machines"]), rough_duration(one["duration_s"]), one["reason"], one["outcome"])
-        for one in status["requests"]
+        (age_text((clock.local_now() - datetime.fromisoformat(one.time)).total_seconds()),
+         str(one.machines), rough_duration(one.duration_s), one.reason, one.outcome)
+        for one in status.requests
     ]  # fmt: skip
     if rows:
         print_table(("requested", "machines", "for", "why", "outcome"), rows, "")
 
 
-def _own_command(status: AnyJson) -> HookCommand | None:
+def _own_command(status: ProviderStatus) -> HookCommand | None:
     """Return the provider's command, if this machine runs it; no other one knows it."""
     target = target_node()
-    if status["host"] or not local_node_token(target):
+    if status.host or not local_node_token(target):
         return None
-    is_here = read_node_id(target.data_dir) == status["node"]
+    is_here = read_node_id(target.data_dir) == status.node
     return load_command(target.data_dir, PROVIDER) if is_here else None
 
 
@@ -92,7 +90,7 @@ def _own_command(status: AnyJson) -> HookCommand | None:
     "hours",
     type=click.IntRange(0, MAX_COUNT),
     metavar="N",
-    help="Let all of them together run for N hours a day; 0: no limit. "
+    help="Limit all of them together to N machine hours a day; 0: no limit. "
     f"Default: as before, at first {DEFAULT_HOURS}.",
 )
 @click.option(
@@ -109,7 +107,6 @@ def set_(
     machine: str | None,
     headers: tuple[str, ...],
     timeout: str | None,
-    as_json: bool,
 ) -> None:
     """Ask ADDRESS for machines, or run COMMAND here to start them.
 
@@ -123,11 +120,10 @@ def set_(
         )
     hook = hook_for(PROVIDER, receiver, machine=machine, headers=headers, timeout=timeout)
     node = hook.node or call_farm(FarmClient.needed_files, []).node
-    limits = {"provider.max_machines": most, PROVIDER_HOURS: hours}
-    if given := {key: value for key, value in limits.items() if value is not None}:
-        call_farm(FarmClient.change_settings, given)  # first, so that no request exceeds them
+    if limits := given({"provider.max_machines": most, PROVIDER_HOURS: hours}):
+        call_farm(FarmClient.change_settings, limits)  # first, so that no request exceeds them
     call_farm(FarmClient.set_provider, msgspec.to_builtins(hook) | {"node": node})
-    _show(as_json=as_json)
+    _show()
     for option, value in (("--max", most), ("--hours-per-day", hours)):
         if value is None and any(word.partition("=")[0] == option for word in receiver):
             print_note(
@@ -147,10 +143,10 @@ def off() -> None:
 
 @provider.command()
 @farm_options
-def resume(*, as_json: bool) -> None:
+def resume() -> None:
     """Go on after failed requests. Silent or missing machines no longer count.
 
     First make sure that none of these machines runs.
     """
     call_farm(FarmClient.resume_provider)
-    _show(as_json=as_json)
+    _show()

@@ -10,15 +10,10 @@ from msgspec.structs import replace
 from flamenco_p2p.api.access import failure_for
 from flamenco_p2p.api.request_context import Farm, request_id
 from flamenco_p2p.features.hooks.records import Hook
-from flamenco_p2p.features.provider.wire import (
-    FailedCall,
-    MachineRequest,
-    ProviderStatus,
-    RequestClaim,
-)
+from flamenco_p2p.features.provider import wire
 
 
-async def fetch_provider(request: web.Request, farm: Farm) -> ProviderStatus:
+async def fetch_provider(request: web.Request, farm: Farm) -> wire.ProviderStatus:
     status, shown = await farm.manager.provider.status(), partial(failure_for, request)
     return replace(
         status, summary=shown(status.summary), trouble=shown(status.trouble),
@@ -38,9 +33,9 @@ async def resume_provider(farm: Farm) -> None:
     await farm.manager.provider.resume()
 
 
-async def claim_machine_request(farm: Farm, body: RequestClaim) -> MachineRequest | None:
+async def claim_machine_request(farm: Farm, body: wire.RequestClaim) -> wire.MachineRequest | None:
     return await farm.manager.provider.claim(body.node)
 
 
-async def report_failed_call(request: web.Request, farm: Farm, body: FailedCall) -> None:
+async def report_failed_call(request: web.Request, farm: Farm, body: wire.FailedCall) -> None:
     await farm.manager.provider.record_failure(request.match_info["name"], body)

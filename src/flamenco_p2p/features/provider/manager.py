@@ -1,4 +1,4 @@
-"""Decides on requests for machines, and keeps their ledger. `integrations/provider` sends them.
+"""Decides on requests for machines, and keeps their ledger. `service` sends them.
 
 Only one machine calls the provider, so the parts of a split farm cannot both do it. It gets a
 request only after the ledger with it is committed, so no later manager makes it again.
@@ -19,13 +19,8 @@ from urllib.parse import urlsplit
 import msgspec
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm import decisions
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.decisions import (
-    ChangeSettings,
-    RemoveWorker,
-    RequestWorkerStatus,
-    SaveHookProgress,
-)
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.events import TaskChanged, WorkerChanged
 from flamenco_p2p.farm.ids import JobId, RequestId, WorkerId, format_id
@@ -36,23 +31,8 @@ from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.features.hooks.manager import require_level
 from flamenco_p2p.features.hooks.records import HOOK_PREFIX, PROVIDER, Hook
 from flamenco_p2p.features.hooks.rules import check_hook
-from flamenco_p2p.features.provider import rules
-from flamenco_p2p.features.provider import rules as usage
-from flamenco_p2p.features.provider.rules import (
-    Demand,
-    Ledger,
-    Request,
-    Waiting,
-    demand_of,
-    rough_duration,
-)
-from flamenco_p2p.features.provider.wire import (
-    FailedCall,
-    MachineRequest,
-    ProviderStatus,
-    ShownRequest,
-    WaitingJob,
-)
+from flamenco_p2p.features.provider import rules, wire
+from flamenco_p2p.features.provider.rules import Demand, Ledger, rough_duration
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.request_ids import derive_request_id
@@ -75,7 +55,7 @@ CLAIM_WITHIN_S = 10.0
 """While tasks wait, the provider's machine asks more often, unless a call holds it up."""
 PROVEN_AFTER_MS: Final = 60_000
 """A machine that cannot work returns its task sooner. So long frames hold up no further request;
-`usage.judged` sees whether they are finished."""
+`rules.judged` sees whether they are finished."""
 MAX_JOBS: Final = 20  # in a request
 _SETTING_MS: Final = 2000  # `provider set` has steps, and the first may already cause a request
 _LINK_HINT: Final = "The farm is locked, so each machine needs a link in FLAMENCO_P2P_CODE."
@@ -109,15 +89,12 @@ class ProviderRequests(ManagerPart):
         return rules.parse_ledger(await self._ledger_text())
 
     def on_event(self, event: TaskChanged | WorkerChanged) -> None:
-        """Note which temporary workers have completed a task."""
         if isinstance(event, TaskChanged) and event.status is TaskStatus.COMPLETED:
             worker = None if event.worker is None else self._live_state.workers.get(event.worker)
             if worker is not None and worker.is_temporary:
                 self._have_completed.add(worker.id)
         elif isinstance(event, WorkerChanged) and event.worker.deleted_ms is not None:
             self._have_completed.discard(event.worker.id)
-
-    # --- for people
 
     async def save(self, hook: Hook, request: RequestId) -> None:
         """Set the provider. Raises `Refused`."""
@@ -129,26 +106,25 @@ class ProviderRequests(ManagerPart):
                 remedy="Choose one of `flamenco-p2p nodes`.",
             )
         if not self._settings.has_provider and not self._settings.is_set(PROVIDER_HOURS):
-            limit = {PROVIDER_HOURS: usage.DEFAULT_HOURS}
+            limit = {PROVIDER_HOURS: rules.DEFAULT_HOURS}
             await self._settings.change(limit, derive_request_id(request))
         values: dict[str, str | None] = {_KEY: msgspec.json.encode(hook).decode()}
-        await self._proposer.propose(ChangeSettings(values=values), request=request)
+        await self._proposer.propose(decisions.ChangeSettings(values=values), request=request)
         await self._change(partial(rules.resumed, looked_ms=looked_ms))
         self._unclaimed_since_s = clock.steady_s()
 
     async def delete(self, request: RequestId) -> None:
         """Ask for no more machines. The ledger stays, as requested ones may still come."""
-        await self._proposer.propose(ChangeSettings(values={_KEY: None}), request=request)
+        await self._proposer.propose(decisions.ChangeSettings(values={_KEY: None}), request=request)
 
     async def resume(self) -> None:
         """Go on after failed requests, and count silent or missing machines no longer."""
         looked_ms = clock.now_ms()
-        removals = (RemoveWorker(worker=one.id) for one in self.demand.gone_workers())
+        removals = (decisions.RemoveWorker(worker=one.id) for one in self.demand.gone_workers())
         await asyncio.gather(*map(self._proposer.propose, removals))
         await self._change(partial(rules.resumed, looked_ms=looked_ms))
 
-    async def status(self) -> ProviderStatus:
-        """Return what the farm asks of the provider, and why."""
+    async def status(self) -> wire.ProviderStatus:
         hook, ledger, settings = self.provider(), await self.ledger(), self._settings.now
         node = None if hook is None else self._node_of(hook)
         demand, _ = await self.demand.now(MAX_COUNT)
@@ -156,22 +132,27 @@ class ProviderRequests(ManagerPart):
         if demand.machines:
             summary += f" The queue could use {count_noun(demand.machines, 'more machine')}."
         if hook is not None and (demand.machines or ledger.open):
-            summary += f" {self._reason_to_wait(hook, ledger) or self._outlook()}"
+            outlook = "A request follows."
+            if clock.steady_s() - self._unclaimed_since_s > CLAIM_WITHIN_S:
+                outlook = (
+                    "The provider's last call has not ended. Setting the provider again ends it."
+                )
+            summary += f" {self._reason_to_wait(hook, ledger) or outlook}"
         trouble = "\n".join(filter(None, (self.trouble(ledger) if hook else "", self._silence())))
         if ledger.open and self._may_lack_link(ledger.open) and _LINK_HINT not in trouble:
             summary += f" {_LINK_HINT}"
-        return ProviderStatus(
+        return wire.ProviderStatus(
             is_set=hook is not None, host=urlsplit(hook.address if hook else "").hostname or "",
             machine="" if node is None else node.name, node=hook.node if hook else "",
             running=len(self.demand.temporary_workers()),
             silent=[format_id(one.id) for one in self.demand.gone_workers()],
             max_machines=settings.provider_max_machines, wanted=demand.machines, summary=summary,
             trouble=trouble, hours_per_day=settings.provider_hours,
-            hours_today=round(ledger.hours.today_ms(clock.now_ms()) / usage.HOUR_MS, 2),
+            hours_today=round(ledger.hours.today_ms(clock.now_ms()) / rules.HOUR_MS, 2),
             can_resume=bool(self._silence()) or ledger.is_stopped
             or bool(trouble and not self._is_spent(ledger)),
             requests=[
-                ShownRequest(
+                wire.ShownRequest(
                     id=one.id, time=rfc3339(one.at_ms), machines=one.machines, reason=one.reason,
                     duration_s=one.duration_s, joined=one.joined, is_open=one.is_open,
                     outcome=rules.outcome_of(one),
@@ -188,7 +169,7 @@ class ProviderRequests(ManagerPart):
             return f"No more machines are requested: {stop}{hint}"
         return rules.trouble_of(ledger, is_needed=bool(self.demand.waiting_jobs())) + hint
 
-    def _may_lack_link(self, request: Request) -> bool:
+    def _may_lack_link(self, request: rules.Request) -> bool:
         return bool(self._settings.access.locks) and not (request.joined or request.trouble)
 
     async def trouble_for(self, job: JobId) -> str:
@@ -204,11 +185,6 @@ class ProviderRequests(ManagerPart):
     def _is_spent(self, ledger: Ledger) -> bool:
         return ledger.hours.reach(self._settings.now.provider_hours, clock.now_ms())
 
-    def _outlook(self) -> str:
-        if clock.steady_s() - self._unclaimed_since_s <= CLAIM_WITHIN_S:
-            return "A request follows."
-        return "The provider's last call has not ended. Setting the provider again ends it."
-
     def _silence(self) -> str:
         seen_ms = [
             self._live_state.seen_ms.get(one.id, clock.now_ms())
@@ -220,9 +196,7 @@ class ProviderRequests(ManagerPart):
         until = _local(max(seen_ms) + TEMPORARY_SILENCE_MS)
         return rules.silence_of(len(seen_ms), until)
 
-    # --- for the machine that calls the provider
-
-    async def claim(self, node: str) -> MachineRequest | None:
+    async def claim(self, node: str) -> wire.MachineRequest | None:
         """Record a request and return it, if one is due and this node is to send it."""
         self._unclaimed_since_s = clock.steady_s()
         async with self._lock:
@@ -237,18 +211,22 @@ class ProviderRequests(ManagerPart):
             alive = {*present}.difference(map(_short, self.demand.ended_workers()))
             if not demand.machines or ledger.results.begun - alive:
                 return None
-            request = Request(
+            request = rules.Request(
                 id=format_id(clock.fresh_request_id()), at_ms=clock.now_ms(),
                 machines=demand.machines, reason=demand.reason, duration_s=demand.duration_s,
             )  # fmt: skip
-            await self._store(text, rules.with_request(ledger, request, present), _note(demand))
-        return MachineRequest(
+            machines, duration = (
+                count_noun(demand.machines, "machine"),
+                rough_duration(demand.duration_s),
+            )
+            note = f"requested {machines} for about {duration}: {demand.reason}"
+            await self._store(text, rules.with_request(ledger, request, present), note)
+        return wire.MachineRequest(
             id=request.id, machines=request.machines, reason=request.reason,
             duration_s=request.duration_s, running=len(present), jobs=jobs[:MAX_JOBS],
         )  # fmt: skip
 
-    async def record_failure(self, id_: str, call: FailedCall) -> None:
-        """Record why a request has failed."""
+    async def record_failure(self, id_: str, call: wire.FailedCall) -> None:
         change = partial(
             rules.with_failed_call, id_=id_, trouble=call.trouble, started_none=call.started_none
         )
@@ -285,8 +263,6 @@ class ProviderRequests(ManagerPart):
     def _node_of(self, hook: Hook) -> NodeView | None:
         return next((one for one in self._nodes() if format_id(one.id) == hook.node), None)
 
-    # --- the ledger
-
     async def check(self, now_ms: int) -> None:
         """Note since when tasks wait, and what has become of the open request and the machines."""
         is_set, workers = self.provider() is not None, self.demand.temporary_workers()
@@ -307,7 +283,7 @@ class ProviderRequests(ManagerPart):
     async def _send_away(self, workers: list[Worker]) -> None:
         """Let machines leave after their tasks; they would stay for as long as there is work."""
         decisions = (
-            RequestWorkerStatus(worker=one.id, status=WorkerStatus.OFFLINE, is_lazy=True)
+            decisions.RequestWorkerStatus(worker=one.id, status=WorkerStatus.OFFLINE, is_lazy=True)
             for one in workers
             if one.status is WorkerStatus.AWAKE and one.requested is None
         )
@@ -323,11 +299,11 @@ class ProviderRequests(ManagerPart):
         }
         present, busy = [*map(_short, leases)], [_short(one) for one in leases if leases[one]]
         midnight = datetime.combine(_local(now_ms).date() + timedelta(days=1), time()).timestamp()
-        hours = usage.counted(
+        hours = rules.counted(
             ledger.hours, now_ms, running=len(present), midnight_ms=int(midnight) * 1000,
             limit=self._settings.now.provider_hours if is_set else 0,
         )  # fmt: skip
-        results = usage.judged(
+        results = rules.judged(
             ledger.results, present=present, busy=busy, is_needed=is_needed,
             finished=[_short(one) for one in leases if one in self._have_completed],
             ended=[*map(_short, self.demand.ended_workers())],
@@ -370,7 +346,7 @@ class ProviderRequests(ManagerPart):
     async def _store(self, previous: str, ledger: Ledger, note: str) -> None:
         """Raises `Conflict` if the ledger has changed since it was read."""
         await self._proposer.propose(
-            SaveHookProgress(
+            decisions.SaveHookProgress(
                 hook=PROVIDER, progress=msgspec.json.encode(ledger).decode(),
                 previous=hashlib.sha256(previous.encode()).digest(), note=note,
             )
@@ -386,16 +362,6 @@ def _local(at_ms: int) -> datetime:
 def _short(worker: WorkerId) -> str:
     """Return the random end of an id: the ledger may list hundreds."""
     return worker[-6:].hex()
-
-
-def _note(demand: Demand) -> str:
-    return (
-        f"requested {count_noun(demand.machines, 'machine')} for about "
-        f"{rough_duration(demand.duration_s)}: {demand.reason}"
-    )
-
-
-# --- Collects what `features/provider/rules` needs, from the queue's estimate and the workers.
 
 
 class QueueDemand(ManagerPart):
@@ -443,21 +409,22 @@ class QueueDemand(ManagerPart):
             and not self._file_availability.unavailable_reason(job)
         ]
 
-    async def now(self, room: int) -> tuple[Demand, list[WaitingJob]]:
+    async def now(self, room: int) -> tuple[Demand, list[wire.WaitingJob]]:
         """Return the demand for at most `room` machines, and the jobs that have it."""
         settings = self._settings.now
         if settings.is_paused:
             return Demand(0, "The farm is paused."), []
         remaining = await self._forecast.remaining() if self.waiting_jobs() else []
         awake = [one for one in self.temporary_workers() if self._live_state.is_awake(one.id)]
+        has_files = self._file_availability.can_access_files
         jobs = {
             job.id: job
             for job in self.waiting_jobs()
-            if not awake or any(self._suits(one, job) for one in awake)
+            if not awake or any(can_work_on(job, one) and has_files(job, one) for one in awake)
         }
         at_work = self._live_state.at_work(clock.now_ms())
         waiting = [
-            Waiting(one, jobs[id_].tally.ready, len(at_work.get(id_, ())))
+            rules.Waiting(one, jobs[id_].tally.ready, len(at_work.get(id_, ())))
             for one in remaining
             if (id_ := one.entry.id) in jobs
         ]
@@ -468,14 +435,13 @@ class QueueDemand(ManagerPart):
         if not settings.provider_finish_ms:  # no task is to wait until another job ends
             elsewhere = {*at_work} - {*jobs}
         working = {one for job, some in at_work.items() if job not in elsewhere for one in some}
-        demand = demand_of(
+        demand = rules.demand_of(
             waiting, working=len(working), finish_within_s=settings.provider_finish_ms / 1000,
             room=room, limits=parse_amounts(settings.limits),
         )  # fmt: skip
         return demand, [
-            WaitingJob(id=format_id(one.entry.id), name=jobs[one.entry.id].spec.name, tasks=ready)
+            wire.WaitingJob(
+                id=format_id(one.entry.id), name=jobs[one.entry.id].spec.name, tasks=ready
+            )
             for one, ready, _ in waiting
         ]
-
-    def _suits(self, worker: Worker, job: Job) -> bool:
-        return can_work_on(job, worker) and self._file_availability.can_access_files(job, worker)

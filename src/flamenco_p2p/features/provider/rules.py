@@ -1,4 +1,9 @@
-"""Rules for machines on demand: how many to request and when, their cost, and when they leave."""
+"""Rules for machines on demand: how many to request and when, their cost, and when they leave.
+
+A request is recorded in the ledger before it is sent, and never repeated: whatever becomes of it,
+its machines count as starting until they have joined or their time is over. Only one is open at a
+time.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +22,21 @@ from flamenco_p2p.rules.units import describe_duration
 
 UNMEASURED_TASK_S: Final = 10.0
 """What a task takes at least while none of its job has finished."""
+
+HOUR_MS: Final = 3_600_000
+DEFAULT_HOURS: Final = 48  # a day, for a new provider
+MAX_WASTED: Final = 3
+_STORE_EVERY_MS: Final = 300_000
+_MAX_GAP_MS: Final = 2 * _STORE_EVERY_MS  # then there was no manager, and the machines have left
+_LONGEST_DAY_MS: Final = 48 * HOUR_MS  # a later end comes from a wrong clock
+
+MAX_FAILURES: Final = 3
+KEPT_REQUESTS: Final = 10
+NOTABLE_REFUSALS: Final = 2
+_GIVEN_UP: Final = "Somebody has ended the wait."
+
+MIN_PATIENCE_S: Final = 60.0
+"""The least wait for a manager: a short idle time must not end a node during an election."""
 
 
 class Waiting(NamedTuple):
@@ -89,23 +109,6 @@ def _work_s(job: Remaining) -> float:
     return max(0.0, total_s - sum(min(task_s, ran_s) for ran_s in job.running_s))
 
 
-def rough_duration(seconds: float) -> str:
-    """Return a duration in words; from a minute on, to the minute."""
-    return describe_duration(
-        round(seconds / 60) * 60_000 if seconds >= 60 else round(seconds) * 1000 or 1000
-    )
-
-
-# --- What temporary machines cost and bring: their hours of the day, and whether they finish tasks.
-
-HOUR_MS: Final = 3_600_000
-DEFAULT_HOURS: Final = 48  # a day, for a new provider
-MAX_WASTED: Final = 3
-_STORE_EVERY_MS: Final = 300_000
-_MAX_GAP_MS: Final = 2 * _STORE_EVERY_MS  # then there was no manager, and the machines have left
-_LONGEST_DAY_MS: Final = 48 * HOUR_MS  # a later end comes from a wrong clock
-
-
 class Hours(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The machine time of the day that `ends_ms`: `used_ms` until `at_ms`, and `running` since.
 
@@ -119,7 +122,6 @@ class Hours(Struct, frozen=True, kw_only=True, omit_defaults=True):
     is_spent: bool = False
 
     def today_ms(self, now_ms: int) -> int:
-        """Return the machine time of the present day."""
         until_ms = min(now_ms, self.at_ms + _MAX_GAP_MS)
         if now_ms >= self.ends_ms:
             return self.running * max(0, until_ms - self.ends_ms)
@@ -179,17 +181,6 @@ def judged(
     return Results(
         finished=all_finished & {*present}, begun=begun, excused=excused & begun, wasted=wasted
     )
-
-
-# --- The record of what was requested from the provider, and when another request may follow.
-# A request is recorded before it is sent, and never repeated: whatever becomes of it, its machines
-# count as starting until they have joined or their time is over. Only one request is open at a
-# time.
-
-MAX_FAILURES: Final = 3
-KEPT_REQUESTS: Final = 10
-NOTABLE_REFUSALS: Final = 2
-_GIVEN_UP: Final = "Somebody has ended the wait."
 
 
 class Request(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -394,14 +385,8 @@ def silence_of(machines: int, until: datetime) -> str:
     )
 
 
-# --- Decide when a temporary node leaves the farm, and say why. Times are steady seconds.
-
-MIN_PATIENCE_S: Final = 60.0
-"""The least wait for a manager: a short idle time must not end a node during an election."""
-
-
 class IdleWatch:
-    """Judges a node that has joined its farm, again and again."""
+    """Decides when a temporary node leaves its farm. Times are steady seconds."""
 
     def __init__(self, leave_after_s: float, now_s: float) -> None:
         self._leave_after_s = leave_after_s
@@ -457,3 +442,10 @@ def why_alone(view: ClusterView, join: Sequence[str]) -> str:
 
 def _duration(seconds: float) -> str:
     return describe_duration(round(seconds * 1000))
+
+
+def rough_duration(seconds: float) -> str:
+    """Return a duration in words; from a minute on, to the minute."""
+    return describe_duration(
+        round(seconds / 60) * 60_000 if seconds >= 60 else round(seconds) * 1000 or 1000
+    )

@@ -6,6 +6,7 @@ import asyncio
 import logging
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from importlib import import_module
 from pathlib import Path
 from typing import Final
@@ -39,23 +40,23 @@ _MAX_JOINED: Final = 5
 _MAX_TROUBLE: Final = 1000
 
 
+@dataclass(eq=False)
 class ProviderCaller:
     """Runs on every node. `problem`: what people should know about the provider, or "".
 
     `urls`: those of the permanent machines that are on, for other machines.
     """
 
-    def __init__(
-        self, context: HookContext, requests: ProviderRequests, urls: Callable[[], list[str]]
-    ) -> None:
-        self._context = context
-        self._requests = requests
-        self._urls = urls
+    context: HookContext
+    requests: ProviderRequests
+    urls: Callable[[], list[str]]
+
+    def __post_init__(self) -> None:
         self._changed = asyncio.Event()
-        self._mark = context.data_dir / _MARK
+        self._mark = self.context.data_dir / _MARK
         self._unreported: tuple[str, FailedCall] | None = None
         self.problem = ""
-        context.settings.listen(self._changed.set)
+        self.context.settings.listen(self._changed.set)
 
     async def run(self) -> None:
         """Send the requests that are due, until cancelled."""
@@ -63,7 +64,7 @@ class ProviderCaller:
             self._unreported = id_, _INTERRUPTED
         while True:
             self._changed.clear()
-            if (hook := self._requests.provider()) is None:
+            if (hook := self.requests.provider()) is None:
                 self.problem = ""
                 await self._changed.wait()
                 continue
@@ -77,15 +78,15 @@ class ProviderCaller:
 
     async def _round(self, hook: Hook) -> None:
         await self._report()
-        ledger, node = await self._requests.ledger(), format_id(self._context.node)
-        self.problem = self._requests.trouble(ledger)
-        if hook.node != node or not self._requests.demand.waiting_jobs():
+        ledger, node = await self.requests.ledger(), format_id(self.context.node)
+        self.problem = self.requests.trouble(ledger)
+        if hook.node != node or not self.requests.demand.waiting_jobs():
             return
-        async with FarmClient(self._context.url(), "the node") as farm:
+        async with FarmClient(self.context.url(), "the node") as farm:
             if (request := await farm.claim_machine_request(node)) is None:
                 return
         await asyncio.to_thread(_write_mark, self._mark, request.id)
-        join = [urlsplit(url).netloc for url in self._urls()[:_MAX_JOINED]]
+        join = [urlsplit(url).netloc for url in self.urls()[:_MAX_JOINED]]
         if (failure := await self._call(hook, structs.replace(request, join=join))) is None:
             await asyncio.to_thread(_write_mark, self._mark, "")
             return
@@ -96,7 +97,7 @@ class ProviderCaller:
     async def _report(self) -> None:
         """Tell the manager about a failed call. If that fails, the next round does."""
         if self._unreported is not None:
-            async with FarmClient(self._context.url(), "the node") as farm:
+            async with FarmClient(self.context.url(), "the node") as farm:
                 await farm.report_failed_call(*self._unreported)
             self._unreported = None
             await asyncio.to_thread(_write_mark, self._mark, "")
@@ -104,17 +105,17 @@ class ProviderCaller:
     async def _call(self, hook: Hook, request: MachineRequest) -> FailedCall | None:
         """Send a request, for as long as this is the provider."""
         # A new command changes only its file, and nothing in the farm.
-        file, ended = command_file(self._context.data_dir, PROVIDER), asyncio.Event()
+        file, ended = command_file(self.context.data_dir, PROVIDER), asyncio.Event()
         written = await asyncio.to_thread(_written_ns, file)
         async with asyncio.TaskGroup() as group:
             call = group.create_task(self._send(hook, request))
             call.add_done_callback(lambda _: ended.set())
             while not await clock.wait_for(ended, ROUND_S):
                 is_rewritten = await asyncio.to_thread(_written_ns, file) != written
-                if is_rewritten or self._requests.provider() != hook:
+                if is_rewritten or self.requests.provider() != hook:
                     call.cancel()
                     break
-                self.problem = self._requests.trouble(await self._requests.ledger())
+                self.problem = self.requests.trouble(await self.requests.ledger())
         return _REPLACED if call.cancelled() else call.result()
 
     async def _send(self, hook: Hook, request: MachineRequest) -> FailedCall | None:
@@ -122,12 +123,12 @@ class ProviderCaller:
         from flamenco_p2p.features.hooks.receivers import send
 
         variables = {
-            "FLAMENCO_P2P_MANAGER": self._context.url(), "FLAMENCO_REQUEST": request.id,
+            "FLAMENCO_P2P_MANAGER": self.context.url(), "FLAMENCO_REQUEST": request.id,
             "FLAMENCO_MACHINES": str(request.machines), "FLAMENCO_REASON": request.reason,
             "FLAMENCO_DURATION": str(request.duration_s), "FLAMENCO_JOIN": ",".join(request.join),
         }  # fmt: skip
         try:
-            await send(PROVIDER, hook, self._context, request, variables)
+            await send(PROVIDER, hook, self.context, request, variables)
         except DeliveryFailed as error:
             trouble = str(error)[:_MAX_TROUBLE]
             return FailedCall(trouble=trouble, started_none=isinstance(error, NothingDone))

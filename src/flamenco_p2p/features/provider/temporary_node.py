@@ -7,15 +7,16 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
 from http import HTTPStatus
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import aiohttp
 from yarl import URL
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.client.trust import trust_for
@@ -31,6 +32,9 @@ from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.rules.units import parse_duration
 from flamenco_p2p.store.reads.files import FileReads
 
+if TYPE_CHECKING:
+    from flamenco_p2p.worker.service import WorkerService
+
 log = logging.getLogger(__name__)
 
 ROUND_S: Final = 1.0
@@ -40,44 +44,50 @@ _START_S: Final = 600.0  # for the search for Blender, which is no idle time
 _NOT_STARTED: Final = (WorkerStatus.STARTING, WorkerStatus.OFFLINE)
 _STALLED_S: Final = 120.0  # without another result being copied
 
+WARNING_INTERVAL_S: Final = 2.0  # Google's warning comes 30 seconds before the end
+_TIMEOUT_S: Final = 3.0
+_READ_BYTES: Final = 4096
+_EXPECTED: Final = (HTTPStatus.OK, HTTPStatus.NO_CONTENT, HTTPStatus.NOT_FOUND)
 
+
+@dataclass(eq=False)
 class TemporaryNode:
     """`reason`: why the node should end; an error if it could not work for the farm at all."""
 
-    def __init__(
-        self,
-        config: Config,
-        node: NodeId,
-        cluster: ClusterStatus,
-        live_state: LiveState,
-        files: FileReads,
-    ) -> None:
-        self._config = config
-        self._node = node
-        self._cluster = cluster
-        self._live_state = live_state
-        self._files = files
-        self._leave_after_s = parse_duration(config.leave_after) / 1000
+    config: Config
+    node: NodeId
+    cluster: ClusterStatus
+    live_state: LiveState
+    files: FileReads
+    worker: WorkerService
+    port: int
+
+    def __post_init__(self) -> None:
+        self._leave_after_s = parse_duration(self.config.leave_after) / 1000
         self._had_task = self._is_ending = False
+        self._task: asyncio.Task[None] | None = None
         self.has_worker = False
         self.reason: asyncio.Future[str | FarmError] = asyncio.get_running_loop().create_future()
 
     def on_event(self, event: TaskLeaseChanged) -> None:
         """Note tasks that begin and end between two rounds."""
-        worker = self._live_state.workers.get(event.worker)
-        self._had_task |= worker is not None and worker.node == self._node
+        worker = self.live_state.workers.get(event.worker)
+        self._had_task |= worker is not None and worker.node == self.node
 
-    async def run(self, port: int, run_worker: Callable[[], Awaitable[None]]) -> None:
+    async def run(self) -> None:
         """Run the worker once the farm can use it, and set `reason` in time."""
+        if self._is_ending:
+            return
+        self._task = asyncio.current_task()
         async with asyncio.TaskGroup() as group:
-            if self._config.warning_url:
+            if self.config.warning_url:
                 group.create_task(self._watch_provider())
-            if (error := await self._join(port)) is not None:
+            if (error := await self._join(self.port)) is not None:
                 self._leave(error)
             elif not self._is_ending:
                 self.has_worker = True
                 group.create_task(self._watch_work())
-                await run_worker()
+                await self.worker.run()
 
     def _leave(self, reason: str | FarmError) -> None:
         if not self.reason.done():
@@ -86,27 +96,27 @@ class TemporaryNode:
 
     async def _join(self, port: int) -> FarmError | None:
         """Return why this node is of no use to a farm, if it is not."""
-        manager = await self._cluster.wait_for_manager(patience_s(self._leave_after_s))
+        manager = await self.cluster.wait_for_manager(patience_s(self._leave_after_s))
         if manager is None:
-            why = why_alone(self._cluster.view(), self._config.join)
+            why = why_alone(self.cluster.view(), self.config.join)
             return Refused("This temporary node could not join a farm.", remedy=why)
         try:
             async with FarmClient(manager.url) as farm:
-                reach = await farm.reach(port)
-                if reach["reached"] or (await farm.reach(port))["reached"]:
+                check = partial(farm.call, routes.CHECK_REACHABILITY, query={"port": port})
+                if (reach := await check()).reached or (await check()).reached:
                     return None
         except FarmError as error:  # the manager may just change
             log.info("it is unknown whether the farm can reach this node: %s", error)
             return None
         return Refused(
-            f"The farm cannot connect to this machine at {reach['address']}, port {port} "
-            f"({reach['why']}), so it could not fetch any frames.",
+            f"The farm cannot connect to this machine at {reach.address}, port {port} "
+            f"({reach.why}), so it could not fetch any frames.",
             remedy="Open this port to the farm's machines. A container needs the host's network, "
             "or the same port on the host.",
         )
 
     async def _watch_provider(self) -> None:
-        await wait_for_warning(self._config.warning_url)
+        await wait_for_warning(self.config.warning_url)
         self._leave("the provider has announced the end of this machine")
 
     async def _watch_work(self) -> None:
@@ -119,27 +129,31 @@ class TemporaryNode:
                 starts_until_s = clock.steady_s()
             is_busy = self._had_task or any(map(self._is_at_work, self._own_workers()))
             self._had_task = False
-            has_manager = self._cluster.manager() is not None
+            has_manager = self.cluster.manager() is not None
             reason = watch.reason_to_leave(
                 clock.steady_s(), is_busy=is_busy or is_starting, has_manager=has_manager
             )
         self._leave(reason)
 
     def _own_workers(self) -> list[Worker]:
-        return [one for one in self._live_state.workers.values() if one.node == self._node]
+        return [one for one in self.live_state.workers.values() if one.node == self.node]
 
     def _is_at_work(self, worker: Worker) -> bool:
-        present = self._live_state.availability.get(worker.id)
+        present = self.live_state.availability.get(worker.id)
         repeats_frame = present is not None and present.second_attempt is not None
-        return repeats_frame or bool(self._live_state.holds.leases_of(worker.id))
+        return repeats_frame or bool(self.live_state.holds.leases_of(worker.id))
 
-    async def leave(self, stop_worker: Callable[[], Awaitable[None]]) -> None:
+    async def stop(self) -> None:
         """Stop rendering, and stay while permanent machines copy the results that they lack."""
         self._is_ending = True
-        if not self.has_worker:
-            return
-        await stop_worker()
-        if await self._cluster.wait_for_manager(_SIGN_OFF_S) is None:
+        if self.has_worker:
+            await self.worker.stop()
+            await self._hand_over_results()
+        if self._task is not None:
+            self._task.cancel()
+
+    async def _hand_over_results(self) -> None:
+        if await self.cluster.wait_for_manager(_SIGN_OFF_S) is None:
             return
         with suppress(TimeoutError):  # the worker's last results come before its sign-off
             async with asyncio.timeout(_SIGN_OFF_S):
@@ -160,21 +174,13 @@ class TemporaryNode:
 
     async def _results_only_here(self) -> int:
         """Return the number of tasks with undelivered results that no permanent machine has."""
-        permanent = {one.id for one in self._cluster.nodes() if not one.temporary}
+        permanent = {one.id for one in self.cluster.nodes() if not one.temporary}
         count = 0
-        async for page in self._files.undelivered_pages():
+        async for page in self.files.undelivered_pages():
             count += sum(
-                self._node in one.holders and permanent.isdisjoint(one.holders) for one in page
+                self.node in one.holders and permanent.isdisjoint(one.holders) for one in page
             )
         return count
-
-
-# --- Waits until a provider announces the end of this machine at an address that a person named.
-
-INTERVAL_S: Final = 2.0  # Google's warning comes 30 seconds before the end
-_TIMEOUT_S: Final = 3.0
-_READ_BYTES: Final = 4096
-_EXPECTED: Final = (HTTPStatus.OK, HTTPStatus.NO_CONTENT, HTTPStatus.NOT_FOUND)
 
 
 async def wait_for_warning(url: str) -> None:
@@ -199,7 +205,7 @@ async def wait_for_warning(url: str) -> None:
             if problem and problem != logged:
                 logged = problem
                 log.warning("the provider's warnings cannot be read at %s: %s", url, problem)
-            await asyncio.sleep(INTERVAL_S)
+            await asyncio.sleep(WARNING_INTERVAL_S)
 
 
 async def _amazon_token(session: aiohttp.ClientSession, url: URL) -> str:

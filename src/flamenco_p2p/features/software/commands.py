@@ -10,14 +10,12 @@ import click
 
 from flamenco_p2p import clock
 from flamenco_p2p.cli.farm_requests import AnyJson, call_farm, farm_options
-from flamenco_p2p.cli.output import print_json, print_line, print_note
+from flamenco_p2p.cli.output import print_json, print_line, print_note, wants_json
 from flamenco_p2p.cli.tables import print_table
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import (
-    NODE_LOG,
-    FarmError,
-    TemporarilyUnavailable,
-)
+from flamenco_p2p.farm.errors import NODE_LOG, FarmError, TemporarilyUnavailable
+from flamenco_p2p.features.software.records import FarmUpdate, MachineUpdate
 
 LOOK_EVERY_S: Final = 1.0
 AWAY_LIMIT_S: Final = 300.0  # the node that is asked restarts, too
@@ -26,83 +24,82 @@ CALM_LOOKS: Final = 3  # a node that has just started knows only some machines
 
 @click.command()
 @farm_options
-def versions(*, as_json: bool) -> None:
+def versions() -> None:
     """List each machine's version of this program, and what it has copied from others."""
-    report = call_farm(FarmClient.farm_update)
-    _print_report(report, as_json=as_json)
+    _print_report(call_farm(FarmClient.farm_update))
 
 
 @click.command()
 @click.option("--from", "source", metavar="MACHINE", help="Take the version of this machine.")
 @click.option("--wait", is_flag=True, help="Show the progress until all machines are done.")
-@click.option("--cancel", is_flag=True, help="Let no further machine begin the update.")
+@click.option("--cancel", is_flag=True, help="Stop the update before the next machine.")
 @farm_options
-def update(*, source: str | None, wait: bool, cancel: bool, as_json: bool) -> None:
+def update(*, source: str | None, wait: bool, cancel: bool) -> None:
     """Update all machines to the newest version that one of them has.
 
     They copy it from there, and restart one after the other, each between two tasks. A machine on
-    which the new version fails goes back to its former one, and the update stops. With --wait, the
+    which the new version fails rolls back to its former one, and the update stops. With --wait, the
     exit status is then 1.
     """
     if cancel and (source or wait):
         raise click.UsageError("Use --cancel without --from and --wait.")
     if cancel:
         call_farm(FarmClient.cancel_update)
-    report = call_farm(FarmClient.farm_update)
-    if not cancel and (source or report["offer"]):
-        report = call_farm(FarmClient.start_update, source or "")
-    if wait and report["is_running"]:
-        report = call_farm(_follow, report)
-    _print_report(report, as_json=as_json)
-    if any(one["state"] == "failed" for one in report["machines"]) and not cancel:
+    answer = call_farm(FarmClient.farm_update)
+    if not cancel and (source or as_record(answer, FarmUpdate).offer):
+        answer = call_farm(FarmClient.start_update, source or "")
+    if wait and as_record(answer, FarmUpdate).is_running:
+        answer = call_farm(_follow, answer)
+    report = _print_report(answer)
+    if any(one.state == "failed" for one in report.machines) and not cancel:
         click.get_current_context().exit(1)
 
 
-async def _follow(farm: FarmClient, report: AnyJson) -> AnyJson:
+async def _follow(farm: FarmClient, answer: AnyJson) -> AnyJson:
     """Print each step of the update; return its end."""
-    print_note(f"{report['headline']} Ctrl+C ends only this display.")
+    report = as_record(answer, FarmUpdate)
+    print_note(f"{report.headline} Ctrl+C ends only this display.")
     said: dict[str, str] = {}
     answered_s, calm = clock.steady_s(), 0.0
     while calm < CALM_LOOKS:
-        for one in report["machines"]:
-            is_news = one["node"] in said or one["state"] == "updating"
-            if is_news and one["state"] != "off" and said.get(one["node"]) != one["text"]:
-                said[one["node"]] = one["text"]
+        for one in report.machines:
+            is_news = one.node in said or one.state == "updating"
+            if is_news and one.state != "off" and said.get(one.node) != one.text:
+                said[one.node] = one.text
                 print_note(_sentence(one))
         await asyncio.sleep(LOOK_EVERY_S)
         with suppress(FarmError):
-            report, answered_s = await farm.farm_update(), clock.steady_s()
-            is_away = any(
-                one["state"] == "off" and one["node"] in said for one in report["machines"]
-            )
-            calm = 0 if report["is_running"] else calm + (0.1 if is_away else 1)
+            answer, answered_s = await farm.farm_update(), clock.steady_s()
+            report = as_record(answer, FarmUpdate)
+            is_away = any(one.state == "off" and one.node in said for one in report.machines)
+            calm = 0 if report.is_running else calm + (0.1 if is_away else 1)
         if clock.steady_s() - answered_s > AWAY_LIMIT_S:
             raise TemporarilyUnavailable(
                 "The node does not answer any more.",
                 remedy="Start it again with `flamenco-p2p`. If it has crashed, the reason is at "
                 f"the end of {NODE_LOG}.",
             )
+    return answer
+
+
+def _print_report(answer: AnyJson) -> FarmUpdate:
+    report = as_record(answer, FarmUpdate)
+    if wants_json():
+        print_json(answer)
+        return report
+    machines = report.machines
+    rows = [(one.name, one.version, one.state, ", ".join(one.copies)) for one in machines]
+    print_table(("Machine", "Version", "Update", "Copied from others"), rows, "No machines.")
+    for one in machines:
+        if one.state in ("updating", "failed", "by-hand"):
+            print_line(_sentence(one))
+        for note in one.notes:
+            print_line(note)
+    print_line(report.headline)
+    if report.offer:
+        print_line(f"{report.offer}: `flamenco-p2p update`")
     return report
 
 
-def _print_report(report: AnyJson, *, as_json: bool) -> None:
-    if as_json:
-        print_json(report)
-        return
-    machines = report["machines"]
-    rows = [
-        (one["name"], one["version"], one["state"], ", ".join(one["copies"])) for one in machines
-    ]
-    print_table(("Machine", "Version", "Update", "Copied from others"), rows, "No machines.")
-    for one in machines:
-        if one["state"] in ("updating", "failed", "by-hand"):
-            print_line(_sentence(one))
-        for note in one["notes"]:
-            print_line(note)
-    print_line(report["headline"])
-    if report["offer"]:
-        print_line(f"{report['offer']}: `flamenco-p2p update`")
-
-
-def _sentence(machine: AnyJson) -> str:
-    return f"{machine['name']} {machine['text'].removesuffix('.')}."
+def _sentence(machine: MachineUpdate) -> str:
+    return f"{machine.name} {machine.text.removesuffix('.')}."

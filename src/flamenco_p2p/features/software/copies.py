@@ -21,17 +21,11 @@ from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import UseSetting, Worker
+from flamenco_p2p.features.software import rules
 from flamenco_p2p.features.software.context import SoftwareContext
 from flamenco_p2p.features.software.copy_folder import CopyFolder, LocalProgram, this_system
 from flamenco_p2p.features.software.offers import FolderCopies, Offers
 from flamenco_p2p.features.software.records import MorePrograms, PortableProgram, is_inside
-from flamenco_p2p.features.software.rules import (
-    NOEXEC_REMEDY,
-    best_offer,
-    fits,
-    jobs_for,
-    lacks_blender,
-)
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.system.errors import forbids_programs
 
@@ -135,15 +129,20 @@ class Copies:
         if (service := context.worker()) is None or service.config.use == UseSetting.NEVER:
             return
         awake = [one for one in context.own_workers() if one.status is WorkerStatus.AWAKE]
-        jobs = jobs_for(awake[0], context.live_state.jobs.values()) if awake else []
+        jobs = rules.jobs_for(awake[0], context.live_state.jobs.values()) if awake else []
         await self._discard_damaged(service, is_needed=bool(jobs))
         await self._note_use(jobs)
         if not context.settings.now.copy_programs:
             return
         task_types, known = service.config.task_types, service.found_programs
         renders = BLENDER_TASK_TYPE in task_types
-        named = await self._missing_named_blender() if renders else ""  # before any job fails
-        lacking = self._lacking(awake[0], jobs) if jobs and renders else []
+        copied = [one.program for one in self._copies]  # the farm learns of them between two tasks
+        named = context.named_blender() if renders else ""  # copied before any job fails
+        is_copied = any(one.origin == named for one in copied)
+        if named and (is_copied or await asyncio.to_thread(os.path.exists, named)):
+            named = ""
+        lacking = [job for job in jobs if renders and rules.lacks_blender(job, awake[0])]
+        lacking = [job for job in lacking if not any(rules.fits(job, one) for one in copied)]
         self._lacks_blender = bool(lacking)
         lacks_ffmpeg = bool(jobs and known and known.ffmpeg is None and "ffmpeg" in task_types)
         if await self._use_own_blender(service, lacking):
@@ -154,7 +153,7 @@ class Copies:
         offered = await self._ask_neighbours()
         wanted = [
             *(one for one in offered if one.origin == named and one.kind == "blender"),
-            *filter(None, (best_offer(job, self._new(offered)) for job in lacking)),
+            *filter(None, (rules.best_offer(job, self._new(offered)) for job in lacking)),
             *(one for one in self._new(offered) if one.kind == "ffmpeg" and lacks_ffmpeg),
         ]
         if wanted:
@@ -195,21 +194,6 @@ class Copies:
         ]
         return source in failed or len(failed) >= MAX_FAILED_SOURCES
 
-    def _lacking(self, worker: Worker, jobs: Sequence[Job]) -> list[Job]:
-        """Return the jobs without a Blender here; the farm learns of a copy between two tasks."""
-        return [
-            job
-            for job in jobs
-            if lacks_blender(job, worker) and not any(fits(job, c.program) for c in self._copies)
-        ]
-
-    async def _missing_named_blender(self) -> str:
-        """Return the path in the variable `{blender}` if this machine has nothing there."""
-        path = self._context.named_blender()
-        if not path or any(one.program.origin == path for one in self._copies):
-            return ""
-        return "" if await asyncio.to_thread(os.path.exists, path) else path
-
     def _may_ask(self, needs: object) -> bool:
         """Return whether to ask the neighbours: after a change, else more and more rarely."""
         context, now_s = self._context, clock.steady_s()
@@ -229,7 +213,9 @@ class Copies:
     async def _use_own_blender(self, service: WorkerService, jobs: Sequence[Job]) -> bool:
         """Give the worker a Blender that was put on this machine while it ran, if one helps."""
         for one in await self._offers.own_programs() if jobs else ():
-            if one.program.id not in self._found_later and any(fits(j, one.program) for j in jobs):
+            if one.program.id not in self._found_later and any(
+                rules.fits(j, one.program) for j in jobs
+            ):
                 self._found_later[one.program.id] = one.path
                 await service.use_programs(self._more_programs())
                 return True
@@ -291,7 +277,7 @@ class Copies:
             raise DoesNotRun(
                 f"No program can run in its data folder {context.data_dir}, as that disk is "
                 "mounted with noexec.",
-                remedy=NOEXEC_REMEDY,
+                remedy=rules.NOEXEC_REMEDY,
             )
         log.info("copying %s from %s", title, source.name)
         show(0)
@@ -311,7 +297,7 @@ class Copies:
         for copy in self._copies:
             program, now_s = copy.program, clock.steady_s()
             if now_s - self._used_s.get(program.id, float("-inf")) > NOTE_USE_EVERY_S and (
-                program.kind == "ffmpeg" or any(fits(job, program) for job in jobs)
+                program.kind == "ffmpeg" or any(rules.fits(job, program) for job in jobs)
             ):
                 self._used_s[program.id] = now_s
                 with suppress(OSError):

@@ -18,24 +18,24 @@ import msgspec
 from flamenco_p2p import clock
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import Refused, TooLarge
-from flamenco_p2p.features.software.records import (
-    FolderListing,
-    ListedFile,
-    PortableProgram,
-    decode_listing,
-    encode_listing,
-    is_inside,
-)
+from flamenco_p2p.features.software import records
+from flamenco_p2p.features.software.records import FolderListing, PortableProgram
 from flamenco_p2p.files.blobs.staging import has_integrity_mark, sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.system import disk
-from flamenco_p2p.system.disk import real_path, write_atomically
 
 KEPT_UNUSED_S: Final = 30 * 86_400
 _DESCRIPTION: Final = "program.json"
 _LISTING: Final = "listing"
 _NAMES: Final = ("blender-*", "ffmpeg-*")
+
+_PROCESSORS: Final = {"amd64": "x86_64", "aarch64": "arm64"}
+
+MAX_FILES: Final = 100_000
+MAX_BYTES: Final = 16 * 1024**3
+_EXECUTABLE: Final = stat.S_IXUSR | stat.S_IXGRP | stat.S_IXOTH
+_NOT_OF_PROGRAMS: Final = ("__pycache__", ".git")
 
 
 class CopyFolder:
@@ -61,22 +61,21 @@ class CopyFolder:
         return found
 
     def blenders(self) -> tuple[str, ...]:
-        """Return the paths of the Blenders."""
         return tuple(one.path for one in self.programs() if one.program.kind == "blender")
 
     def save_listing(self, copy: LocalProgram, listing: FolderListing) -> None:
         """Note with which files a copy has arrived. Raises `OSError`."""
-        write_atomically(copy.folder.parent / _LISTING, encode_listing(listing))
+        disk.write_atomically(copy.folder.parent / _LISTING, records.encode_listing(listing))
 
     def is_whole(self, copy: LocalProgram) -> bool:
         """Return whether a copy still has the files with which it has arrived."""
         with suppress(OSError, Refused):
-            listing = decode_listing((copy.folder.parent / _LISTING).read_bytes())
+            listing = records.decode_listing((copy.folder.parent / _LISTING).read_bytes())
             has_links = all((copy.folder / one).is_symlink() for one in listing.links)
             return has_links and all(self._is_intact(copy.folder, one) for one in listing.files)
         return False
 
-    def _is_intact(self, folder: Path, file: ListedFile) -> bool:
+    def _is_intact(self, folder: Path, file: records.ListedFile) -> bool:
         status = (place := folder / file.path).stat()
         if status.st_size != file.blob.size or (
             file.is_executable and not os.access(place, os.X_OK)
@@ -90,8 +89,8 @@ class CopyFolder:
         return True
 
     def keep(self, copy: LocalProgram) -> None:
-        """Let a checked copy count, or note that it is in use. Raises `OSError`."""
-        write_atomically(copy.folder.parent / _DESCRIPTION, msgspec.json.encode(copy.program))
+        """Mark a checked copy as complete, or as recently used. Raises `OSError`."""
+        disk.write_atomically(copy.folder.parent / _DESCRIPTION, msgspec.json.encode(copy.program))
 
     def delete(self, copy: LocalProgram) -> None:
         """Delete a copy, also an incomplete one."""
@@ -110,11 +109,6 @@ def _delete(folder: Path) -> None:
     with suppress(OSError):
         (folder / _DESCRIPTION).unlink()
     delete_folder(str(folder))
-
-
-# --- A portable program on this machine, and the machines on which it runs.
-
-_PROCESSORS: Final = {"amd64": "x86_64", "aarch64": "arm64"}
 
 
 class LocalProgram(NamedTuple):
@@ -141,14 +135,6 @@ def this_system() -> str:
     return f"{os_name()}-{_PROCESSORS.get(processor, processor)}"
 
 
-# --- Find the files of a program's folder, and make such a folder from blobs. All functions block.
-
-MAX_FILES: Final = 100_000
-MAX_BYTES: Final = 16 * 1024**3
-_EXECUTABLE: Final = stat.S_IXUSR | stat.S_IXGRP | stat.S_IXOTH
-_NOT_OF_PROGRAMS: Final = ("__pycache__", ".git")
-
-
 class FoundFile(NamedTuple):
     """A file. `path`: in its folder, with slashes; `place`: on this machine."""
 
@@ -173,7 +159,7 @@ def find_files(folder: Path, leave_out: Collection[str] = ()) -> FoundFolder:
     home folder. Raises `OSError`, `TooLarge`.
     """
     found, size, count = FoundFolder([], {}, []), 0, 0
-    folder, home = real_path(folder), real_path(Path.home())
+    folder, home = disk.real_path(folder), disk.real_path(Path.home())
     folders: list[tuple[Path, tuple[Path, ...]]] = [(folder, (home, folder))]
     while folders:
         parent, around = folders.pop()
@@ -182,9 +168,10 @@ def find_files(folder: Path, leave_out: Collection[str] = ()) -> FoundFolder:
             found.folders.append(parent.relative_to(folder).as_posix())
         for place in places:
             path = place.relative_to(folder).as_posix()
-            if place.name in _NOT_OF_PROGRAMS or path in leave_out or not _can_be_listed(path):
+            can_be_listed = path.isprintable() and records.is_inside(path)
+            if place.name in _NOT_OF_PROGRAMS or path in leave_out or not can_be_listed:
                 continue
-            target = real_path(place)
+            target = disk.real_path(place)
             if target != place and folder in target.parents:
                 found.links[path] = Path(os.path.relpath(target, place.parent)).as_posix()
             elif place.is_file():
@@ -205,10 +192,6 @@ def find_file(place: Path, path: str) -> FoundFile:
     """Return a file that gets this path in a folder. Raises `OSError`."""
     status = place.stat()
     return FoundFile(path, str(place), status.st_size, bool(status.st_mode & _EXECUTABLE))
-
-
-def _can_be_listed(path: str) -> bool:
-    return path.isprintable() and is_inside(path)
 
 
 def lay_out(blobs: BlobStore, listing: FolderListing, folder: Path, *, as_links: bool) -> None:

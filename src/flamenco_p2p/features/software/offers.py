@@ -1,10 +1,14 @@
-"""Give this machine's programs to the other machines."""
+"""Offer this machine's programs to the others, and fetch theirs.
+
+A program's files are stored as blobs, with a listing. So they travel like the files of a job:
+checked by their digests, from all machines that have them, and only if they are missing.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
@@ -13,7 +17,7 @@ from typing import Final
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import Conflict, FarmError
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.features.software import updates
+from flamenco_p2p.features.software import records, updates
 from flamenco_p2p.features.software.context import SoftwareContext
 from flamenco_p2p.features.software.copy_folder import (
     CopyFolder,
@@ -21,13 +25,7 @@ from flamenco_p2p.features.software.copy_folder import (
     LocalProgram,
     lay_out,
 )
-from flamenco_p2p.features.software.records import (
-    FolderListing,
-    ListedFile,
-    Storing,
-    decode_listing,
-    encode_listing,
-)
+from flamenco_p2p.features.software.records import FolderListing, ListedFile, Storing
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
 
@@ -37,6 +35,9 @@ SEARCH_KEPT_S: Final = 10.0
 PROBLEMS_SHOWN_S: Final = 120.0  # machines that lack a Blender ask more often
 LISTING_KEPT_S: Final = 45.0  # afterwards, the disk cache may delete the blobs
 ANSWER_WITHIN_S: Final = 5.0  # the other node gives up on a silent one
+
+FILES_AT_ONCE: Final = 32  # a node that stops waits for so many
+IDLE_TIMEOUT_S: Final = 20.0
 
 
 class Offers:
@@ -101,7 +102,13 @@ class Offers:
         """Store the programs that others ask for, each once for all of them, until cancelled."""
         while True:
             program = await self._wanted.get()
-            stored = await _outcome(self._store(program))
+            try:
+                stored = Storing(*await self._store(program))
+            except FarmError as error:
+                stored = Storing(problem=f"On the other machine: {error}")
+            except OSError as error:
+                problem = f"The other machine cannot read {error.filename}: {error.strerror}."
+                stored = Storing(problem=problem)
             self._listings[program].set_result(stored)
             kept_s = 1.0 if stored.problem else LISTING_KEPT_S
             asyncio.get_running_loop().call_later(kept_s, self._listings.pop, program)
@@ -115,25 +122,6 @@ class Offers:
                 log.info("preparing %s in %s for other machines", one.program.title, one.folder)
                 return await self._folders.store(await asyncio.to_thread(one.files))
         raise Conflict("The other machine does not have this program any more.")
-
-
-async def _outcome(storing: Awaitable[Blob]) -> Storing:
-    try:
-        blob = await storing
-    except FarmError as error:
-        return Storing(problem=f"On the other machine: {error}")
-    except OSError as error:
-        return Storing(problem=f"The other machine cannot read {error.filename}: {error.strerror}.")
-    return Storing(blob.sha, blob.size)
-
-
-# --- Copy the folder of a program from one machine to another.
-# The machine that has it stores its files as blobs, with a listing. So they travel like the files
-# of a job: checked by their digests, from all machines that have them, and only if they are
-# missing.
-
-FILES_AT_ONCE: Final = 32  # a node that stops waits for so many
-IDLE_TIMEOUT_S: Final = 20.0
 
 
 class FolderCopies:
@@ -157,7 +145,7 @@ class FolderCopies:
                     for one, blob in zip(some, blobs, strict=True)
                 ]
             return await self._put(
-                encode_listing(FolderListing(files, folder.links, folder.folders))
+                records.encode_listing(FolderListing(files, folder.links, folder.folders))
             )
 
     async def store_contents(self, contents: Mapping[str, bytes]) -> Blob:
@@ -165,7 +153,7 @@ class FolderCopies:
         with self._disk_cache.keep_incoming():
             await self._make_room(sum(map(len, contents.values())))
             files = [ListedFile(path, await self._put(each)) for path, each in contents.items()]
-            return await self._put(encode_listing(FolderListing(files)))
+            return await self._put(records.encode_listing(FolderListing(files)))
 
     async def fetch(
         self,
@@ -182,7 +170,7 @@ class FolderCopies:
         with self._disk_cache.keep_incoming():
             await self._downloader.fetch([listed], idle_timeout_s=IDLE_TIMEOUT_S)
             content = await self._blobs.in_thread(self._blobs.read, listed, 0, listed.size)
-            listing = decode_listing(content)
+            listing = records.decode_listing(content)
             blobs = {one.blob for one in listing.files if one.blob.size}
             total = sum(blob.size for blob in blobs)
             left = await asyncio.to_thread(

@@ -19,6 +19,8 @@ VersionText = Annotated[str, Meta(pattern=r"^[0-9][0-9A-Za-z.+]{0,40}\Z")]
 
 UpdateState = Literal["current", "outdated", "waiting", "updating", "failed", "by-hand", "off"]
 
+MAX_LISTING_BYTES: Final = 64 * 1024 * 1024
+
 
 class PortableProgram(Struct, frozen=True, kw_only=True):
     """A Blender or FFmpeg that runs from any folder, on machines with the same `system`.
@@ -79,7 +81,7 @@ class UpdateStep(StrEnum):
     COPYING = "copying"
     FINISHING = "finishing"  # its running task
     STARTING = "starting"
-    ON_TRIAL = "on-trial"
+    CANARY = "on-trial"
 
 
 class UpdateFailure(Struct, frozen=True, kw_only=True):
@@ -164,9 +166,6 @@ class UpdateRequest(Struct, frozen=True, kw_only=True):
     source: str = ""
 
 
-MAX_LISTING_BYTES: Final = 64 * 1024 * 1024
-
-
 class ListedFile(Struct, frozen=True, array_like=True):
     """A file by its path in the folder, with slashes."""
 
@@ -198,7 +197,6 @@ class PortablePrograms(Struct, frozen=True):
 
 
 def encode_listing(listing: FolderListing) -> bytes:
-    """Return the content of a listing's blob."""
     return msgspec.msgpack.encode(listing)
 
 

@@ -1,8 +1,8 @@
 """Decide which machine is updated next and which Blender it copies, and report the progress.
 
-Machines go one by one: idle ones first, the manager last. The first one passes its whole trial
-before the second begins; each of the others only has to be back in the farm. If one goes back to
-its former version, the update stops.
+Machines go one by one: idle ones first, the manager last. The first one passes its whole canary
+period before the second begins; each of the others only has to be back in the farm. If one rolls
+back, the update stops.
 """
 
 from __future__ import annotations
@@ -20,16 +20,8 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.text import count_noun, join_names
 from flamenco_p2p.farm.workers import InstalledBlender, Worker
-from flamenco_p2p.features.software.records import (
-    Build,
-    FarmUpdate,
-    MachineSoftware,
-    MachineUpdate,
-    PortableProgram,
-    UpdateFailure,
-    UpdateState,
-    UpdateStep,
-)
+from flamenco_p2p.features.software import records
+from flamenco_p2p.features.software.records import Build, MachineSoftware, MachineUpdate, UpdateStep
 from flamenco_p2p.rules.jobs.blender_needs import blender_fits, platform_fits
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable, job_sort_key, opens_file
 
@@ -37,6 +29,21 @@ STOPPED: Final = "stopped"
 """The setting `update_to` after an update that was cancelled or has failed."""
 
 _WISH: Final = re.compile(r"(\S+) ([0-9a-f]{16}) ([0-9]{1,18}) ([0-9]{1,6})( chosen)?")
+
+_REQUIREMENT: Final = re.compile(r"\s*([A-Za-z0-9._-]*)(?:\[.*\])?([^;]*)(?:;(.*))?")
+_PLATFORM: Final = re.compile(r"\s*sys_platform == ['\"](\w+)['\"]\s*")
+
+_STEPS: Final = {
+    UpdateStep.COPYING: "copies and checks the new version",
+    UpdateStep.FINISHING: "finishes its frames, then restarts",
+    UpdateStep.STARTING: "starts the new version",
+    UpdateStep.CANARY: "runs the new version as a canary",
+}
+
+NOEXEC_REMEDY = (
+    "Mount that disk with `exec`, or move the data folder to another disk (--data-dir), and "
+    "restart the node; or install Blender on that machine."
+)
 
 
 class Wish(NamedTuple):
@@ -79,7 +86,7 @@ def newest_build(machines: Iterable[MachineSoftware]) -> Build | None:
 
 
 def holders(build: str, machines: Iterable[MachineSoftware]) -> list[MachineSoftware]:
-    """Return the machines that run a build, and have passed its trial if there was one."""
+    """Return the machines that run a build, and no longer as a canary."""
     return [
         one
         for one in machines
@@ -99,7 +106,7 @@ def needs(machine: MachineSoftware, build: Build, *, is_chosen: bool) -> bool:
     return rank(machine.build) < rank(build) or (is_chosen and rank(machine.build) == rank(build))
 
 
-def failure_of(machine: MachineSoftware, build: str) -> UpdateFailure | None:
+def failure_of(machine: MachineSoftware, build: str) -> records.UpdateFailure | None:
     """Return why a machine did not get a build when it last tried."""
     return machine.failure if machine.failure and machine.failure.build == build else None
 
@@ -139,7 +146,7 @@ def next_machine(
     """
     steps = {one.step for one in machines} - {UpdateStep.NONE}
     if len(holders(wish.build, machines)) > wish.proven:
-        steps.discard(UpdateStep.ON_TRIAL)
+        steps.discard(UpdateStep.CANARY)
     if steps:
         return None
 
@@ -150,18 +157,12 @@ def next_machine(
     return min(waiting_machines(wish, machines), key=order, default=None)
 
 
-# --- Find what a new version of this program needs and an installation lacks.
-
-_REQUIREMENT: Final = re.compile(r"\s*([A-Za-z0-9._-]*)(?:\[.*\])?([^;]*)(?:;(.*))?")
-_PLATFORM: Final = re.compile(r"\s*sys_platform == ['\"](\w+)['\"]\s*")
-
-
 def unmet(
     requirements: Iterable[str], installed: Callable[[str], str | None], platform: str
 ) -> list[str]:
     """Return the requirements, such as "click>=8.1", whose library is missing, too old or too new.
 
-    `installed` returns the version of a library. Extras and other conditions are left to the trial.
+    `installed` returns the version of a library. Extras and other conditions are not checked.
     """
     lacking = []
     for requirement in requirements:
@@ -188,19 +189,9 @@ def _is_within(version: tuple[int, ...], limits: str) -> bool:
     )
 
 
-# --- Say which versions the machines have, and how far their update is.
-
-_STEPS: Final = {
-    UpdateStep.COPYING: "copies and checks the new version",
-    UpdateStep.FINISHING: "finishes its frames, then restarts",
-    UpdateStep.STARTING: "starts the new version",
-    UpdateStep.ON_TRIAL: "runs the new version on trial",
-}
-
-
 def farm_update(
     machines: Sequence[MachineSoftware], off: Sequence[NodeView], wish: Wish | None
-) -> FarmUpdate:
+) -> records.FarmUpdate:
     """Return the state of the farm's update. `machines`: those that are on; at least one."""
     waiting = [] if wish is None else waiting_machines(wish, machines)
     is_running = bool(waiting) or any(one.step for one in machines)
@@ -222,7 +213,7 @@ def farm_update(
     headline = _headline(rows, version, is_running=is_running)
     if build and newest and rank(newest) > rank(build):
         headline += f" For the newer {_title(newest, builds)}, update again when this has ended."
-    return FarmUpdate(
+    return records.FarmUpdate(
         headline=headline,
         version=version,
         offer=offer if possible and not is_running else "",
@@ -246,7 +237,7 @@ def _row(
     machine: MachineSoftware, build: Build | None, builds: set[Build], *, waits: bool
 ) -> MachineUpdate:
     failure = None if build is None else failure_of(machine, build.id)
-    state: UpdateState
+    state: records.UpdateState
     if machine.step:
         state, text = "updating", _STEPS[machine.step]
     elif waits:
@@ -289,14 +280,6 @@ def _headline(rows: Sequence[MachineUpdate], version: str, *, is_running: bool) 
     return f"All machines{' that are on' if names('off') else ''} have version {version}."
 
 
-# --- Decide for which jobs a machine lacks a Blender, and which one of a neighbour it copies.
-
-NOEXEC_REMEDY = (
-    "Mount that disk with `exec`, or move the data folder to another disk (--data-dir), and "
-    "restart the node; or install Blender on that machine."
-)
-
-
 def jobs_for(worker: Worker, jobs: Iterable[Job]) -> list[Job]:
     """Return the waiting jobs that a worker could render with the right Blender, in their order."""
     suitable = (
@@ -325,7 +308,9 @@ def lacks_blender(job: Job, worker: Worker) -> bool:
     return blender_fits(structs.replace(any_version, device=hardware), worker.blenders)
 
 
-def best_offer(job: Job, offers: Iterable[PortableProgram]) -> PortableProgram | None:
+def best_offer(
+    job: Job, offers: Iterable[records.PortableProgram]
+) -> records.PortableProgram | None:
     """Return the Blender to copy for a job: of the nearest series that fits, the newest one."""
     fitting = [one for one in offers if fits(job, one)]
     if job.spec.blender is None:  # only the newest one surely opens its file
@@ -333,7 +318,7 @@ def best_offer(job: Job, offers: Iterable[PortableProgram]) -> PortableProgram |
     return min(fitting, key=lambda one: (one.version[:2], -one.version[2], one.id), default=None)
 
 
-def fits(job: Job, program: PortableProgram) -> bool:
+def fits(job: Job, program: records.PortableProgram) -> bool:
     """Return whether a program is a Blender with the version and the features that a job needs."""
     if program.kind != "blender" or len(program.version) != 3:
         return False

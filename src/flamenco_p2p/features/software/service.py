@@ -9,6 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from flamenco_p2p import __version__
+from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.errors import NODE_LOG
 from flamenco_p2p.farm.ids import WorkerId, format_id
 from flamenco_p2p.farm.job_reports import Code, Reason, WorkerCode, WorkerEligibility
@@ -22,9 +23,13 @@ from flamenco_p2p.features.software.rules import numbers
 from flamenco_p2p.features.software.updater import Coordinator, Updater
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 
+MAX_ASKED: Final = 16  # open pages ask every few seconds
+_LACKS_PROGRAM: Final = (WorkerCode.TYPE, WorkerCode.BLENDER, WorkerCode.DEVICE)
+_ALL_LACK_IT: Final = (Code.NO_TYPE, Code.NO_BLENDER, Code.NO_DEVICE)
+
 
 class SoftwareService:
-    """Call `load` of `updater` and `copies`, then `run`."""
+    """Call `load` and `copies.load`, then `run`."""
 
     def __init__(self, context: SoftwareContext) -> None:
         self._context = context
@@ -34,8 +39,11 @@ class SoftwareService:
         self.updater = Updater(context)
         self.coordinator = Coordinator(context, self.updater, self.own_software)
 
+    async def load(self, bus: EventBus) -> None:
+        await self.updater.load()
+        bus.subscribe(self.copies.on_event)
+
     async def run(self) -> None:
-        """Run all parts until cancelled."""
         async with asyncio.TaskGroup() as group:
             for part in (self.offers, self.copies, self.updater, self.coordinator):
                 group.create_task(part.run())
@@ -81,17 +89,10 @@ class SoftwareService:
         return " ".join((f"{config.name} has no working Blender; {copying}.", *found.missing))
 
 
-# --- Add to the reasons of a waiting job what only the machines know: why they lack a program.
-
-MAX_ASKED: Final = 16  # open pages ask every few seconds
-_LACKS_PROGRAM: Final = (WorkerCode.TYPE, WorkerCode.BLENDER, WorkerCode.DEVICE)
-_ALL_LACK_IT: Final = (Code.NO_TYPE, Code.NO_BLENDER, Code.NO_DEVICE)
-
-
 async def with_causes(
     reasons: Sequence[Reason], ask: Callable[[WorkerId], Awaitable[MachineSoftware | None]]
 ) -> tuple[Reason, ...]:
-    """Return the reasons with what each machine says about itself."""
+    """Add to the reasons of a waiting job what only the machines know: why they lack a program."""
     codes = (*_LACKS_PROGRAM, WorkerCode.OFFLINE)
     workers = {one.id: one for reason in reasons for one in reason.workers if one.code in codes}
     asked = sorted(workers, key=lambda one: codes.index(workers[one].code))[:MAX_ASKED]

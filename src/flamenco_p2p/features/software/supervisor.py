@@ -1,4 +1,4 @@
-"""Run the node's new version as a child process, and go back to the former one if it fails.
+"""Run the node's new version as a child process, and roll back to the former one if it fails.
 
 The version that worked last does this, so nothing depends on the new one. It stays until the node
 ends: terminals and service managers know only this process.
@@ -24,7 +24,7 @@ from flamenco_p2p.cli.output import print_note
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.features.software import updates
 from flamenco_p2p.features.software.records import Build, UpdateFailure, UpdateOrder
-from flamenco_p2p.features.software.updates import Trial, UpdateState
+from flamenco_p2p.features.software.updates import Canary, UpdateState
 from flamenco_p2p.rules.units import describe_duration
 from flamenco_p2p.system import disk
 
@@ -36,20 +36,22 @@ MAX_STARTS: Final = 2  # the first end may have been a power failure
 _LOOK_EVERY_S: Final = 0.25
 
 
-def begin_trial(data_dir: Path, order: UpdateOrder) -> None:
+def begin_canary(data_dir: Path, order: UpdateOrder) -> None:
     """Let the next start of the node try a new version. If the disk is full, nothing changes."""
     try:
         state = updates.read_state(data_dir)
-        updates.write_state(data_dir, UpdateState(current=state.current, trial=Trial(order=order)))
+        updates.write_state(
+            data_dir, UpdateState(current=state.current, canary=Canary(order=order))
+        )
     except OSError as error:
         print_note(f"The update cannot begin: {error.strerror}.")
 
 
 def note_orderly_end(data_dir: Path) -> None:
-    """Tell the supervisor that a version on trial has ended because it was asked to."""
-    if (trial := (state := updates.read_state(data_dir)).trial) is not None:
+    """Tell the supervisor that a canary has ended because it was asked to."""
+    if (canary := (state := updates.read_state(data_dir)).canary) is not None:
         with suppress(OSError):
-            updates.write_state(data_dir, replace(state, trial=replace(trial, starts=0)))
+            updates.write_state(data_dir, replace(state, canary=replace(canary, starts=0)))
 
 
 class Supervisor:
@@ -86,10 +88,10 @@ class Supervisor:
     def _run_once(self) -> int | None:
         """Run one version; return its exit status, or None if another one follows."""
         state = updates.read_state(self._data_dir)
-        if (trial := state.trial) is not None:
-            why = self._count_start(state, trial) or self._try(trial)
+        if (canary := state.canary) is not None:
+            why = self._count_start(state, canary) or self._try(canary)
             if isinstance(why, str):
-                return self._go_back(state, trial.order, why)
+                return self._roll_back(state, canary.order, why)
             status = why
         else:
             status = self._run_current(state)
@@ -101,45 +103,52 @@ class Supervisor:
         with self._start(state.current) as child:
             return child.wait()
 
-    def _count_start(self, state: UpdateState, trial: Trial) -> str:
+    def _count_start(self, state: UpdateState, canary: Canary) -> str:
         """Return why the new version is not started again, or ""."""
-        if trial.starts >= MAX_STARTS:
+        if canary.starts >= MAX_STARTS:
             return "The node or its machine went down twice with the new version."
         try:
-            counted = replace(trial, starts=trial.starts + 1)
-            updates.write_state(self._data_dir, replace(state, trial=counted))
+            counted = replace(canary, starts=canary.starts + 1)
+            updates.write_state(self._data_dir, replace(state, canary=counted))
         except OSError as error:
             return f"The data folder cannot be written: {error.strerror}."
         return ""
 
-    def _try(self, trial: Trial) -> int | str:
-        """Run a new version; return its exit status, or why it has failed its trial."""
-        began_s, order = clock.steady_s(), trial.order
+    def _try(self, canary: Canary) -> int | str:
+        """Run a new version; return its exit status, or why it has failed as a canary."""
+        began_s, order = clock.steady_s(), canary.order
         with self._start(order.build) as child:
             while True:
                 with suppress(subprocess.TimeoutExpired):
                     child.wait(_LOOK_EVERY_S)
                 status, ran_s = child.returncode, clock.steady_s() - began_s
-                now = updates.read_state(self._data_dir).trial
+                now = updates.read_state(self._data_dir).canary
                 if now is None or now.order != order:  # passed
                     return child.wait()
                 if status is not None and (self._is_stopping or not now.starts):
                     note_orderly_end(self._data_dir)  # it cannot do so during its imports
                     return int(status)
                 if status is not None:
-                    return _crash_text(status, ran_s, has_joined=now.has_joined)
+                    how = f"signal {-status}" if status < 0 else f"exit status {status}"
+                    what = (
+                        f"crashed after {_time_text(ran_s)}" if now.has_joined else "did not start"
+                    )
+                    return f"The new version {what} ({how})."
                 if why := self._overdue(now, ran_s):
-                    _end(child)
+                    child.terminate()
+                    with suppress(subprocess.TimeoutExpired):
+                        child.wait(STOP_LIMIT_S)
+                    child.kill()  # unless it has ended
                     return why
 
-    def _overdue(self, trial: Trial, ran_s: float) -> str:
-        if not trial.has_joined and ran_s > self._join_limit_s:
+    def _overdue(self, canary: Canary, ran_s: float) -> str:
+        if not canary.has_joined and ran_s > self._join_limit_s:
             return f"The new version was not back in the farm after {_time_text(ran_s)}."
-        if ran_s > trial.order.trial_s + 2 * self._join_limit_s:
+        if ran_s > canary.order.trial_s + 2 * self._join_limit_s:
             return "The new version stopped responding."
         return ""
 
-    def _go_back(self, state: UpdateState, order: UpdateOrder, why: str) -> int | None:
+    def _roll_back(self, state: UpdateState, order: UpdateOrder, why: str) -> int | None:
         print_note(f"{why} This machine goes back to its former version.")
         failure = UpdateFailure(
             build=order.build.id, attempt=order.attempt, why=why, went_back=True
@@ -151,7 +160,7 @@ class Supervisor:
             with suppress(OSError):
                 folder = updates.build_folder(self._data_dir, order.build)
                 (folder / updates.PACKAGE.name / "__init__.py").unlink()
-            if updates.read_state(self._data_dir).trial is not None:
+            if updates.read_state(self._data_dir).canary is not None:
                 return self._run_current(former)
         return None
 
@@ -180,21 +189,6 @@ def supervise(data_dir: Path, arguments: Sequence[str], signals: StopSignals) ->
 def is_supervised() -> bool:
     """Return whether a supervisor has started this process. Only the first call knows."""
     return os.environ.pop(SUPERVISED_VARIABLE, None) is not None
-
-
-def _end(child: subprocess.Popen[bytes]) -> None:
-    child.terminate()
-    try:
-        child.wait(STOP_LIMIT_S)
-    except subprocess.TimeoutExpired:
-        child.kill()
-
-
-def _crash_text(status: int, ran_s: float, *, has_joined: bool) -> str:
-    how = f"signal {-status}" if status < 0 else f"exit status {status}"
-    if has_joined:
-        return f"The new version crashed after {_time_text(ran_s)} ({how})."
-    return f"The new version did not start ({how})."
 
 
 def _time_text(seconds: float) -> str:

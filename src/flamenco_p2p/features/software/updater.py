@@ -10,6 +10,7 @@ import logging
 import sys
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -22,19 +23,10 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict, FarmError, Unknown
 from flamenco_p2p.farm.ids import RequestId, WorkerId, format_id
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.features.software import rules as rollout
-from flamenco_p2p.features.software import updates
+from flamenco_p2p.features.software import records, rules, updates
 from flamenco_p2p.features.software.context import SoftwareContext
 from flamenco_p2p.features.software.offers import FolderCopies
-from flamenco_p2p.features.software.records import (
-    Build,
-    FarmUpdate,
-    MachineSoftware,
-    UpdateFailure,
-    UpdateOrder,
-    UpdateStep,
-)
-from flamenco_p2p.features.software.rules import farm_update, unmet
+from flamenco_p2p.features.software.records import MachineSoftware, UpdateOrder, UpdateStep
 from flamenco_p2p.rules.settings.farm_settings import UPDATE_TO
 
 log = logging.getLogger(__name__)
@@ -43,6 +35,14 @@ LOOK_EVERY_S: Final = 0.5
 CHECK_WITHIN_S: Final = 120.0
 _SIGNED_ON: Final = (WorkerStatus.AWAKE, WorkerStatus.ASLEEP)
 
+COORDINATE_EVERY_S: Final = 1.0
+LOOK_AGAIN_S: Final = 300.0  # while no machine waits, comes or goes
+IDLE_S: Final = 5.0
+ANSWER_WITHIN_S: Final = 4.0
+PERSON_WAITS_S: Final = 2.0
+AWAY_LIMIT_S: Final = 240.0  # for a restart, and the way back
+TOO_OLD: Final = "Its version cannot update itself: install the new one as you installed that one."
+
 
 class Updater:
     """Call `load`, then `run`. `ready` gets the order when the node should end for its update."""
@@ -50,19 +50,19 @@ class Updater:
     def __init__(self, context: SoftwareContext) -> None:
         self._context = context
         self._orders: asyncio.Queue[UpdateOrder] = asyncio.Queue()
-        self._trial: updates.Trial | None = None
+        self._canary: updates.Canary | None = None
         self.step = UpdateStep.NONE
-        self.failure: UpdateFailure | None = None
+        self.failure: records.UpdateFailure | None = None
         self.ready: asyncio.Future[UpdateOrder] = asyncio.get_running_loop().create_future()
 
     async def load(self) -> None:
-        """Find out whether this version is on trial, or why another one has failed."""
+        """Find out whether this version is a canary, or why another one has failed."""
         data_dir = self._context.data_dir
         state = await asyncio.to_thread(updates.read_state, data_dir)
-        self.failure, trial = state.failure, state.trial
-        if trial and updates.is_running(trial.order.build):
-            self._trial = trial
-            self.step = UpdateStep.ON_TRIAL if trial.has_joined else UpdateStep.STARTING
+        self.failure, canary = state.failure, state.canary
+        if canary and updates.is_running(canary.order.build):
+            self._canary = canary
+            self.step = UpdateStep.CANARY if canary.has_joined else UpdateStep.STARTING
 
     def begin(self, order: UpdateOrder) -> None:
         """Begin an update, unless one is under way."""
@@ -71,9 +71,9 @@ class Updater:
             self._orders.put_nowait(order)
 
     async def run(self) -> None:
-        """Pass this version's trial, then prepare the next update."""
-        if self._trial is not None:
-            await self._pass_trial(self._trial)
+        """Pass the canary period, then prepare the next update."""
+        if self._canary is not None:
+            await self._pass_canary(self._canary)
         while not await self._prepare(order := await self._orders.get()):
             self.step = UpdateStep.NONE
         self.step = UpdateStep.FINISHING
@@ -90,7 +90,7 @@ class Updater:
             await self._fetch(order)
         except (FarmError, OSError) as error:
             log.warning("not updating to %s: %s", order.build.version, error)
-            self.failure = UpdateFailure(
+            self.failure = records.UpdateFailure(
                 build=order.build.id, attempt=order.attempt, why=str(error)
             )
             return False
@@ -120,21 +120,21 @@ class Updater:
         if why := await _why_not_starting(folder):
             raise Conflict(f"The new version does not start there (its output: {why}).")
 
-    async def _pass_trial(self, trial: updates.Trial) -> None:
-        while not trial.has_joined:
+    async def _pass_canary(self, canary: updates.Canary) -> None:
+        while not canary.has_joined:
             await asyncio.sleep(LOOK_EVERY_S)
             if self._has_joined():
-                trial = replace(trial, has_joined=True)
-                await self._save(trial=trial)
-        self.step = UpdateStep.ON_TRIAL
-        worker, until_s = self._context.worker(), clock.steady_s() + trial.order.trial_s
+                canary = replace(canary, has_joined=True)
+                await self._save(canary=canary)
+        self.step = UpdateStep.CANARY
+        worker, until_s = self._context.worker(), clock.steady_s() + canary.order.trial_s
         while clock.steady_s() < until_s or (worker is not None and worker.has_failed):
             if worker is not None:
                 worker.end_node_if_failed()  # a node that cannot render is as bad as none
             await asyncio.sleep(LOOK_EVERY_S)
-        await self._save(current=trial.order.build, trial=None)
+        await self._save(current=canary.order.build, canary=None)
         self.step = UpdateStep.NONE
-        log.info("version %s has passed its trial", __version__)
+        log.info("version %s has passed its canary period", __version__)
 
     def _has_joined(self) -> bool:
         """A node that reaches nobody soon manages a farm of its own, so a manager is not enough."""
@@ -165,7 +165,9 @@ def _lacking_libraries(folder: Path) -> list[str]:
         return None
 
     found = metadata.distributions(path=[str(folder)])
-    return unmet([each for one in found for each in one.requires or ()], installed, sys.platform)
+    return rules.unmet(
+        [each for one in found for each in one.requires or ()], installed, sys.platform
+    )
 
 
 async def _why_not_starting(folder: Path) -> str:
@@ -187,86 +189,74 @@ async def _why_not_starting(folder: Path) -> str:
     return lines[-1][:200] if child.returncode else ""
 
 
-# --- Lead the update of the farm while this node manages it; `features/software/rules` decides.
-# Only a person's wish is stored, as the setting `update_to`. The machines themselves know how far
-# they are, so the next manager continues where this one stops.
-
-COORDINATE_EVERY_S: Final = 1.0
-LOOK_AGAIN_S: Final = 300.0  # while no machine waits, comes or goes
-IDLE_S: Final = 5.0
-ANSWER_WITHIN_S: Final = 4.0
-PERSON_WAITS_S: Final = 2.0
-AWAY_LIMIT_S: Final = 240.0  # for a restart, and the way back
-TOO_OLD: Final = "Its version cannot update itself: install the new one as you installed that one."
-
-
+@dataclass(eq=False)
 class Coordinator:
-    """Call `run`. `own_software`: returns this machine's programs."""
+    """Leads the update of the farm while this node manages it; `rules` decides.
 
-    def __init__(
-        self,
-        context: SoftwareContext,
-        updater: Updater,
-        own_software: Callable[[], Awaitable[MachineSoftware]],
-    ) -> None:
-        self._context = context
-        self._updater = updater
-        self._own_software = own_software
+    Only a person's request is stored, as the setting `update_to`. The machines themselves know how
+    far they are, so the next manager continues where this one stops.
+    """
+
+    context: SoftwareContext
+    updater: Updater
+    own_software: Callable[[], Awaitable[MachineSoftware]]
+
+    def __post_init__(self) -> None:
         self._updating: dict[str, tuple[float, MachineSoftware]] = {}  # as they last answered
         self._wake = asyncio.Event()
 
-    async def report(self) -> FarmUpdate:
+    async def report(self) -> records.FarmUpdate:
         """Return the versions of all machines, and how far their update is."""
         machines = await self._survey()
         known = {one.node for one in machines}
-        nodes = self._context.cluster.nodes()
+        nodes = self.context.cluster.nodes()
         off = [one for one in nodes if format_id(one.id) not in known and not one.temporary]
         last = {  # a node that has restarted has not met them, but their workers are stored
             one.node: one.software.split(" ")[1]
-            for one in self._context.live_state.workers.values()
+            for one in self.context.live_state.workers.values()
             if one.software.startswith("flamenco-p2p ")
         }
         off = [replace(one, version=one.version or last.get(one.id, "")) for one in off]
-        return farm_update(machines, off, self._wish())
+        return rules.farm_update(machines, off, self._wish())
 
     async def software_of(self, worker_id: WorkerId) -> MachineSoftware | None:
         """Return the programs of a worker's machine; None if its node does not answer soon."""
-        context = self._context
+        context = self.context
         if (worker := context.live_state.workers.get(worker_id)) is None:
             return None
         if worker.node == context.node:
-            return await self._own_software()
+            return await self.own_software()
         node = next((one for one in context.neighbours() if one.id == worker.node), None)
         return None if node is None else await self._ask(node, PERSON_WAITS_S)
 
     async def start(self, source: str, request: RequestId) -> None:
         """Update all machines to the version of `source`; "": to the newest. Raises `FarmError`."""
         machines = await self._survey()
-        if (wish := self._wish()) is not None and farm_update(machines, (), wish).is_running:
+        if (wish := self._wish()) is not None and rules.farm_update(machines, (), wish).is_running:
             if not source:
                 return
             raise Conflict("An update is running.", remedy="Wait for its end, or cancel it.")
         build = _build_of(source, machines)
-        needing = [one for one in machines if rollout.needs(one, build, is_chosen=bool(source))]
+        needing = [one for one in machines if rules.needs(one, build, is_chosen=bool(source))]
         if all(one.by_hand for one in needing):
             raise Conflict(
                 f"No machine can be updated to {build.version}.",
                 remedy="`flamenco-p2p versions` shows what each one has.",
             )
         attempt = max(clock.now_ms(), 0 if wish is None else wish.attempt + 1)
-        proven = len(rollout.holders(build.id, machines))
-        wish = rollout.Wish(build.version, build.id, attempt, proven, is_chosen=bool(source))
-        await self._context.settings.change({UPDATE_TO: str(wish)}, request)
+        proven = len(rules.holders(build.id, machines))
+        wish = rules.Wish(build.version, build.id, attempt, proven, is_chosen=bool(source))
+        await self.context.settings.change({UPDATE_TO: str(wish)}, request)
         self._wake.set()
 
     async def cancel(self, request: RequestId) -> None:
-        """Let no further machine begin the update. Raises `FarmError`."""
+        """Stop the update before the next machine. Raises `FarmError`."""
         if self._wish() is not None:
-            await self._context.settings.change({UPDATE_TO: rollout.STOPPED}, request)
+            await self.context.settings.change({UPDATE_TO: rules.STOPPED}, request)
 
     async def may_raise_level(self) -> bool:
         """Return whether no machine may still go back to a version with the present tables."""
-        if not self._context.settings.now.update_to:
+        if not self.context.settings.now.update_to:
             return True
         return not any(one.step for one in await self._survey())
 
@@ -277,7 +267,7 @@ class Coordinator:
         while True:
             await clock.aligned_wait(self._wake, COORDINATE_EVERY_S if is_running else IDLE_S)
             self._wake.clear()
-            manager = self._context.cluster.manager()
+            manager = self.context.cluster.manager()
             if (wish := self._wish()) is None or manager is None or not manager.here:
                 seen, is_running = None, False
                 continue
@@ -289,12 +279,12 @@ class Coordinator:
                 except FarmError as error:
                     log.info("the update waits: %s", error)
 
-    async def _advance(self, wish: rollout.Wish) -> bool:
+    async def _advance(self, wish: rules.Wish) -> bool:
         """Take the next step, if it is due; return whether more follow."""
-        context, machines = self._context, await self._survey()
+        context, machines = self.context, await self._survey()
         if wish != self._wish():
             return True
-        if rollout.must_stop(wish, machines):
+        if rules.must_stop(wish, machines):
             log.warning("the update to %s stops, as a machine went back", wish.version)
             await self.cancel(clock.fresh_request_id())
             return False
@@ -304,8 +294,8 @@ class Coordinator:
             for w in state.workers.values()
             if w.node and state.holds.leases_of(w.id)
         }
-        if (machine := rollout.next_machine(wish, machines, own, busy)) is not None:
-            source = rollout.holders(wish.build, machines)[0]
+        if (machine := rules.next_machine(wish, machines, own, busy)) is not None:
+            source = rules.holders(wish.build, machines)[0]
             assert source.build is not None  # noqa: S101 -- it has the build
             trial_s = context.settings.now.update_trial_ms / 1000
             order = UpdateOrder(
@@ -315,7 +305,7 @@ class Coordinator:
             await self._order(machine, order)
         answered = {one.node for one in machines}
         is_complete = all(format_id(one.id) in answered for one in self._members())
-        if not is_complete or farm_update(machines, (), wish).is_running:
+        if not is_complete or rules.farm_update(machines, (), wish).is_running:
             return True
         if wish.is_chosen:  # else it would replace the next build that a person installs
             lasting = str(wish._replace(is_chosen=False))
@@ -324,22 +314,22 @@ class Coordinator:
 
     async def _order(self, machine: MachineSoftware, order: UpdateOrder) -> None:
         self._remember(replace(machine, step=UpdateStep.COPYING))  # the answer may get lost
-        if machine.node == format_id(self._context.node):
-            self._updater.begin(order)
+        if machine.node == format_id(self.context.node):
+            self.updater.begin(order)
         for node in self._members():
             if format_id(node.id) == machine.node:
-                await order_update(self._context.transfers.peers, node.url, order)
+                await order_update(self.context.transfers.peers, node.url, order)
 
     def _members(self) -> list[NodeView]:
         """Return the connected machines; temporary ones keep the version of their image."""
-        return [one for one in self._context.neighbours() if not one.temporary]
+        return [one for one in self.context.neighbours() if not one.temporary]
 
-    def _wish(self) -> rollout.Wish | None:
-        return rollout.parse_wish(self._context.settings.now.update_to)
+    def _wish(self) -> rules.Wish | None:
+        return rules.parse_wish(self.context.settings.now.update_to)
 
     async def _survey(self) -> list[MachineSoftware]:
         """Return the machines that answer, and those that are away for their update."""
-        answers = await asyncio.gather(self._own_software(), *map(self._ask, self._members()))
+        answers = await asyncio.gather(self.own_software(), *map(self._ask, self._members()))
         machines = {one.node: one for one in answers if one is not None}
         for one in machines.values():
             self._remember(one)
@@ -362,7 +352,7 @@ class Coordinator:
         with suppress(FarmError, TimeoutError):
             try:
                 async with asyncio.timeout(within_s):
-                    return await ask_for_software(self._context.transfers.peers, node.url)
+                    return await ask_for_software(self.context.transfers.peers, node.url)
             except FarmSaid as error:
                 if error.answered == Unknown.status:
                     return MachineSoftware(
@@ -372,7 +362,7 @@ class Coordinator:
         return None
 
 
-def _build_of(source: str, machines: list[MachineSoftware]) -> Build:
+def _build_of(source: str, machines: list[MachineSoftware]) -> records.Build:
     """Return the build of a machine; for "" the newest one. Raises `Unknown`, `Conflict`."""
     if source:
         machines = [one for one in machines if source in (one.name, one.node)]
@@ -380,7 +370,7 @@ def _build_of(source: str, machines: list[MachineSoftware]) -> Build:
         raise Unknown(
             f"No machine “{source[:80]}” is on.", remedy="`flamenco-p2p versions` lists them."
         )
-    if (build := rollout.newest_build(machines)) is None:
+    if (build := rules.newest_build(machines)) is None:
         raise Conflict(
             "The version cannot be copied from there now.",
             remedy="`flamenco-p2p versions` says why.",

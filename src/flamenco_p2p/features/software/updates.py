@@ -1,6 +1,6 @@
-"""The versions of this program that a node has got from other machines, and which one runs.
+"""The versions of this program on this machine: which one runs, and who may update it.
 
-They lie in the data folder, and the installed program is never changed: it hands over to the
+Updates are in the data folder, and the installed program is never changed: it hands over to the
 version that `state.json` names. Replacing this one file is the only step that changes what runs, so
 there is a working program whenever a machine is switched off. All functions block.
 
@@ -27,6 +27,7 @@ from msgspec import Struct
 from flamenco_p2p import __version__
 from flamenco_p2p.bundled_files import standalone_folder, was_replaced
 from flamenco_p2p.data_folder import FORMAT
+from flamenco_p2p.distribution.archives import wheel_contents
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.features.software.records import Build, UpdateFailure, UpdateOrder
 from flamenco_p2p.features.software.rules import numbers, package_name, rank
@@ -50,7 +51,7 @@ _READING: Final = Lock()  # else each repeated question would read all files, an
 RESTART: Final = "Its program was replaced: restart flamenco-p2p there."
 
 
-class Trial(Struct, frozen=True, kw_only=True):
+class Canary(Struct, frozen=True, kw_only=True):
     """A new version that has to prove itself.
 
     `starts`: how often it was started since it last stopped in good order.
@@ -62,13 +63,13 @@ class Trial(Struct, frozen=True, kw_only=True):
 
 
 class UpdateState(Struct, frozen=True, kw_only=True):
-    """`current`: the version that has passed its trial; None: the installed one.
+    """`current`: the version that has passed its canary period; None: the installed one.
 
     `installed`: the `installation_mark` at the time of the update.
     """
 
     current: Build | None = None
-    trial: Trial | None = None
+    canary: Canary | None = msgspec.field(default=None, name="trial")
     failure: UpdateFailure | None = None
     installed: int = 0
 
@@ -88,7 +89,7 @@ def read_state(data_dir: Path) -> UpdateState:
 
     return UpdateState(
         current=state.current if state.current and counts(state.current) else None,
-        trial=state.trial if state.trial and counts(state.trial.order.build) else None,
+        canary=state.canary if state.canary and counts(state.canary.order.build) else None,
         failure=state.failure if mark == state.installed else None,
         installed=state.installed,
     )
@@ -103,7 +104,7 @@ def write_state(data_dir: Path, state: UpdateState) -> None:
 def delete_unused_builds(data_dir: Path) -> None:
     """Delete the versions that neither run nor will."""
     state = read_state(data_dir)
-    used = filter(None, (state.current, state.trial.order.build if state.trial else None))
+    used = filter(None, (state.current, state.canary.order.build if state.canary else None))
     kept = {PACKAGE.parent.name, *(build_folder(data_dir, one).name for one in used)}
     for folder in (data_dir / FOLDER).glob("[0-9]*-*"):
         if folder.name not in kept:
@@ -191,24 +192,18 @@ def _first_build() -> Build:
     from flamenco_p2p.store.database import local_formats  # commands do not need it
 
     return Build(
-        id=_id_of(_files()), version=__version__,
+        id=_id_of(wheel_contents()), version=__version__,
         committed_s=committed_s(), formats=f"{FORMAT} {local_formats()}",
     )  # fmt: skip
 
 
 def contents() -> dict[str, bytes]:
     """Return the files of the running version by their paths. Raises `Conflict`, `OSError`."""
-    files, build = _files(), _first_build()
+    files, build = wheel_contents(), _first_build()
     if _id_of(files) != build.id:
         raise Conflict("Its program has changed while it ran.", remedy="Restart its node.")
     committed = f"{PACKAGE.name}/{COMMITTED_FILE}"
     return files | {committed: str(build.committed_s).encode()}
-
-
-def _files() -> dict[str, bytes]:
-    from flamenco_p2p.distribution.archives import wheel_contents
-
-    return wheel_contents()
 
 
 def _id_of(files: dict[str, bytes]) -> str:

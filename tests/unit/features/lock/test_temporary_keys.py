@@ -5,7 +5,7 @@ from __future__ import annotations
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.decisions import ChangeAccess
 from flamenco_p2p.farm.ids import NodeId, format_id
-from flamenco_p2p.features.lock.manager import ABSENT_ROUNDS, TemporaryKeys
+from flamenco_p2p.features.lock.manager import ABSENT_ROUNDS, AccessChanges
 from flamenco_p2p.features.lock.records import AdmittedMachine
 from flamenco_p2p.features.lock.rules import locking
 from tests.unit.manager.small_farm import SmallFarm
@@ -23,10 +23,10 @@ async def test_nodes_that_are_connected_silent_or_permanent_keep_their_keys(
     farm.nodes.append(NodeView(id=nodes["on"], name="on", online=True, temporary=True))
     await farm.worker("silent", node=nodes["silent"])
     manager = farm.manager
-    keys = TemporaryKeys(manager.context)
+    keys = AccessChanges(manager.context)
     for _ in range(ABSENT_ROUNDS):
         assert len(manager.settings.access.machines) == 4
-        await keys.check()
+        await keys.expire_temporary_keys()
     left = (await manager.access.access()).machines.values()
     assert {one.name for one in left} == {"on", "silent", "off"}
     assert (nodes["gone"] * 2).hex() not in repr(await farm.reads.settings())

@@ -48,9 +48,9 @@ def test_no_machine_begins_before_the_last_one_is_back(step: UpdateStep) -> None
 
 
 def test_only_the_first_machine_has_to_pass_its_trial_before_the_next() -> None:
-    on_trial = machine("b", NEW, step=UpdateStep.ON_TRIAL)
-    assert following(on_trial, machine("c")) is None
-    assert following(machine("a", NEW), on_trial, machine("c")) == "c"
+    on_canary = machine("b", NEW, step=UpdateStep.CANARY)
+    assert following(on_canary, machine("c")) is None
+    assert following(machine("a", NEW), on_canary, machine("c")) == "c"
 
 
 def test_a_machine_that_went_back_stops_this_attempt_and_comes_last_in_the_next() -> None:

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from flamenco_p2p.features.software import updates
 from flamenco_p2p.features.software.records import Build, UpdateOrder
 from flamenco_p2p.features.software.supervisor import MAX_STARTS, Supervisor
-from flamenco_p2p.features.software.updates import Trial, UpdateState
+from flamenco_p2p.features.software.updates import Canary, UpdateState
 from tests.integration.api.requests import eventually
 
 FORMER, NEW = Build(id="a" * 16, version="90.0"), Build(id="b" * 16, version="91.0")
@@ -32,13 +32,13 @@ def change(key, value):
 """
 
 
-def prepare(folder: Path, new: str, **trial: int) -> None:
+def prepare(folder: Path, new: str, **canary: int) -> None:
     for build, code in ((FORMER, f"sys.exit({FORMERS_STATUS})"), (NEW, new)):
         package = updates.build_folder(folder, build) / "flamenco_p2p"
         package.mkdir(parents=True)
         (package / "__init__.py").touch()
         (package / "cli.py").write_text(BEGIN + code)
-    updates.write_state(folder, UpdateState(current=FORMER, trial=Trial(order=ORDER, **trial)))
+    updates.write_state(folder, UpdateState(current=FORMER, canary=Canary(order=ORDER, **canary)))
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_the_former_version_runs_when_the_new_one_fails(
     prepare(tmp_path, code)
     assert Supervisor(tmp_path, [str(tmp_path)], join_limit_s).run() == FORMERS_STATUS
     state = updates.read_state(tmp_path)
-    assert (state.current, state.trial) == (FORMER, None)
+    assert (state.current, state.canary) == (FORMER, None)
     assert state.failure is not None
     assert state.failure.went_back
     assert why in state.failure.why
@@ -67,10 +67,10 @@ def test_a_version_that_took_its_machine_down_twice_is_not_started_again(tmp_pat
     assert Supervisor(tmp_path, [str(tmp_path)]).run() == FORMERS_STATUS
 
 
-def test_a_node_that_is_stopped_on_trial_stays_on_trial(tmp_path: Path) -> None:
+def test_a_canary_that_is_stopped_stays_a_canary(tmp_path: Path) -> None:
     prepare(tmp_path, "change('starts', 0)")
     assert Supervisor(tmp_path, [str(tmp_path)]).run() == 0
-    assert updates.read_state(tmp_path).trial == Trial(order=ORDER)
+    assert updates.read_state(tmp_path).canary == Canary(order=ORDER)
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="no signal is passed on there")
@@ -79,10 +79,10 @@ def test_a_stop_during_the_imports_of_a_new_version_is_no_crash(tmp_path: Path) 
     supervisor = Supervisor(tmp_path, [str(tmp_path)])
     with ThreadPoolExecutor() as threads:
         status = threads.submit(supervisor.run)
-        eventually(lambda: updates.read_state(tmp_path).trial.has_joined, 60)
+        eventually(lambda: updates.read_state(tmp_path).canary.has_joined, 60)
         supervisor.pass_signal(signal.SIGTERM)
         assert status.result() == 0
-    assert updates.read_state(tmp_path).trial.starts == 0
+    assert updates.read_state(tmp_path).canary.starts == 0
 
 
 def test_a_crash_after_the_trial_ends_the_node_as_any_crash_does(tmp_path: Path) -> None:
