@@ -195,10 +195,7 @@ class DataFolder:
         )
 
     def token(self) -> str:
-        """Return the secret that identifies this machine's user, creating it if necessary.
-
-        It has 64 hexadecimal digits, in a file that only the user can read.
-        """
+        """Return the secret of this machine's user, from a private file; create it if necessary."""
         path = self.path / TOKEN_FILE
         token = node_search.read_token(self.path)
         if token is not None and (runs_on("win32") or not path.stat().st_mode & 0o077):

@@ -58,7 +58,7 @@ def render_cluster(request: web.Request) -> wire.Cluster:
         age_s=view.age_s,
         strangers=tuple(_render_unknown_farm(stranger) for stranger in view.strangers),
         notes=(*view.notes, *(failure_for(request, one) for one in farm.problems())),
-        unreachable=why_unreachable(farm.host),
+        unreachable=why_unreachable(farm.config.host),
         disconnected=farm.why_disconnected(),
         locked=farm.lock.lines.locked,
         has_provider=farm.manager.settings.has_provider,
@@ -99,7 +99,7 @@ async def add_trusted_networks(farm: Farm, body: wire.HomeNetworks, key: Request
 async def fetch_networks(farm: Farm) -> wire.Networks:
     nearby = await asyncio.to_thread(networks.find_nearby_networks)
     return wire.Networks(
-        url=await asyncio.to_thread(networks.url_for_others, farm.host, farm.url()),
+        url=await asyncio.to_thread(networks.url_for_others, farm.config.host, farm.url()),
         networks=tuple(
             wire.Network(
                 interface=interface.name, address=interface.address,
@@ -127,7 +127,7 @@ async def leave_farm(request: web.Request, farm: Farm) -> None:
     if request.query.get("lose_results") != "true":
         await farm.manager.machines.require_no_results(farm.node_id)
     others = [one.url for one in farm.cluster.view().nodes if one.online and one.id != farm.node_id]
-    await farm.leave(lambda: _say_goodbye(farm.node_id, others))
+    await farm.departure.leave_farm(lambda: _say_goodbye(farm.node_id, others))
 
 
 async def _say_goodbye(node: NodeId, others: Sequence[str]) -> None:

@@ -12,6 +12,7 @@ from typing import Final
 from aiohttp import hdrs, web
 from msgspec.structs import replace
 
+from flamenco_p2p import __version__
 from flamenco_p2p.api.access import only_looks
 from flamenco_p2p.api.openapi import flamenco_document, openapi_document
 from flamenco_p2p.api.queries import read_journal_query
@@ -36,10 +37,10 @@ async def get_version(request: web.Request, farm: Farm) -> FlamencoVersion:
     is_set = farm.manager.settings.stored("short_version") is not None
     version = farm.manager.settings.now.short_version if is_set or addon is None else addon[1]
     return FlamencoVersion(
-        version=f"{version} (flamenco-p2p {farm.version})",
+        version=f"{version} (flamenco-p2p {__version__})",
         shortversion=version,
         name=LOCKED_NAME if is_stranger(request) else farm.name,
-        git=f"flamenco-p2p-{farm.version}",
+        git=f"flamenco-p2p-{__version__}",
     )
 
 
@@ -49,13 +50,13 @@ async def get_farm_status(farm: Farm) -> FarmStatusReport:
     return FarmStatusReport(status=manager.housekeeping.status, headline=headline, jobs=jobs)
 
 
-async def get_openapi(farm: Farm) -> web.Response:
-    body = openapi_document(farm.version)
+async def get_openapi() -> web.Response:
+    body = openapi_document(__version__)
     return web.Response(body=body, content_type="application/json")
 
 
-async def get_flamenco_openapi(request: web.Request) -> web.Response:
-    body = await asyncio.to_thread(flamenco_document, request.app[FARM].version)
+async def get_flamenco_openapi() -> web.Response:
+    body = await asyncio.to_thread(flamenco_document, __version__)
     return web.Response(body=body, content_type="application/json")
 
 

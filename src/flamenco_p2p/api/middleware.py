@@ -211,6 +211,6 @@ def _requester_machine(request: web.Request) -> str:
     nodes = farm.cluster.view().nodes
     if parse_ip(context.client_address).is_loopback:
         entry_node = entry_node_of(request)
-        return next((node.name for node in nodes if node.id == entry_node), farm.node_name)
+        return next((node.name for node in nodes if node.id == entry_node), farm.config.name)
     names = [node.name for node in nodes if urlsplit(node.url).hostname == context.client_address]
     return names[0] if names else context.client_address

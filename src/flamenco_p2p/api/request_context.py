@@ -16,7 +16,9 @@ from flamenco_p2p import clock
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.cluster.snapshots import SnapshotServer
 from flamenco_p2p.cluster.status import ClusterStatus
+from flamenco_p2p.cluster.upkeep import Departure
 from flamenco_p2p.compiler.job_compiler import JobCompiler
+from flamenco_p2p.config import Config
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.errors import NotAllowed, Refused, TooLarge, Unknown
 from flamenco_p2p.farm.files import Blob, parse_blob
@@ -94,11 +96,10 @@ _ROUTING: Final = {op.operation_id: op.routing for op in ROUTES} | {
 class Farm(Struct, frozen=True, kw_only=True):
     """The services of this node.
 
-    `token`: known only to programs of this machine's user. `leave`: leaves the farm. `stop`: stops
-    this node. `host`: the address on which it listens. `worker`: None if this machine does not
-    render. `problems`: sentences about what this node should do for the farm and cannot.
-    `notification_tests`: functions by channel that send a test message and return why it failed.
-    `url` returns its address on this machine. `hand_over` lets another node manage the farm.
+    `token`: known only to programs of this machine's user. `stop`: stops this node. `worker`: None
+    if this machine does not render. `problems`: sentences about what this node should do for the
+    farm and cannot. `notification_tests`: functions by channel that send a test message and return
+    why it failed. `url` returns its address on this machine.
     """
 
     manager: Manager
@@ -109,18 +110,14 @@ class Farm(Struct, frozen=True, kw_only=True):
     logs: TaskLogs
     previews: Previews
     thumbnails: Thumbnails
-    farm_name: str
+    config: Config
     node_id: NodeId
-    node_name: str
-    version: str
-    platform: str
-    host: str
     host_names: frozenset[str]
     cluster: ClusterStatus
     transport: Transport
     snapshots: SnapshotServer
     token: str
-    leave: Callable[[Callable[[], Awaitable[None]]], Awaitable[None]]
+    departure: Departure
     stop: Callable[[], None]
     artifact_replication: ArtifactSync
     worker: Callable[[], WorkerService | None]
@@ -133,14 +130,13 @@ class Farm(Struct, frozen=True, kw_only=True):
     lock: LockState
     applicant: Applicant
     url: Callable[[], str]
-    hand_over: Callable[[], Awaitable[None]]
     software: SoftwareService
     why_disconnected: Callable[[], str]
 
     @property
     def name(self) -> str:
         """The farm's name for people."""
-        return self.manager.settings.now.manager_name or self.farm_name
+        return self.manager.settings.now.manager_name or self.config.farm
 
 
 FARM: Final = web.AppKey("farm", Farm)

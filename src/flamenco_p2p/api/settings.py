@@ -144,14 +144,14 @@ async def save_setup_assistant_config(
 async def get_configuration_file(request: web.Request, farm: Farm) -> dict[str, Any]:
     now = farm.manager.settings.now
     return render_configuration(
-        now, farm_name=farm.farm_name, machine=_node_specific_settings(request)
+        now, farm_name=farm.config.farm, machine=_node_specific_settings(request)
     )
 
 
 async def update_configuration_file(farm: Farm, body: dict[str, Any], key: RequestId) -> None:
     settings = farm.manager.settings
     changes = changed_settings(
-        body, settings.now, farm_name=farm.farm_name, set_variables=settings.set_variables()
+        body, settings.now, farm_name=farm.config.farm, set_variables=settings.set_variables()
     )
     await settings.change(changes, key, reaffirmed=setting_keys_in(body) - {*changes})
 

@@ -19,9 +19,9 @@ from flamenco_p2p.raft.types import node_id_of
 
 log = logging.getLogger(__name__)
 
-INHERITED_JOBS_DELAY_VOTER_S, INHERITED_JOBS_DELAY_LEARNER_S = 60.0, 300.0
+INHERITED_DELAY_VOTER_S, INHERITED_DELAY_LEARNER_S = 60.0, 300.0
 
-INTERVAL_S = 2.0
+MAINTENANCE_INTERVAL_S = 2.0
 ONLINE_S = 5.0
 IGNORE_ABSENT_AFTER_S = 7 * 86_400.0  # members away for longer are not waited for
 
@@ -88,7 +88,7 @@ class LeaderDuties:
     async def run(self) -> None:
         """Maintain the farm while this node manages, until cancelled."""
         while True:
-            await clock.aligned_wait(self.maintenance_due, INTERVAL_S)
+            await clock.aligned_wait(self.maintenance_due, MAINTENANCE_INTERVAL_S)
             self.maintenance_due.clear()
             if self._replica.status.accepts_proposals:
                 try:
@@ -156,5 +156,5 @@ def _inherited_jobs_delay_s(status: e.RaftStatus) -> float:
     if not status.incomplete or not status.missing_voters:
         return 0.0
     return (
-        INHERITED_JOBS_DELAY_VOTER_S if status.forked_by_voter else INHERITED_JOBS_DELAY_LEARNER_S
+        INHERITED_DELAY_VOTER_S if status.forked_by_voter else INHERITED_DELAY_LEARNER_S
     )

@@ -42,7 +42,7 @@ BACKUP_INTERVAL_S = 10.0
 BACKUP_BYTES_PER_S = 50_000  # to limit the wear of the disk
 MAX_FINAL_BACKUP_BYTES = 32 * 1024 * 1024
 
-BYTES_PER_S: Final = 30_000_000
+BYTES_PER_S: Final = 30_000_000  # for all snapshots that this node sends
 MAX_CONCURRENT: Final = 2
 CHUNK_BYTES: Final = 256 * 1024
 
@@ -203,10 +203,7 @@ class SnapshotStore:
             log.warning("could not make a snapshot: %s", error)
 
     async def get_or_make(self, gid: bytes, min_index: int) -> Snapshot:
-        """Return a snapshot of generation `gid` at or above an index.
-
-        Raises `TemporarilyUnavailable`.
-        """
+        """Return one of generation `gid` at or above an index. Raises `TemporarilyUnavailable`."""
         async with self._make_lock:
             if (snapshot := await self._newest_if_fits(gid, min_index)) is None:
                 await self._make()
@@ -323,7 +320,8 @@ async def download_snapshot(
             remedy="Check whether the disk with the data folder is full.",
         ) from error
     finally:
-        await asyncio.to_thread(download.close)
+        if download.part is not None:  # it stays for the next try
+            await asyncio.to_thread(download.part.file.close)
 
 
 @dataclass(eq=False)
@@ -335,7 +333,7 @@ class _Download:
     folder: Path
     query: dict[str, str]
     received: int = 0
-    _part: _PartialFile | None = None
+    part: _PartialFile | None = None
     _index: int = 0
 
     def find_partial_file(self) -> None:
@@ -344,17 +342,17 @@ class _Download:
         for complete_file in self.folder.glob("*.db"):
             complete_file.unlink()  # downloaded, but never used
         for path in self.folder.glob("*.part"):
-            if self._part is None:
-                self._part = _PartialFile(path)
+            if self.part is None:
+                self.part = _PartialFile(path)
             else:
                 path.unlink()
 
     async def continue_download(self, session: aiohttp.ClientSession) -> str | None:
         """Download the rest; return what interrupted it, if anything. Raises `DownloadFailed`."""
         headers = {protocol.NODE_HEADER: format_id(self.node)}
-        if self._part is not None:
-            headers["Range"] = f"bytes={self._part.file.tell()}-"
-            headers["If-Range"] = f'"{self._part.sha256}"'
+        if self.part is not None:
+            headers["Range"] = f"bytes={self.part.file.tell()}-"
+            headers["If-Range"] = f'"{self.part.sha256}"'
         try:
             async with lines_of(self.node).request(
                 session, "GET", self.url, params=self.query, headers=headers
@@ -382,7 +380,7 @@ class _Download:
         self._index = int(index)
         if response.status == HTTPStatus.OK:
             await asyncio.to_thread(self._restart, sha256)
-        part = self._part
+        part = self.part
         if part is None or part.sha256 != sha256:
             return "the other machine has a newer snapshot"
         buffer = bytearray()
@@ -402,13 +400,13 @@ class _Download:
         self.received += len(chunk)
 
     def _restart(self, sha256: str) -> None:
-        if self._part is not None:
-            self._part.delete()
-        self._part = _PartialFile(self.folder / f"{sha256}.part") if sha256 else None
+        if self.part is not None:
+            self.part.delete()
+        self.part = _PartialFile(self.folder / f"{sha256}.part") if sha256 else None
 
     def finish(self) -> ServedSnapshot:
         """Check the complete file and make it durable. Raises `DownloadFailed`."""
-        part, self._part = self._part, None
+        part, self.part = self.part, None
         if part is None:
             raise DownloadFailed("The farm's data has not arrived.")
         if part.digest.hexdigest() != part.sha256:
@@ -420,10 +418,6 @@ class _Download:
         replace(part.path, complete := part.path.with_suffix(".db"))
         return ServedSnapshot(complete, part.sha256, self._index)
 
-    def close(self) -> None:
-        """Close the file; it stays for the next try."""
-        if self._part is not None:
-            self._part.file.close()
 
 
 class _PartialFile:

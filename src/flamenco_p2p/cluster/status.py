@@ -28,7 +28,7 @@ from flamenco_p2p.wire.cluster.peer_protocol import Greeting
 MAX_LEADER_SILENCE_S = 0.3
 OFFLINE_AFTER_S = 1.5
 SILENT_AFTER_S = 3.0  # heartbeats come every two seconds at least
-LOOK_AGAIN_S = 0.1
+POLL_S = 0.1
 FOREIGN_FARMS_SHOWN_S = 600.0
 STANDBYS = 3
 START_WAIT_S = 5.0
@@ -121,7 +121,7 @@ class ClusterStatus:
                 while True:
                     manager = self.manager()
                     waited_s = clock.steady_s() - began_s
-                    heard_since = waited_s > self.replica.leader_silence_s() + LOOK_AGAIN_S
+                    heard_since = waited_s > self.replica.leader_silence_s() + POLL_S
                     if manager is not None and (manager != but or heard_since):
                         return manager
                     await self._wait_for_change()
@@ -137,9 +137,9 @@ class ClusterStatus:
                     certain_s = 0.0 if manager is None else OFFLINE_AFTER_S
                     if manager is not None and not manager.here:
                         certain_s -= self.replica.leader_silence_s()
-                    await self._wait_for_change(max(certain_s, LOOK_AGAIN_S))
+                    await self._wait_for_change(max(certain_s, POLL_S))
 
-    async def _wait_for_change(self, within_s: float = LOOK_AGAIN_S) -> None:
+    async def _wait_for_change(self, within_s: float = POLL_S) -> None:
         """Wait for a change, but not long, because silence causes no event."""
         await clock.wait_for(self._changed, within_s)
 

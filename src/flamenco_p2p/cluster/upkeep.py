@@ -20,7 +20,7 @@ from flamenco_p2p.system.hardware import machine_facts
 log = logging.getLogger(__name__)
 
 HEALTH_INTERVAL_S = 2.0
-ROUNDS_PER_LOOK = 5  # networks, disk and power supply change seldom
+ROUNDS_PER_REFRESH = 5  # networks, disk and power supply change seldom
 FULL_MESH_BELOW_NODES = 32
 LATE_LOOP_S = 0.2
 TEMPORARY_NEIGHBOURS = 8
@@ -48,7 +48,7 @@ class Upkeep:
                     machine_facts, self._membership.folder, interfaces
                 )
             self._membership.forget_temporary_nodes()
-            for _ in range(ROUNDS_PER_LOOK):
+            for _ in range(ROUNDS_PER_REFRESH):
                 self.report_health()
                 self.choose_connections()
                 await clock.aligned_sleep(HEALTH_INTERVAL_S)

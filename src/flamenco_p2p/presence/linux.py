@@ -5,6 +5,7 @@ this program's own user tells that.
 """
 
 from __future__ import annotations
+from flamenco_p2p.presence import display_servers
 
 import asyncio
 import math
@@ -184,13 +185,13 @@ class LinuxPresence:
             desktop = await WaylandIdle.connect(_runtime_folder(environment) / wayland)
             return desktop if desktop.is_open else None
         host = socket.gethostname()
-        number = display_number(environment.get("DISPLAY", ""), host)
+        number = display_servers.display_number(environment.get("DISPLAY", ""), host)
         if not number:
             return None
         file = Path(environment.get("XAUTHORITY") or f"{environment.get('HOME', '')}/.Xauthority")
         cookie = b""
         with suppress(OSError):
-            cookie = find_cookie(await asyncio.to_thread(file.read_bytes), number, host)
+            cookie = display_servers.find_cookie(await asyncio.to_thread(file.read_bytes), number, host)
         return await XServer.connect(number, cookie, _X_SOCKETS)
 
 
@@ -213,7 +214,7 @@ def _presence_of(login: Mapping[str, Any], locked_ms: int) -> Presence:
 def _without_logind() -> Presence:
     if os.environ.get("WAYLAND_DISPLAY"):
         return Presence(idle_s=None, unknown=UnknownUse.WAYLAND)
-    if display_number(os.environ.get("DISPLAY", ""), socket.gethostname()):
+    if display_servers.display_number(os.environ.get("DISPLAY", ""), socket.gethostname()):
         return Presence(idle_s=None, unknown=UnknownUse.DISPLAY)
     return Presence(idle_s=math.inf)
 

@@ -26,7 +26,7 @@ _log = logging.getLogger(__name__)
 
 _POWER_S: Final = 10.0
 _LEFT_ALONE_S: Final = 20.0
-"""Before, the machine is in use anyway, and no other sign matters."""
+"""With more recent input the machine is in use, and no other sign matters."""
 
 OTHER_LOAD: Final = "another program's load"
 
@@ -38,7 +38,7 @@ mostly upkeep: an index, an update or a virus scan keeps one core busy, a film a
 _MOST_WANTED: Final = 3
 """A program that shares the processor with the farm gets at least this part of what it wants."""
 
-_SOME: Final = 0.1  # cores that a program uses if it waits for more
+_MIN_WAITING_CORES: Final = 0.1  # cores that a program uses if it waits for more
 _WAITING_PERIOD_S: Final = 1.0
 
 GRAPHICS_PERCENT: Final = 50.0
@@ -49,7 +49,7 @@ REMEMBERED_S: Final = 60.0
 """The load pauses between frames, and while files are saved."""
 
 GRAPHICS_PERIOD_S: Final = 30.0
-LEFT_S: Final = 900.0
+GRAPHICS_IDLE_LIMIT_S: Final = 900.0
 """Nobody has begun to render on the card later than this after the last input."""
 
 _IDLE_PROCESS: Final = 0  # Windows counts unused time as this process's
@@ -183,7 +183,7 @@ class OtherLoad:
             if await asyncio.to_thread(self._is_processor_busy, own):
                 self._busy_until_s = now_s + REMEMBERED_S
         was_high = now_s < self._busy_until_s
-        may_render = was_high or idle_s is None or idle_s < LEFT_S
+        may_render = was_high or idle_s is None or idle_s < GRAPHICS_IDLE_LIMIT_S
         # A card does not tell whose load it has. But while a person is here, the farm leaves it.
         if may_render and not own_pids and now_s >= self._next_graphics_s:
             self._next_graphics_s = now_s + GRAPHICS_PERIOD_S
@@ -208,7 +208,7 @@ class OtherLoad:
         by_program = cores_by_program(before, self._sample, own)
         cores = sum(by_program.values())
         if not is_high(cores, self._cores) and is_high(_MOST_WANTED * cores, self._cores):
-            cores += waiting_cores([pid for pid, used in by_program.items() if used > _SOME])
+            cores += waiting_cores([pid for pid, used in by_program.items() if used > _MIN_WAITING_CORES])
         return is_high(cores, self._cores)
 
 

@@ -7,6 +7,7 @@ with the same type of router look the same.
 """
 
 from __future__ import annotations
+from flamenco_p2p.rules.cluster import network_interfaces as rules
 
 import asyncio
 import ipaddress
@@ -56,7 +57,7 @@ class Networks:
         """Return whether an address belongs to this machine or to one of its networks."""
         self._refresh(REFRESH_S if self._answers.get(address) else REFRESH_FOR_STRANGER_S)
         if (is_near := self._answers.get(address)) is None:
-            ip = parse_ip(address)
+            ip = rules.parse_ip(address)
             is_near = ip.is_loopback or ip.is_link_local or any(ip in n for n in self._networks)
             self._answers[address] = is_near
         return is_near
@@ -77,7 +78,7 @@ def own_networks() -> list[Network]:
 
 def interfaces() -> tuple[Interface, ...]:
     """Return the addresses of all interfaces. Blocks; raises `OSError`."""
-    return usable_addresses(_all_interfaces(_active_names()))
+    return rules.usable_addresses(_all_interfaces(_active_names()))
 
 
 def addresses() -> tuple[tuple[str, str], ...]:
@@ -111,10 +112,10 @@ def url_for_others(host: str, own_url: str) -> str:
     `host`: what it listens on. `own_url`: its address on this machine.
     """
     try:
-        found, chosen = addresses(), select_interfaces(interfaces(), host)
+        found, chosen = addresses(), rules.select_interfaces(interfaces(), host)
     except OSError:
         return own_url
-    urls = node_urls(found, chosen, host, urlsplit(own_url).port or 80)
+    urls = rules.node_urls(found, chosen, host, urlsplit(own_url).port or 80)
     return next(iter(urls), own_url).rstrip("/")
 
 
@@ -139,19 +140,16 @@ class NearbyNetworks(Struct, frozen=True):
 
         This machine itself counts as a direct link.
         """
-        ip = parse_ip(host)
+        ip = rules.parse_ip(host)
         if ip.is_loopback or any(str(ip) == each.address for each, _ in self.seen):
             return DIRECT_LINK
         return next((fingerprint for each, fingerprint in self.seen if ip in each.network), None)
 
 
 def find_nearby_networks(host: str = "") -> NearbyNetworks:
-    """Return the networks of a node that serves on `host`. Blocks for up to 0.3 s.
-
-    Networks that cannot be read are left out.
-    """
+    """Return the readable networks of a node that serves on `host`. Blocks for up to 0.3 s."""
     try:
-        interfaces_found = select_interfaces(interfaces(), host)
+        interfaces_found = rules.select_interfaces(interfaces(), host)
     except OSError:
         interfaces_found = ()
     if not runs_on("linux"):

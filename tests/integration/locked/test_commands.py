@@ -20,6 +20,7 @@ async def test_they_point_out_equal_names_and_addresses_that_will_not_do(tmp_pat
             result = await asyncio.to_thread(CliRunner().invoke, getattr(access, name), arguments)
             return f"{result.output}{result.exception}"
 
+        assert "provider" not in " ".join((await anna.access())["effects"])
         assert "the public one" in await run("invite", "--outside")
         assert "--solo" in await run("invite")
         assert "still works" not in await run("add", "Maria")

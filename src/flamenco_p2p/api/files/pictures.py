@@ -29,6 +29,7 @@ from flamenco_p2p.api.request_context import (
     task_in_path_or_404,
 )
 from flamenco_p2p.api.streaming import FileResponse
+from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.jobs import Job, Task
@@ -205,7 +206,7 @@ async def _files(request: web.Request, task: Task, job: Job) -> list[_File]:
     ]
     if job.spec.checkout is None and task.worker is not None:
         for stem in stems:
-            path = Path(farm.manager.settings.variables.expand(stem, platform=farm.platform))
+            path = Path(farm.manager.settings.variables.expand(stem, platform=os_name()))
             files += await asyncio.to_thread(_shared_files, path, task)
     own = tuple(stem.removeprefix("{outputs}/") for stem in stems)
     fitting = (one for one in files if (is_video if frame is None else is_image)(one.name))

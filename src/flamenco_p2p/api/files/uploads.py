@@ -53,7 +53,9 @@ async def list_missing_files(farm: Farm, body: wire.GivenFiles) -> wire.NeededFi
     try:
         await farm.transfers.disk_cache.make_room(sum(blob.size for blob in missing))
     except DiskShareFull as error:
-        raise DiskShareFull(error.needed_bytes, error.spare_bytes, f"“{farm.node_name}”") from None
+        raise DiskShareFull(
+            error.needed_bytes, error.spare_bytes, f"“{farm.config.name}”"
+        ) from None
     return wire.NeededFiles(node=format_id(farm.node_id), files=wire.to_file_records(missing))
 
 

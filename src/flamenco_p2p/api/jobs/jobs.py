@@ -23,6 +23,7 @@ from flamenco_p2p.api.request_context import (
 from flamenco_p2p.api.streaming import stream_json_list
 from flamenco_p2p.compiler.job_compiler import UnknownJobType
 from flamenco_p2p.compiler.messages import CompileRequest, JobType
+from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import Refused, Unknown
 from flamenco_p2p.farm.ids import (
     JobId,
@@ -83,7 +84,7 @@ async def _read_submission(request: web.Request) -> Submission:
     tag = _submitted_tag(farm, submitted.worker_tag)
     platform = submitted.submitter_platform
     if platform == "manager":
-        platform = farm.platform
+        platform = os_name()
     settings = msgspec.json.decode(submitted.settings_text, type=dict[str, object])
     variables = farm.manager.settings.variables
     portable_settings = {

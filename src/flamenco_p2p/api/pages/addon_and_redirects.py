@@ -15,6 +15,7 @@ from urllib.parse import urlencode
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
+from flamenco_p2p import __version__
 from flamenco_p2p.api.access import is_from_this_machine
 from flamenco_p2p.api.request_context import FARM, REFERENCE_PATH, is_stranger, json_response
 from flamenco_p2p.distribution.archives import Archive, addon_archive
@@ -88,7 +89,7 @@ async def device_description(request: web.Request) -> web.Response:
             "Automatic discovery of this farm is off.", remedy="Turn on `autodiscoverable`."
         )
     name = LOCKED_NAME if is_stranger(request) else farm.name
-    body = ssdp.device_description(name, farm.version)
+    body = ssdp.device_description(name, __version__)
     return web.Response(body=body, content_type="application/xml", charset="UTF-8")
 
 

@@ -15,9 +15,10 @@ from typing import Any
 import msgspec
 from aiohttp import web
 
+from flamenco_p2p import __version__
 from flamenco_p2p.api.openapi import openapi_document
 from flamenco_p2p.api.pages.farm_page import text_page
-from flamenco_p2p.api.request_context import FARM, REFERENCE_PATH
+from flamenco_p2p.api.request_context import REFERENCE_PATH
 from flamenco_p2p.farm.errors import Unknown
 
 
@@ -26,7 +27,7 @@ async def serve_reference(request: web.Request) -> web.Response:
         raise Unknown(
             "There is no such page.", remedy=f"The API reference is at {REFERENCE_PATH}/."
         )
-    body, contents = await asyncio.to_thread(_render, request.app[FARM].version)
+    body, contents = await asyncio.to_thread(_render, __version__)
     return await text_page(request, "The API", body, sidebar=contents)
 
 

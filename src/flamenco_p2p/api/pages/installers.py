@@ -99,7 +99,7 @@ def _own_url(request: web.Request) -> str:
     if request.url.host in ("localhost", "127.0.0.1", "::1"):
         for node in farm.cluster.view().nodes:
             if node.id == farm.node_id and node.url:
-                return url_for_others(farm.host, node.url)
+                return url_for_others(farm.config.host, node.url)
     return str(request.url.origin())
 
 

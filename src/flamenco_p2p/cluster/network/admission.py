@@ -47,8 +47,6 @@ DUPLICATE_PROBE_S: Final = 1.5
 
 @dataclass(eq=False)
 class PeerAdmission:
-    """Exchanges greetings on new connections and decides which ones stay."""
-
     own: NodeId
     membership: MembershipPolicy
     listener: TransportListener
@@ -155,7 +153,7 @@ class PeerAdmission:
             if (own.age_ms, own.boot) < (peer.age_ms, peer.boot):
                 self.listener.on_duplicate_id(self.own)
             raise HandshakeFailed(CloseCode.DUPLICATE_NODE, "Two nodes have the same id.", peer)
-        if not is_compatible(own, peer):
+        if not protocol.is_compatible(own, peer):
             newer, older = ("this", "that") if own.oldest > peer.protocol else ("that", "this")
             why = f"The program of {newer} node is too new for {older} node's"
             raise HandshakeFailed(

@@ -157,7 +157,6 @@ class Connection:
             self._heard.set()
 
     async def close_socket(self) -> None:
-        """Close the socket, after `run`."""
         await close_socket(self.websocket, self._goodbye)
 
     async def _send(self) -> None:
@@ -347,6 +346,5 @@ class PeerConnections:
             connection.enqueue(data, droppable=droppable)
 
     def send_to_all(self, data: bytes, but: frozenset[NodeId] = frozenset()) -> None:
-        """Send a frame to all other connected nodes; it may be dropped."""
         for node in self._peers.keys() - but:
             self.send(node, data, droppable=True)

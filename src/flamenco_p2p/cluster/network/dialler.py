@@ -220,7 +220,6 @@ class DialTargets:
         self.add_address(self._own, address)
 
     def add_unidentified(self, address: Address) -> None:
-        """Add an address whose node is not known; the host may be a name."""
         self._unidentified.setdefault(address, DialTarget(None, {address: 0.0}))
 
     def forget(self, node: NodeId) -> None:
@@ -250,7 +249,6 @@ class DialTargets:
         return min((target.due_s for target in self._waiting(wanted)), default=math.inf)
 
     def _waiting(self, wanted: Callable[[NodeId], bool]) -> Iterator[DialTarget]:
-        """Yield the targets that will be dialled when they are due."""
         for target in self._all_targets():
             if (
                 (target.addresses or target.host_name)

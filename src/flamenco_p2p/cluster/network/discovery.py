@@ -31,8 +31,8 @@ log = logging.getLogger(__name__)
 UDP_PORT: Final = 8079
 INTERFACE_POLL_S: Final = 3.0
 
-FIRST_PAUSE_S: Final = 5.0
-LATER_PAUSE_S: Final = 30.0
+FIRST_BROADCAST_S: Final = 5.0
+LATER_BROADCAST_S: Final = 30.0
 FREQUENT_ROUNDS: Final = 12  # at the start and after a change of networks
 ASKING_ROUNDS: Final = 3  # the first of those ask for an answer
 MAX_RECEIVED_PER_S: Final = 200
@@ -121,7 +121,7 @@ class BroadcastDiscovery(_Method):
                 if self._announcement is not None and self._interfaces:
                     await self._open()
                     self._broadcast(self._announcement)
-                pause_s = FIRST_PAUSE_S if self._sent < FREQUENT_ROUNDS else LATER_PAUSE_S
+                pause_s = FIRST_BROADCAST_S if self._sent < FREQUENT_ROUNDS else LATER_BROADCAST_S
                 await clock.wait_for(self._changed, pause_s)
         finally:
             for transport in (self._listener, self._sender):

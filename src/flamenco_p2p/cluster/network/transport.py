@@ -245,9 +245,7 @@ class Transport:
     def _gossip_new_addresses(self) -> None:
         # An address that has proved wrong meanwhile would go round for ever.
         new = self._new_addresses.values()
-        known = tuple(
-            one for one in new if self._targets.has(one.node, Address(one.host, one.port))
-        )
+        known = tuple(n for n in new if self._targets.has(n.node, Address(n.host, n.port)))
         self._new_addresses.clear()
         for start in range(0, len(known), protocol.MAX_GOSSIP):
             self.peers.send_to_all(

@@ -133,7 +133,6 @@ def _is_empty(path: Path) -> bool:
 
 
 def _quarantined(folder: Path) -> set[str]:
-    """Return the names of the databases in quarantine."""
     found = (folder / QUARANTINE_FOLDER).glob("*.db.*")
     return {path.name for path in found if path.suffix[1:].isdecimal()}
 
@@ -141,10 +140,7 @@ def _quarantined(folder: Path) -> set[str]:
 def _open_databases(
     folder: Path, member_id: MemberId, distrust_reason: str | None
 ) -> RecoveredState:
-    """Open both databases, and check them first unless `distrust_reason` is None.
-
-    If it is not empty, it is the reason why a row is invalid.
-    """
+    """Check them first unless `distrust_reason` is None; a text is why a row is invalid."""
     with ExitStack() as stack:
         raft_log, damaged_log = _open_log(folder)
         stack.enter_context(closing(raft_log))
@@ -363,10 +359,7 @@ def _recover_as_new_member(
 
 
 def write_data_loss_notice(folder: Path, newest_ms: int) -> None:
-    """Write the notice that both databases in a folder were lost.
-
-    `newest_ms`: time of the newest change that could be read; 0: none could.
-    """
+    """Note that both databases were lost. `newest_ms`: of the last readable change, or 0."""
     if newest_ms:
         details = (
             "This machine has restored the farm from what was still readable, as it was on "
@@ -412,7 +405,6 @@ class DataLossNotice:
             self.problem = ""
 
     async def run(self) -> None:
-        """Notice when somebody deletes the file."""
         while self.problem:
             await asyncio.sleep(POLL_S)
             await asyncio.to_thread(self.load)

@@ -326,10 +326,7 @@ class DatabaseWriter:
 
 
 class RebuildTables(Struct, frozen=True):
-    """Rebuild the tables, because they are damaged. `done`: whether that was possible.
-
-    `received`: see `recovery.rebuild_tables`.
-    """
+    """See `recovery.rebuild_tables`. `done`: whether it was possible."""
 
     damage: str
     received: Path | None = None
@@ -340,10 +337,7 @@ WriterRequest = e.Persist | e.InstallSnapshot | e.Apply | e.ReadLog | e.ReadRows
 
 
 class WriteResult(Struct):
-    """Results of writer requests. `outcomes`: of the decisions in applied entries, by index.
-
-    `state_hash`: an index, and the hash of the rows at that index.
-    """
+    """`outcomes`: of applied decisions, by index. `state_hash`: an index, and its rows' hash."""
 
     answers: list[WriterAnswer] = []
     applied: Sequence[Entry] = ()

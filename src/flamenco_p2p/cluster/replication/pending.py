@@ -73,10 +73,7 @@ class Proposals:
         self._sending_scheduled = self._refused = False
 
     async def propose(self, decision: d.AnyDecision, request: RequestId | None) -> Applied:
-        """Propose a decision and return its result.
-
-        Raises `TemporarilyUnavailable` if too many decisions wait, or this one waits too long.
-        """
+        """Raises `TemporarilyUnavailable` if too many decisions wait, or this one too long."""
         answer: Answer = asyncio.get_running_loop().create_future()
         self.enqueue(decision, request, answer)
         self.schedule_sending()
@@ -178,7 +175,6 @@ class Proposals:
     def on_applied(
         self, entries: Sequence[Entry], outcomes: dict[int, list[DecisionResult]]
     ) -> None:
-        """Answer the requests whose decisions were applied."""
         for entry in entries:
             if (appended := self._appended.pop(entry.index, None)) is None:
                 continue
@@ -299,7 +295,6 @@ class AppliedTables:
         self._deferred: list[Event] = []
 
     def on_opened(self, snapshot: SnapshotMetadata, log_end: int) -> None:
-        """Record what the tables and the log contain at the start."""
         self._log_end = log_end
         self._advance_to_snapshot(snapshot)
 
@@ -356,10 +351,7 @@ class AppliedTables:
 
     @property
     def is_replaying_log(self) -> bool:
-        """Whether the tables lack entries that this node's log had at the start.
-
-        They are applied as soon as they are known to be committed.
-        """
+        """Whether entries of the log at the start still wait to be confirmed and applied."""
         return self.index < self._log_end
 
     def belong_to(self, generation_id: GenerationId) -> bool:

@@ -1,6 +1,7 @@
 """Passes events to the consensus core, and carries out the effects on disk and network."""
 
 from __future__ import annotations
+from flamenco_p2p.cluster.replication import pending
 
 import asyncio
 import logging
@@ -81,18 +82,18 @@ class Replica:
         self._clock = clock.HybridClock()
         self.stamp = self._clock.stamp  # later than all applied changes
         self._rng = random.Random(secrets.randbits(128))  # noqa: S311 -- timeouts, not secrets
-        self._proposals = Proposals(self.node, self._clock, self.step, self._can_propose)
+        self._proposals = pending.Proposals(self.node, self._clock, self.step, self._can_propose)
         self._fetch_task: asyncio.Task[None] | None = None
         self._tickets = count(1)
         self._pending_reads: dict[int, asyncio.Future[int]] = {}  # by ticket
         self.missed_waits = 0  # how often `wait_applied` has failed
-        self.tables = AppliedTables(self.bus, self._spawn)
+        self.tables = pending.AppliedTables(self.bus, self._spawn)
         self.ticker = Ticker(self._tick)
         self._leader_observer = LeaderObserver()
         self._loop: asyncio.AbstractEventLoop
         self._group: asyncio.TaskGroup | None = None
         self._core: Core
-        self._messages: PendingMessages
+        self._messages: pending.PendingMessages
         self._listener: ReplicaListener
         self.disk_full = False
         self._began_s = self._offline_s = 0.0  # start time, and the age of the data then
@@ -102,7 +103,6 @@ class Replica:
         self.status: e.RaftStatus
 
     async def open(self) -> RecoveredState:
-        """Open the databases; call this first."""
         self._loop = asyncio.get_running_loop()
         member_id = MemberId(self.node + secrets.token_bytes(4))
         opened = await asyncio.to_thread(self._writer.open, member_id)
@@ -117,11 +117,11 @@ class Replica:
     def start(
         self,
         state: InitialState | ProgramTooOld,
-        sender: RaftMessageSender,
+        sender: pending.RaftMessageSender,
         listener: ReplicaListener,
     ) -> None:
         """Take part in the farm, or only observe it after that error of `open`. Then call `run`."""
-        self._messages, self._listener = PendingMessages(sender), listener
+        self._messages, self._listener = pending.PendingMessages(sender), listener
         if isinstance(state, ProgramTooOld):
             self._observe(state)
         else:
@@ -219,9 +219,8 @@ class Replica:
 
     def leader_silence_s(self) -> float:
         """Return how long the leader of this generation has not been heard."""
-        now_s = clock.steady_s()
         source = self._leader_observer if self._is_observer else self._core
-        return source.leader_silence_s(now_s)
+        return source.leader_silence_s(clock.steady_s())
 
     def data_age_s(self) -> float:
         """Return for how long this node's copy of the farm's data may lack changes."""
@@ -384,7 +383,6 @@ class Replica:
         self._listener.on_status(status)
 
     def _on_writer_thread(self, result: writer.WriteResult) -> None:
-        """Pass the writer's results to the event loop."""
         with suppress(RuntimeError):  # the loop is closed, so nobody waits for results
             self._loop.call_soon_threadsafe(self._on_written, result)
 

@@ -1,6 +1,7 @@
 """How this node gets into a locked farm: it asks until a person admits it, or it has a code."""
 
 from __future__ import annotations
+from flamenco_p2p.features.lock import rules
 
 import asyncio
 import hmac
@@ -101,7 +102,7 @@ class Applicant:
                 (at for at, node in self._locked_nodes.items() if self._wants(node, at)), None
             )
             if at is None:
-                self._tell("")
+                self._set_note("")
                 await self._found.wait()
                 continue
             self._locked_nodes[at] = self._locked_nodes.pop(at)
@@ -129,23 +130,23 @@ class Applicant:
         may_need_code = not self._lock.lines.locked or self._config.temporary
         if self._config.code and may_need_code:
             await self._use_own_code(at, key)
-            self._tell(self._code_refusal)
+            self._set_note(self._code_refusal)
             return
         answer = await self._send(at, key, routes.ASK_TO_JOIN.path, self._application())
         if answer.invitation is not None:
             if not self._lock.has_missed_removal(key, answer.invitation.locks):
                 await self._accept(answer.invitation, at)
         elif answer.status == HTTPStatus.ACCEPTED:
-            self._tell(
+            self._set_note(
                 "A locked farm was found, and this machine asks to join it. Admit "
-                f"“{self._config.name}” ({fingerprint(self._identity.public_key)}) on the page "
+                f"“{self._config.name}” ({rules.fingerprint(self._identity.public_key)}) on the page "
                 f"of one of its machines, or {_WITH_CODE}."
             )
         elif answer.status == HTTPStatus.GONE:
             await self._lock.record_removal(key)
-            self._tell(f"This machine was removed from its locked farm. To return, {_WITH_CODE}.")
+            self._set_note(f"This machine was removed from its locked farm. To return, {_WITH_CODE}.")
         elif answer.status == HTTPStatus.FORBIDDEN:
-            self._tell(f"The farm at {at.host} is locked. To join it, {_WITH_CODE}.")
+            self._set_note(f"The farm at {at.host} is locked. To join it, {_WITH_CODE}.")
         elif answer.status == HTTPStatus.CONFLICT:  # it is open again, or has another lock
             self._locked_nodes.pop(at, None)
             self._membership.transport.retry_rejected()
@@ -155,7 +156,7 @@ class Applicant:
         if key in self._code_refused_by or len(self._code_refused_by) >= MAX_TRIED:
             return
         try:
-            answer = await self._send_code(at, *parse_secret(self._config.code))
+            answer = await self._send_code(at, *rules.parse_secret(self._config.code))
         except Refused as error:
             answer = _Answer(0, message=str(error))
         if answer.invitation is not None:
@@ -167,14 +168,14 @@ class Applicant:
                 f"{answer.message} Run `flamenco-p2p join CODE` here, with a valid code or link."
             )
 
-    def _tell(self, note: str) -> None:
+    def _set_note(self, note: str) -> None:
         if note and not self.note:
             log.warning("%s", note)
         self.note = note
 
     async def join(self, typed: str, named: Address | None) -> str:
         """Join a farm with a code; return its name. Raises `FarmError`."""
-        (code, link), refusal = parse_secret(typed), ""
+        (code, link), refusal = rules.parse_secret(typed), ""
         if self._lock.lines.locked and not self._locked_nodes and self._is_connected():
             raise Conflict(
                 f"This machine is in the locked farm “{self._membership.farm_name}” already.",
@@ -231,12 +232,12 @@ class Applicant:
     async def _send_code(self, at: Address, code: str, link: str) -> _Answer:
         key, nonce = await probe(URL(url_of(at))), secrets.token_bytes(16)
         proofs = await asyncio.to_thread(
-            code_proofs, code, newcomer=self._identity.public_key, member=key, nonce=nonce
+            rules.code_proofs, code, newcomer=self._identity.public_key, member=key, nonce=nonce
         )
         application = structs.replace(self._application(), nonce=nonce, proof=proofs.newcomer)
         if link:
             signature = sign_with_link(link, proofs.newcomer)
-            application = structs.replace(application, link=link_id(code), proof=signature)
+            application = structs.replace(application, link=rules.link_id(code), proof=signature)
         answer = await self._send(at, key, routes.JOIN_WITH_CODE.path, application)
         if answer.invitation and not hmac.compare_digest(answer.invitation.proof, proofs.farm):
             return _Answer(0, message=f"The machine at {at.host} does not know this code.")
@@ -276,9 +277,9 @@ class Applicant:
         log.info("the locked farm “%s” has admitted this machine", invitation.name)
         self._locked_nodes.clear()
         self._code_refusal = ""
-        self._tell("")
+        self._set_note("")
         await self._lock.accept(
-            KnownLock(
+            rules.KnownLock(
                 locks=frozenset(invitation.locks), keys=frozenset(invitation.keys),
                 farms=frozenset(invitation.farms), outside=invitation.outside, invited=True,
             )

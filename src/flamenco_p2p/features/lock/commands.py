@@ -1,6 +1,7 @@
 """`lock`, `unlock`, `access`, `admit`, `invite`, `join`, `remove` and `links`: a locked farm."""
 
 from __future__ import annotations
+from flamenco_p2p.cli import output
 
 import time
 from collections.abc import Callable, Sequence
@@ -232,8 +233,8 @@ def links(context: click.Context) -> None:
     """List, add or revoke the links of the locked farm."""
     if context.invoked_subcommand is None:
         state = _locked_access()
-        if wants_json():
-            exit_if_json(call_farm(FarmClient.access)["links"])
+        if output.wants_json():
+            output.exit_if_json(call_farm(FarmClient.access)["links"])
         _print_links(state)
 
 
@@ -342,8 +343,8 @@ def _print_machines(state: wire.FarmAccess) -> None:
 def _print_links(state: wire.FarmAccess) -> None:
     rows = [
         (
-            short_id(one.id), one.name, one.role, ago(one.created),
-            ago(one.used) if one.used else "never",
+            short_id(one.id), one.name, one.role, output.ago(one.created),
+            output.ago(one.used) if one.used else "never",
         )
         for one in state.links
     ]  # fmt: skip

@@ -157,7 +157,7 @@ async def lock_farm(request: web.Request, farm: Farm, body: wire.Locking) -> wir
     await farm.manager.access.lock(
         farm.lock.lines.own.public, body.machines, farm.cluster.view().farm
     )
-    link = None if stays_in else await _new_link(request, f"Locked from {address}", "everything")
+    link = None if stays_in else await _new_link(request, farm, f"Locked from {address}", "everything")
     return wire.LockedFarm(link=link)
 
 
@@ -184,7 +184,7 @@ async def remove_machine(request: web.Request, farm: Farm) -> None:
             remedy="Do it on another machine, or run `flamenco-p2p leave` on this one.",
         )
     if node == farm.node_id:  # nobody would hear the answer of a manager that is removed
-        await farm.hand_over()
+        await farm.departure.hand_over()
         if (manager := farm.cluster.manager()) is None or not manager.here:
             raise errors.NotManager
         raise Conflict(
@@ -196,12 +196,12 @@ async def remove_machine(request: web.Request, farm: Farm) -> None:
         await farm.manager.machines.let_go(node)
 
 
-async def add_link(request: web.Request, body: wire.LinkWanted) -> wire.NewLink:
-    return await _new_link(request, body.name, body.role)
+async def add_link(request: web.Request, farm: Farm, body: wire.LinkWanted) -> wire.NewLink:
+    return await _new_link(request, farm, body.name, body.role)
 
 
-async def _new_link(request: web.Request, name: str, role: LinkRole) -> wire.NewLink:
-    link, key = await request.app[FARM].manager.access.add_link(name, role)
+async def _new_link(request: web.Request, farm: Farm, name: str, role: LinkRole) -> wire.NewLink:
+    link, key = await farm.manager.access.add_link(name, role)
     return wire.NewLink(id=link, key=key, url=f"{entry_url(request)}{LINK_PREFIX}{key}")
 
 
@@ -210,7 +210,7 @@ def entry_url(request: web.Request) -> str:
     farm, entry = request.app[FARM], entry_node_of(request)
     others = (node for node in farm.cluster.view().nodes if node.id != farm.node_id and node.url)
     url = next((node.url for node in others if node.id == entry and not node.relayed), "")
-    return (url or url_for_others(farm.host, farm.url())).rstrip("/")
+    return (url or url_for_others(farm.config.host, farm.url())).rstrip("/")
 
 
 async def revoke_link(request: web.Request, farm: Farm) -> None:

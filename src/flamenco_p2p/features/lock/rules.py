@@ -263,10 +263,7 @@ def format_code(random: bytes) -> str:
 
 
 def parse_secret(text: str) -> tuple[str, str]:
-    """Return what both sides know of a code or link that a person typed, and the link's key.
-
-    Raises `Refused`.
-    """
+    """Return the shared secret of a typed code or link, and the link's key. Raises `Refused`."""
     if key := records.link_in(text.strip()).removeprefix(records.LINK_PREFIX):
         return digest_of(key), key
     plain = text.strip().upper().translate(_LOOK_ALIKES)

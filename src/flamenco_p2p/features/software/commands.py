@@ -17,9 +17,9 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import NODE_LOG, FarmError, TemporarilyUnavailable
 from flamenco_p2p.features.software.records import FarmUpdate, MachineUpdate
 
-LOOK_EVERY_S: Final = 1.0
+POLL_S: Final = 1.0
 AWAY_LIMIT_S: Final = 300.0  # the node that is asked restarts, too
-CALM_LOOKS: Final = 3  # a node that has just started knows only some machines
+QUIET_POLLS: Final = 3  # a node that has just started knows only some machines
 
 
 @click.command()
@@ -60,19 +60,19 @@ async def _follow(farm: FarmClient, answer: AnyJson) -> AnyJson:
     report = as_record(answer, FarmUpdate)
     print_note(f"{report.headline} Ctrl+C ends only this display.")
     said: dict[str, str] = {}
-    answered_s, calm = clock.steady_s(), 0.0
-    while calm < CALM_LOOKS:
+    answered_s, quiet = clock.steady_s(), 0.0
+    while quiet < QUIET_POLLS:
         for one in report.machines:
             is_news = one.node in said or one.state == "updating"
             if is_news and one.state != "off" and said.get(one.node) != one.text:
                 said[one.node] = one.text
                 print_note(_sentence(one))
-        await asyncio.sleep(LOOK_EVERY_S)
+        await asyncio.sleep(POLL_S)
         with suppress(FarmError):
             answer, answered_s = await farm.farm_update(), clock.steady_s()
             report = as_record(answer, FarmUpdate)
             is_away = any(one.state == "off" and one.node in said for one in report.machines)
-            calm = 0 if report.is_running else calm + (0.1 if is_away else 1)
+            quiet = 0 if report.is_running else quiet + (0.1 if is_away else 1)
         if clock.steady_s() - answered_s > AWAY_LIMIT_S:
             raise TemporarilyUnavailable(
                 "The node does not answer any more.",

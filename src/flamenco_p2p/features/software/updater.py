@@ -1,6 +1,6 @@
 """Update this machine, and lead the update of the farm while this node is the manager.
 
-`features/software/supervisor` starts the new version, and goes back if it fails.
+`features/software/supervisor` starts the new version, and rolls back if it fails.
 """
 
 from __future__ import annotations
@@ -39,8 +39,8 @@ COORDINATE_EVERY_S: Final = 1.0
 LOOK_AGAIN_S: Final = 300.0  # while no machine waits, comes or goes
 IDLE_S: Final = 5.0
 ANSWER_WITHIN_S: Final = 4.0
-PERSON_WAITS_S: Final = 2.0
-AWAY_LIMIT_S: Final = 240.0  # for a restart, and the way back
+INTERACTIVE_TIMEOUT_S: Final = 2.0
+AWAY_LIMIT_S: Final = 240.0  # for a restart, and a rollback
 TOO_OLD: Final = "Its version cannot update itself: install the new one as you installed that one."
 
 
@@ -147,7 +147,7 @@ class Updater:
         return has_farm and is_signed_on and bool(context.neighbours())
 
     async def _save(self, **changes: object) -> None:
-        """Change the state on disk. If the disk stays full, the supervisor goes back."""
+        """Change the state on disk. If the disk stays full, the supervisor rolls back."""
         data_dir = self._context.data_dir
         while True:
             with suppress(OSError):
@@ -171,7 +171,7 @@ def _lacking_libraries(folder: Path) -> list[str]:
 
 
 async def _why_not_starting(folder: Path) -> str:
-    """Return the last words of a version that cannot even say its number; or ""."""
+    """Return the last output of a version in which even `--version` fails; or ""."""
     argv, variables = updates.command_for(folder, ["--version"])
     child = await asyncio.create_subprocess_exec(
         *argv, env=variables, stdin=asyncio.subprocess.DEVNULL,
@@ -227,7 +227,7 @@ class Coordinator:
         if worker.node == context.node:
             return await self.own_software()
         node = next((one for one in context.neighbours() if one.id == worker.node), None)
-        return None if node is None else await self._ask(node, PERSON_WAITS_S)
+        return None if node is None else await self._ask(node, INTERACTIVE_TIMEOUT_S)
 
     async def start(self, source: str, request: RequestId) -> None:
         """Update all machines to the version of `source`; "": to the newest. Raises `FarmError`."""

@@ -96,7 +96,6 @@ def read_state(data_dir: Path) -> UpdateState:
 
 
 def write_state(data_dir: Path, state: UpdateState) -> None:
-    """Save which version runs. Raises `OSError`."""
     marked = msgspec.structs.replace(state, installed=installation_mark())
     write_atomically(data_dir / FOLDER / STATE_FILE, msgspec.json.encode(marked))
 
@@ -112,7 +111,6 @@ def delete_unused_builds(data_dir: Path) -> None:
 
 
 def build_folder(data_dir: Path, build: Build) -> Path:
-    """Return the folder with a version's package."""
     return data_dir / FOLDER / f"{build.version}-{build.id}"
 
 
@@ -224,7 +222,7 @@ def how_to_update(config: Config, url: str) -> str:
         return "It stays only for a short time."
     if config.updates == "never":
         return f'Its settings say `updates = "never"`. {install_by_hand(url)}'
-    if config.updates == "always" or not (reason := _who_looks_after()):
+    if config.updates == "always" or not (reason := _why_externally_managed()):
         return ""
     return f"{reason} {install_by_hand(url)}"
 
@@ -248,7 +246,7 @@ def install_by_hand(url: str) -> str:
 
 
 @functools.cache
-def _who_looks_after() -> str:
+def _why_externally_managed() -> str:
     """Return why somebody else is in charge of the installation; "" if nobody is."""
     package = installed_package()
     if not (package / "jobtypes").is_dir():
