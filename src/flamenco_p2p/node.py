@@ -123,7 +123,7 @@ class _Node:
         await asyncio.to_thread(make_private, self.folder.path)
         identity = await asyncio.to_thread(self.folder.identity)
         self.id = identity.node
-        self.lines = open_lines(self.id, identity.private_key)
+        self.connector = open_lines(self.id, identity.private_key)
         self.token = await asyncio.to_thread(self.folder.token)
         self.secrets = self.token, identity.private_key.hex(), *configured_secrets(self.config)
         self.cluster = ClusterService(
@@ -300,7 +300,7 @@ class _Node:
             url=lambda: self.server.url,
         )
         await self.stack.enter_async_context(
-            self.server.running(make_app(farm), self.lines.own.server_context)
+            self.server.running(make_app(farm), self.connector.own.server_context)
         )
         await asyncio.to_thread(self.folder.write_address, self.server.url)
 

@@ -135,7 +135,7 @@ async def _remote_machine(app: web.Application, url: str, *, past: bool) -> wire
     timeout = aiohttp.ClientTimeout(total=NODE_TIMEOUT_S)
     address = url.rstrip("/") + routes.FETCH_MACHINE.path + ("?past" if past else "")
     try:
-        async with app[FARM].lock.lines.request(
+        async with app[FARM].lock.connector.request(
             app[NODE_CLIENT], "GET", address, timeout=timeout
         ) as response:
             return msgspec.json.decode(await response.read(), type=wire.Machine)

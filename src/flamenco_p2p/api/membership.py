@@ -60,7 +60,7 @@ def render_cluster(request: web.Request) -> wire.Cluster:
         notes=(*view.notes, *(failure_for(request, one) for one in farm.problems())),
         unreachable=why_unreachable(farm.config.host),
         disconnected=farm.why_disconnected(),
-        locked=farm.lock.lines.locked,
+        locked=farm.lock.connector.locked,
         has_provider=farm.manager.settings.has_provider,
         now=rfc3339(clock.now_ms()),
     )

@@ -59,7 +59,7 @@ async def forward_to_node(request: web.Request, url: str) -> web.Response:
     # Another node at its address would forward the request again, to itself.
     headers[ADDRESSEE_HEADER] = request.match_info["node_id"]
     try:
-        async with request.app[FARM].lock.lines.request(
+        async with request.app[FARM].lock.connector.request(
             session, request.method, target, data=body, headers=headers, timeout=timeout
         ) as response:
             if response.status == WrongNode.status:
@@ -88,7 +88,7 @@ async def first_success(
         url = URL(node.url.rstrip("/") + request.rel_url.raw_path_qs, encoded=True)
         headers = part | {ADDRESSEE_HEADER: format_id(node.id), "Accept-Encoding": "identity"}
         with suppress(aiohttp.ClientError, OSError):
-            async with request.app[FARM].lock.lines.request(
+            async with request.app[FARM].lock.connector.request(
                 request.app[NODE_CLIENT], request.method, url, headers=headers, timeout=timeout
             ) as answer:
                 if not answer.ok:
@@ -155,7 +155,7 @@ async def monitoring_context(app: web.Application) -> AsyncIterator[None]:
     app[COMMAND_LOCK] = asyncio.Lock()
     app[LOAD_HISTORY] = LoadHistory(app[FARM].files.root.parent)
     async with (
-        new_session(sockets=app[FARM].lock.lines.new_socket) as app[NODE_CLIENT],
+        new_session(sockets=app[FARM].lock.connector.new_socket) as app[NODE_CLIENT],
         background(app[LOAD_HISTORY].run()),
     ):
         yield

@@ -117,7 +117,7 @@ class LeaderDuties:
         greetings = {membership.node: membership.greeting()} | {
             one.node: one
             for one in filter(None, map(membership.greetings.get, staying))
-            if not one.temporary and membership.lock.lines.admits(one.public_key)
+            if not one.temporary and membership.lock.connector.admits(one.public_key)
         }
         for node, one in greetings.items():
             if membership.nodes.get(node) != (one.name, one.public_key):
@@ -155,6 +155,4 @@ def _inherited_jobs_delay_s(status: e.RaftStatus) -> float:
     """
     if not status.incomplete or not status.missing_voters:
         return 0.0
-    return (
-        INHERITED_DELAY_VOTER_S if status.forked_by_voter else INHERITED_DELAY_LEARNER_S
-    )
+    return INHERITED_DELAY_VOTER_S if status.forked_by_voter else INHERITED_DELAY_LEARNER_S

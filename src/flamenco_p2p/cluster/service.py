@@ -222,7 +222,7 @@ class ClusterService:
         self._follow_introductions()
 
     def _follow_introductions(self) -> None:
-        if self.lock.lines.locked:
+        if self.lock.connector.locked:
             self.lock.set_managers(self.membership.introductions())
 
     def on_duplicate_id(self, node: NodeId) -> None:

@@ -419,7 +419,6 @@ class _Download:
         return ServedSnapshot(complete, part.sha256, self._index)
 
 
-
 class _PartialFile:
     """An incomplete file, named by the digest of the complete one."""
 

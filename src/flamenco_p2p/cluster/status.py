@@ -223,7 +223,7 @@ class ClusterStatus:
         learners = [n for n, m in members.items() if not m.voter and m.silence_s < OFFLINE_AFTER_S]
         standbys = set(sorted(n for n in learners if not membership.never_votes(n))[:STANDBYS])
         known = membership.nodes.items()  # a newcomer has those of its former farm
-        admitted = (node for node, (_, key) in known if self._membership.lock.lines.admits(key))
+        admitted = (node for node, (_, key) in known if self._membership.lock.connector.admits(key))
         nodes = {self._node, *admitted, *membership.transport.connected()}
         for node in sorted(nodes):
             member = members.get(node)
@@ -320,7 +320,12 @@ class ClusterStatus:
         elif status.role is MemberRole.NON_MEMBER:
             end = "leaves" if self._membership.is_temporary(self._node) else "starts a new one"
             yield f"This machine is looking for a farm. If it finds none, it {end}."
-        elif self.manager() is None and membership.lock.lines.locked and cannot_vote and not peers:
+        elif (
+            self.manager() is None
+            and membership.lock.connector.locked
+            and cannot_vote
+            and not peers
+        ):
             if not self.why_locked_out():
                 yield "This machine cannot reach the farm. It keeps trying; check its connection."
         elif self.manager() is None:

@@ -5,7 +5,6 @@ this program's own user tells that.
 """
 
 from __future__ import annotations
-from flamenco_p2p.presence import display_servers
 
 import asyncio
 import math
@@ -20,12 +19,11 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from flamenco_p2p import clock
+from flamenco_p2p.presence import display_servers
 from flamenco_p2p.presence.display_servers import (
     DisplayError,
     WaylandIdle,
     XServer,
-    display_number,
-    find_cookie,
 )
 from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
 from flamenco_p2p.system.tools import user_id
@@ -191,7 +189,9 @@ class LinuxPresence:
         file = Path(environment.get("XAUTHORITY") or f"{environment.get('HOME', '')}/.Xauthority")
         cookie = b""
         with suppress(OSError):
-            cookie = display_servers.find_cookie(await asyncio.to_thread(file.read_bytes), number, host)
+            cookie = display_servers.find_cookie(
+                await asyncio.to_thread(file.read_bytes), number, host
+            )
         return await XServer.connect(number, cookie, _X_SOCKETS)
 
 

@@ -208,7 +208,9 @@ class OtherLoad:
         by_program = cores_by_program(before, self._sample, own)
         cores = sum(by_program.values())
         if not is_high(cores, self._cores) and is_high(_MOST_WANTED * cores, self._cores):
-            cores += waiting_cores([pid for pid, used in by_program.items() if used > _MIN_WAITING_CORES])
+            cores += waiting_cores(
+                [pid for pid, used in by_program.items() if used > _MIN_WAITING_CORES]
+            )
         return is_high(cores, self._cores)
 
 

@@ -7,7 +7,6 @@ with the same type of router look the same.
 """
 
 from __future__ import annotations
-from flamenco_p2p.rules.cluster import network_interfaces as rules
 
 import asyncio
 import ipaddress
@@ -23,13 +22,10 @@ import psutil
 from msgspec import Struct
 
 from flamenco_p2p import clock
+from flamenco_p2p.rules.cluster import network_interfaces as rules
 from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import (
     Interface,
-    node_urls,
-    parse_ip,
-    select_interfaces,
-    usable_addresses,
 )
 from flamenco_p2p.system.tools import runs_on, text_of
 

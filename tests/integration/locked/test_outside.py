@@ -32,7 +32,7 @@ async def test_it_joins_and_exchanges_files_with_machines_that_it_cannot_reach(
         async def behind_a_router(
             dialler: Dialler, session: aiohttp.ClientSession, at: Address, *more: float
         ) -> object:
-            is_home = dialler._lines is lines_of(nodes["home"])
+            is_home = dialler._connector is lines_of(nodes["home"])
             if at.port in (inside if is_home else {studio.nodes["home"].port}):
                 raise TimeoutError
             return await open_socket(dialler, session, at, *more)

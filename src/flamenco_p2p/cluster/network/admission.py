@@ -36,7 +36,6 @@ from flamenco_p2p.wire.cluster.peer_protocol import (
     CloseCode,
     Greeting,
     KnownNode,
-    is_compatible,
 )
 
 log = logging.getLogger(__name__)

@@ -56,7 +56,7 @@ class Dialler:
     """
 
     def __init__(self, admission: PeerAdmission, targets: DialTargets, relay: Relay) -> None:
-        self._lines = lines_of(admission.own)
+        self._connector = lines_of(admission.own)
         self._admission = admission
         self._targets = targets
         self._relay = relay
@@ -74,7 +74,7 @@ class Dialler:
                 except _ERRORS as error:
                     await self._note_failure(session, target, at, error)
                     is_locked_out |= isinstance(error, LockedOut)
-                    refuses = isinstance(error, NotAMember if self._lines.locked else LockedOut)
+                    refuses = isinstance(error, NotAMember if self._connector.locked else LockedOut)
                     rejected |= is_likeliest and refuses
                     continue
                 self.refusals.pop(at, None)
@@ -115,7 +115,7 @@ class Dialler:
         self, session: aiohttp.ClientSession, at: Address, limit_s: float = HANDSHAKE_TIMEOUT_S
     ) -> tuple[WebSocket, bytes]:
         async with asyncio.timeout(limit_s):
-            return await self._lines.connect(
+            return await self._connector.connect(
                 session, _url(at), autoping=False, compress=0, max_msg_size=protocol.MAX_FRAME_BYTES
             )
 

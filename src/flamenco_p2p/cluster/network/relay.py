@@ -54,7 +54,7 @@ class Relay:
         self.outside: frozenset[NodeId] = frozenset()
         self.is_needed = False
         self.own_address = Address(_LOOPBACK, 0)
-        self._lines = lines_of(node)
+        self._connector = lines_of(node)
         self._peers = peers
         self._ports: dict[NodeId, asyncio.Server] = {}
         self._opening = asyncio.Lock()
@@ -148,7 +148,7 @@ class Relay:
 
     def on_call(self, caller: NodeId, call: bytes) -> None:
         """Call a member back, and connect it with this node's own port."""
-        if self._lines.locked and call.isalnum():
+        if self._connector.locked and call.isalnum():
             self._work.put_nowait(partial(self._call_back, caller, call.decode()))
 
     async def _call_back(self, caller: NodeId, call: str) -> None:
@@ -174,7 +174,7 @@ class Relay:
             raise ConnectionError("the member is no longer connected")
         async with asyncio.timeout(CALL_BACK_S):
             url = URL(url_of(known[0]) + path)
-            websocket, _ = await self._lines.connect(self._session, url, compress=0)
+            websocket, _ = await self._connector.connect(self._session, url, compress=0)
         try:
             yield _websocket_end(websocket)
         finally:

@@ -75,7 +75,7 @@ class Transport:
         self.dialler = Dialler(self.admission, self._targets, self.relay)
         self._dials = 0
         self._running = False
-        self._lines = lines_of(self.node)
+        self._connector = lines_of(self.node)
         self._locked_s = math.inf
 
     def send(self, node: NodeId, data: bytes, *, droppable: bool) -> None:
@@ -131,7 +131,9 @@ class Transport:
 
     def on_access_changed(self) -> None:
         """Disconnect nodes that are not admitted, and dial those that are."""
-        self._locked_s = min(self._locked_s, clock.steady_s()) if self._lines.locked else math.inf
+        self._locked_s = (
+            min(self._locked_s, clock.steady_s()) if self._connector.locked else math.inf
+        )
         for connection in self.peers.all_connections():
             self._check_key(connection)
         self.retry_rejected()
@@ -139,7 +141,7 @@ class Transport:
     def _check_key(self, connection: Connection) -> None:
         is_in_grace = clock.steady_s() - self._locked_s < PLAINTEXT_GRACE_S
         claimed = connection.peer_greeting.public_key if is_in_grace else b""
-        if not self._lines.admits(connection.key or claimed):
+        if not self._connector.admits(connection.key or claimed):
             connection.abort()
 
     def is_peer(self, node: NodeId, address: str) -> bool:
@@ -180,7 +182,7 @@ class Transport:
         connection = Connection(websocket, greeting, address, key, dialled=False, relayed=relayed)
         if relayed or greeting.node in self.relay.outside:
             connection.relay_url = url_of(await self.relay.address_of(greeting.node))
-        self._lines.forget(URL(url_of(address)))  # another member may have had it
+        self._connector.forget(URL(url_of(address)))  # another member may have had it
         await self._serve(connection)
 
     async def _maintain_connections(
@@ -224,7 +226,9 @@ class Transport:
     def _check_own_addresses(self) -> None:
         """End connections from an address that this machine has lost; Linux keeps them open."""
         connections, is_lost_now = self.peers.all_connections(), cache(is_lost)
-        self._lines.cut_from(is_lost_now)  # their peer's connection may have been replaced already
+        self._connector.cut_from(
+            is_lost_now
+        )  # their peer's connection may have been replaced already
         for lost in filter(is_lost_now, {connection.own_host for connection in connections}):
             self._targets.on_own_address_lost(Address(lost, self.relay.own_address.port))
             for connection in connections:
@@ -234,7 +238,7 @@ class Transport:
     def _abandon(self, connection: Connection) -> None:
         """End a connection that leads nowhere, and the requests that take the same way."""
         connection.abort()
-        self._lines.cut(URL(connection.url))
+        self._connector.cut(URL(connection.url))
 
     def _send_heartbeat(self, connection: Connection, now_s: float) -> None:
         connection.send_heartbeat(
@@ -261,7 +265,9 @@ class Transport:
         # This node's id at an unknown address may be a node with a copy of its data folder.
         if node == self.node or node not in self.peers:
             return node == self.node or self.is_wanted(node)
-        return self._lines.locked and not any(one.key for one in self.peers.connections_to(node))
+        return self._connector.locked and not any(
+            one.key for one in self.peers.connections_to(node)
+        )
 
     async def _dial(self, session: aiohttp.ClientSession, target: DialTarget) -> None:
         """Dial a target's addresses, and serve the connection until it ends."""
@@ -288,7 +294,7 @@ class Transport:
             self.peers.add(connection)
             self._check_key(connection)  # it may have been removed during the handshake
             for other in self.peers.connections_to(peer_greeting.node):
-                if self._lines.locked and connection.key and not other.key:
+                if self._connector.locked and connection.key and not other.key:
                     other.close(CloseCode.DUPLICATE_CONNECTION)
             if connection.dialled:  # the first greeting may have left out what is not for strangers
                 connection.enqueue(

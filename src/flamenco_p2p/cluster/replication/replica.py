@@ -1,7 +1,6 @@
 """Passes events to the consensus core, and carries out the effects on disk and network."""
 
 from __future__ import annotations
-from flamenco_p2p.cluster.replication import pending
 
 import asyncio
 import logging
@@ -20,12 +19,7 @@ from msgspec.structs import replace
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.persistence import writer
 from flamenco_p2p.cluster.persistence.recovery import RecoveredState
-from flamenco_p2p.cluster.replication.pending import (
-    AppliedTables,
-    PendingMessages,
-    Proposals,
-    RaftMessageSender,
-)
+from flamenco_p2p.cluster.replication import pending
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.decisions import AnyDecision, Applied, Envelope, MergeRows
 from flamenco_p2p.farm.errors import FarmError, InternalError, NotManager, ProgramTooOld

@@ -1,7 +1,6 @@
 """How this node gets into a locked farm: it asks until a person admits it, or it has a code."""
 
 from __future__ import annotations
-from flamenco_p2p.features.lock import rules
 
 import asyncio
 import hmac
@@ -26,13 +25,7 @@ from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.network.addresses import resolve, url_of
 from flamenco_p2p.farm.errors import Conflict, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
-from flamenco_p2p.features.lock.rules import (
-    KnownLock,
-    code_proofs,
-    fingerprint,
-    link_id,
-    parse_secret,
-)
+from flamenco_p2p.features.lock import rules
 from flamenco_p2p.features.lock.wire import LOCKED_HEADER, Application, Invitation
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER, Address
 from flamenco_p2p.wire.farm_info import Error
@@ -114,7 +107,7 @@ class Applicant:
                 await asyncio.sleep(ASK_EVERY_S)
 
     def _wants(self, node: NodeId | None, at: Address) -> bool:
-        if self._lock.lines.locked:  # others may only be behind, or this node was removed
+        if self._lock.connector.locked:  # others may only be behind, or this node was removed
             return not self._is_connected()
         return node is None or self._membership.would_join(node, at.host)
 
@@ -123,11 +116,11 @@ class Applicant:
 
     async def _ask(self, at: Address) -> None:
         key = await probe(URL(url_of(at)))
-        if not self._lock.lines.admits(key):
+        if not self._lock.connector.admits(key):
             self._locked_nodes.pop(at, None)
             return
         # The farm forgets a temporary node that was away.
-        may_need_code = not self._lock.lines.locked or self._config.temporary
+        may_need_code = not self._lock.connector.locked or self._config.temporary
         if self._config.code and may_need_code:
             await self._use_own_code(at, key)
             self._set_note(self._code_refusal)
@@ -139,12 +132,14 @@ class Applicant:
         elif answer.status == HTTPStatus.ACCEPTED:
             self._set_note(
                 "A locked farm was found, and this machine asks to join it. Admit "
-                f"“{self._config.name}” ({rules.fingerprint(self._identity.public_key)}) on the page "
-                f"of one of its machines, or {_WITH_CODE}."
+                f"“{self._config.name}” ({rules.fingerprint(self._identity.public_key)}) on "
+                f"the page of one of its machines, or {_WITH_CODE}."
             )
         elif answer.status == HTTPStatus.GONE:
             await self._lock.record_removal(key)
-            self._set_note(f"This machine was removed from its locked farm. To return, {_WITH_CODE}.")
+            self._set_note(
+                f"This machine was removed from its locked farm. To return, {_WITH_CODE}."
+            )
         elif answer.status == HTTPStatus.FORBIDDEN:
             self._set_note(f"The farm at {at.host} is locked. To join it, {_WITH_CODE}.")
         elif answer.status == HTTPStatus.CONFLICT:  # it is open again, or has another lock
@@ -176,7 +171,7 @@ class Applicant:
     async def join(self, typed: str, named: Address | None) -> str:
         """Join a farm with a code; return its name. Raises `FarmError`."""
         (code, link), refusal = rules.parse_secret(typed), ""
-        if self._lock.lines.locked and not self._locked_nodes and self._is_connected():
+        if self._lock.connector.locked and not self._locked_nodes and self._is_connected():
             raise Conflict(
                 f"This machine is in the locked farm “{self._membership.farm_name}” already.",
                 remedy="Enter the code on the new machine. To change farms, `leave` first.",
@@ -215,7 +210,7 @@ class Applicant:
             )
         raise Refused(
             "This machine is in a locked farm already, and no other one was found nearby."
-            if self._lock.lines.locked and not self.note
+            if self._lock.connector.locked and not self.note
             else "No locked farm was found nearby.",
             remedy="Name one of its machines: `flamenco-p2p join CODE HOST[:PORT]`.",
         )
@@ -242,7 +237,7 @@ class Applicant:
         if answer.invitation and not hmac.compare_digest(answer.invitation.proof, proofs.farm):
             return _Answer(0, message=f"The machine at {at.host} does not know this code.")
         # A stranger must not make a member lose its key.
-        if answer.status == HTTPStatus.GONE and not self._lock.lines.admits(key):
+        if answer.status == HTTPStatus.GONE and not self._lock.connector.admits(key):
             remedy = "If it is the right one, run `flamenco-p2p unlock` here first."
             return _Answer(0, message=f"The machine at {at.host} refuses this one. {remedy}")
         return answer
@@ -254,7 +249,7 @@ class Applicant:
         )  # fmt: skip
 
     async def _send(self, at: Address, key: bytes, path: str, body: Application) -> _Answer:
-        options = self._lock.lines.options(
+        options = self._lock.connector.options(
             URL(url_of(at) + path), key, {"Content-Type": "application/json"}
         )
         content = bytearray()

@@ -1,7 +1,6 @@
 """`lock`, `unlock`, `access`, `admit`, `invite`, `join`, `remove` and `links`: a locked farm."""
 
 from __future__ import annotations
-from flamenco_p2p.cli import output
 
 import time
 from collections.abc import Callable, Sequence
@@ -10,6 +9,7 @@ from typing import Final, TypeVar
 import click
 
 from flamenco_p2p import clock, routes
+from flamenco_p2p.cli import output
 from flamenco_p2p.cli.farm_requests import (
     call,
     call_farm,
@@ -18,13 +18,10 @@ from flamenco_p2p.cli.farm_requests import (
     yes_option,
 )
 from flamenco_p2p.cli.output import (
-    ago,
     confirm,
-    exit_if_json,
     print_line,
     print_note,
     short_id,
-    wants_json,
 )
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options

@@ -53,7 +53,7 @@ _WORKER_POLL_S: Final = 0.25
 async def fetch_access(request: web.Request, farm: Farm) -> wire.FarmAccess:
     role = _role_in_words(request)
     if role != "everything":
-        return wire.FarmAccess(locked=farm.lock.lines.locked, role=role)
+        return wire.FarmAccess(locked=farm.lock.connector.locked, role=role)
     access, room = farm.lock.access, farm.manager.waiting_room
     links = (
         wire.ShownLink(
@@ -77,7 +77,7 @@ async def fetch_access(request: web.Request, farm: Farm) -> wire.FarmAccess:
         if worker.node is None and not (worker.status is WorkerStatus.NEW and worker.name in names)
     )
     return wire.FarmAccess(
-        locked=farm.lock.lines.locked, role=role, machines=await _machines(farm),
+        locked=farm.lock.connector.locked, role=role, machines=await _machines(farm),
         workers=tuple(workers), links=tuple(links), requests=tuple(requests),
         effects=_effects(farm), more_requests=not room.is_complete,
     )  # fmt: skip
@@ -154,18 +154,16 @@ async def lock_farm(request: web.Request, farm: Farm, body: wire.Locking) -> wir
     if context.forwarded and not caller.checked:
         caller = wire.parse_caller(request.headers.get(wire.CALLER_HEADER, ""), via=b"")
     stays_in = caller.role >= Role.EVERYTHING
-    await farm.manager.access.lock(
-        farm.lock.lines.own.public, body.machines, farm.cluster.view().farm
+    await farm.manager.access.lock(farm.lock.own_key, body.machines, farm.cluster.view().farm)
+    link = (
+        None if stays_in else await _new_link(request, farm, f"Locked from {address}", "everything")
     )
-    link = None if stays_in else await _new_link(request, farm, f"Locked from {address}", "everything")
     return wire.LockedFarm(link=link)
 
 
 async def unlock_farm(request: web.Request, farm: Farm) -> None:
     await farm.manager.machines.forget_unadmitted()
-    await farm.manager.access.unlock(
-        farm.lock.locks, caller_of(request).via or farm.lock.lines.own.public
-    )
+    await farm.manager.access.unlock(farm.lock.locks, caller_of(request).via or farm.lock.own_key)
     farm.lock.withdraw()
     farm.manager.waiting_room.clear()
 
@@ -227,13 +225,13 @@ async def ask_to_join(request: web.Request, farm: Farm) -> web.Response:
         return json_response(await _invitation(farm, key))
     address = context_of(request).client_address
     applicant = Applicant(name=machine.name, address=address, machine=machine)
-    farm.manager.waiting_room.knock(key.hex(), applicant)
+    farm.manager.waiting_room.register(key.hex(), applicant)
     return empty_response(202)
 
 
 async def join_with_code(request: web.Request, farm: Farm) -> wire.Invitation:
     key, machine, application = await _read_application(request)
-    member = caller_of(request).via or farm.lock.lines.own.public
+    member = caller_of(request).via or farm.lock.own_key
     proofs_of = partial(code_proofs, newcomer=key, member=member, nonce=application.nonce)
     room, outside = farm.manager.waiting_room, False
     if application.link:
@@ -294,7 +292,7 @@ async def wait_until_admitted(request: web.Request, name: str) -> None:
     room = farm.manager.waiting_room
     worker = Applicant(name=printable_name(name), address=context_of(request).client_address)
     try:
-        while farm.lock.lines.locked and not room.knock(applicant_id, worker).admitted:
+        while farm.lock.connector.locked and not room.register(applicant_id, worker).admitted:
             if worker.admitted is False or client_disconnected(request):
                 raise NotAllowed("This farm is locked, and has not let this worker in.")
             if (manager := farm.cluster.manager()) is None or not manager.here:

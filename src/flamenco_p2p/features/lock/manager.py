@@ -233,7 +233,7 @@ class WaitingRoom:
         }
         return self._applicants
 
-    def knock(self, applicant_id: str, applicant: Applicant) -> Applicant:
+    def register(self, applicant_id: str, applicant: Applicant) -> Applicant:
         """Record that somebody waits, or still does; return their record. Raises `NotAllowed`."""
         present = self._present()
         if applicant_id not in present:

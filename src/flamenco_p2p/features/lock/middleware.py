@@ -79,7 +79,7 @@ class Gate:
     def _open_link(self, request: web.Request) -> web.Response:
         """Let a browser remember a link, unless it is cut or would replace one that works."""
         access, key = self._lock.access, request[LINK_KEY]
-        if not self._lock.lines.locked or find_link(access, key):
+        if not self._lock.connector.locked or find_link(access, key):
             return _remember_link(request)
         if not re.fullmatch(_WHOLE_KEY, key):
             problem = "is not complete. It ends with /as/ and 32 letters and digits"
@@ -90,15 +90,15 @@ class Gate:
         return web.Response(status=401, text=_BAD_LINK.format(problem), content_type="text/html")
 
     async def _identify(self, request: web.Request) -> Caller:
-        lines, headers = self._lock.lines, request.headers
-        key = lines.own.signer_of(headers.get(PROOF_HEADER, "")) if request.secure else b""
+        connector, headers = self._lock.connector, request.headers
+        key = connector.own.signer_of(headers.get(PROOF_HEADER, "")) if request.secure else b""
         has_token = has_valid_token(request)
         is_here = is_from_this_machine(request) and not is_proxied(request)
-        if not lines.locked:  # the lock may come while the request runs
+        if not connector.locked:  # the lock may come while the request runs
             if is_here and request.match_info.route.name == "lockFarm":  # others get a link
                 is_here = await is_own_user(request)
             return Caller(role=Role.MACHINE if is_here or has_token else Role.OPEN, key=key)
-        if key and lines.admits(key):
+        if key and connector.admits(key):
             if FORWARDED in headers:
                 return parse_caller(headers.get(CALLER_HEADER, ""), via=key)
             return Caller(role=Role.NODE, key=key, via=key, checked=True)
@@ -144,7 +144,7 @@ class Gate:
 
     def _cut_requests(self) -> None:
         """End streams, downloads and calls of nodes; a short change gets its answer."""
-        if (admitted := self._lock.lines.admitted) is None:
+        if (admitted := self._lock.connector.admitted) is None:
             return
         for request in self._running.values():
             caller, route = request[CALLER], request.match_info.route

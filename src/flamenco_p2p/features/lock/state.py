@@ -39,8 +39,8 @@ class LockState:
     def __init__(
         self, folder: Path, node: NodeId, reads: FarmReads, farms: Callable[[], Iterable[FarmId]]
     ) -> None:
-        self.lines = lines_of(node)
-        self._node, self._key = node, self.lines.own.public
+        self.connector = lines_of(node)
+        self._node, self.own_key = node, self.connector.own.public
         self._removed_by_path = folder / "removed-by"
         self._removed_by = frozenset[bytes]()  # the members of locks that have removed this node
         self.access = self.stored = Access()
@@ -92,19 +92,19 @@ class LockState:
         """Keep away from members that have missed this node's removal: they merge all its rows."""
         admitted = [one for ones in self.access.admissions.values() for one in ones]
         locks = {one.lock for one in admitted if one.key == told_by}
-        locks -= rules.ended_by_others(self.access, self._key)
+        locks -= rules.ended_by_others(self.access, self.own_key)
         if locks and not all(self.has_missed_removal(told_by, [lock]) for lock in locks):
             self._removed_by |= {self._member(a.lock, a.key) for a in admitted if a.lock in locks}
             await asyncio.to_thread(write_ids, self._removed_by_path, self._removed_by)
 
     def has_missed_removal(self, key: bytes, locks: Iterable[str]) -> bool:
         """Return whether a member that lets this node in has a lock that has removed it."""
-        ended = rules.ended_by_others(self.access, self._key)
+        ended = rules.ended_by_others(self.access, self.own_key)
         return any(self._member(lock, key) in self._removed_by for lock in {*locks} - ended)
 
     def _member(self, lock: str, key: bytes) -> bytes:
         """Return a member's name, which expires with its lock and with this node's key."""
-        return lock.encode() + key + self._key
+        return lock.encode() + key + self.own_key
 
     def listen(self, listener: Callable[[], None]) -> None:
         """Call `listener` after each change; it must be quick and must not fail."""
@@ -152,14 +152,16 @@ class LockState:
 
     def _update(self) -> None:
         self.stored = rules.parse_access(self._rows)
-        self.access = access = rules.valid_access(self.stored, self._known, self._key)
+        self.access = access = rules.valid_access(self.stored, self._known, self.own_key)
         if not self.joining:
-            known = rules.known_lock(access, self._key, self._farms())
+            known = rules.known_lock(access, self.own_key, self._farms())
             if known != self._known:
                 self._known = known
                 self._unsaved.set()
         admitted = rules.admitted_keys(access, self._known)
-        self.lines.admit_only(admitted and admitted | rules.introduced_keys(access, self._managers))
+        self.connector.admit_only(
+            admitted and admitted | rules.introduced_keys(access, self._managers)
+        )
         for listener in self._listeners:
             listener()
 

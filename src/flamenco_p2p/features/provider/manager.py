@@ -55,7 +55,7 @@ CLAIM_WITHIN_S = 10.0
 """While tasks wait, the provider's machine asks more often, unless a call holds it up."""
 PROVEN_AFTER_MS: Final = 60_000
 """A machine that cannot work returns its task sooner. So long frames hold up no further request;
-`rules.judged` sees whether they are finished."""
+`rules.updated_results` sees whether they are finished."""
 MAX_JOBS: Final = 20  # in a request
 _SETTING_MS: Final = 2000  # `provider set` has steps, and the first may already cause a request
 _LINK_HINT: Final = "The farm is locked, so each machine needs a link in FLAMENCO_P2P_CODE."
@@ -299,11 +299,11 @@ class ProviderRequests(ManagerPart):
         }
         present, busy = [*map(_short, leases)], [_short(one) for one in leases if leases[one]]
         midnight = datetime.combine(_local(now_ms).date() + timedelta(days=1), time()).timestamp()
-        hours = rules.counted(
+        hours = rules.updated_hours(
             ledger.hours, now_ms, running=len(present), midnight_ms=int(midnight) * 1000,
             limit=self._settings.now.provider_hours if is_set else 0,
         )  # fmt: skip
-        results = rules.judged(
+        results = rules.updated_results(
             ledger.results, present=present, busy=busy, is_needed=is_needed,
             finished=[_short(one) for one in leases if one in self._have_completed],
             ended=[*map(_short, self.demand.ended_workers())],

@@ -132,7 +132,9 @@ class Hours(Struct, frozen=True, kw_only=True, omit_defaults=True):
         return 0 < limit * HOUR_MS <= self.today_ms(now_ms)
 
 
-def counted(hours: Hours, now_ms: int, *, running: int, midnight_ms: int, limit: int) -> Hours:
+def updated_hours(
+    hours: Hours, now_ms: int, *, running: int, midnight_ms: int, limit: int
+) -> Hours:
     """Return the hours to store; the same ones while any manager can work out the rest."""
     is_spent = hours.reach(limit, now_ms)
     is_due = (running or hours.at_ms > now_ms) and abs(now_ms - hours.at_ms) >= _STORE_EVERY_MS
@@ -157,7 +159,7 @@ class Results(Struct, frozen=True, kw_only=True, omit_defaults=True):
     wasted: int = 0
 
 
-def judged(
+def updated_results(
     results: Results,
     *,
     present: Collection[str],

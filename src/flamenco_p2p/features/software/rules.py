@@ -28,7 +28,7 @@ from flamenco_p2p.rules.jobs.scheduling import is_schedulable, job_sort_key, ope
 STOPPED: Final = "stopped"
 """The setting `update_to` after an update that was cancelled or has failed."""
 
-_WISH: Final = re.compile(r"(\S+) ([0-9a-f]{16}) ([0-9]{1,18}) ([0-9]{1,6})( chosen)?")
+_TARGET: Final = re.compile(r"(\S+) ([0-9a-f]{16}) ([0-9]{1,18}) ([0-9]{1,6})( chosen)?")
 
 _REQUIREMENT: Final = re.compile(r"\s*([A-Za-z0-9._-]*)(?:\[.*\])?([^;]*)(?:;(.*))?")
 _PLATFORM: Final = re.compile(r"\s*sys_platform == ['\"](\w+)['\"]\s*")
@@ -46,7 +46,7 @@ NOEXEC_REMEDY = (
 )
 
 
-class Wish(NamedTuple):
+class UpdateTarget(NamedTuple):
     """The update that a person has asked for. `proven`: how many machines had the build then.
 
     `is_chosen`: see `needs`.
@@ -62,11 +62,11 @@ class Wish(NamedTuple):
         return " ".join(map(str, self[:4])) + " chosen" * self.is_chosen
 
 
-def parse_wish(text: str) -> Wish | None:
+def parse_target(text: str) -> UpdateTarget | None:
     """Return the update that the setting `update_to` names, if any."""
-    if (match := _WISH.fullmatch(text)) is None:
+    if (match := _TARGET.fullmatch(text)) is None:
         return None
-    return Wish(match[1], match[2], int(match[3]), int(match[4]), bool(match[5]))
+    return UpdateTarget(match[1], match[2], int(match[3]), int(match[4]), bool(match[5]))
 
 
 def numbers(version: str) -> tuple[int, ...]:
@@ -111,50 +111,54 @@ def failure_of(machine: MachineSoftware, build: str) -> records.UpdateFailure | 
     return machine.failure if machine.failure and machine.failure.build == build else None
 
 
-def has_failed(machine: MachineSoftware, wish: Wish) -> bool:
+def has_failed(machine: MachineSoftware, target: UpdateTarget) -> bool:
     """Return whether a machine has tried this update in vain."""
-    failure = failure_of(machine, wish.build)
-    return failure is not None and failure.attempt == wish.attempt
+    failure = failure_of(machine, target.build)
+    return failure is not None and failure.attempt == target.attempt
 
 
-def must_stop(wish: Wish, machines: Iterable[MachineSoftware]) -> bool:
+def must_stop(target: UpdateTarget, machines: Iterable[MachineSoftware]) -> bool:
     """Return whether a machine has gone back in this update."""
-    return any(has_failed(one, wish) and one.failure and one.failure.went_back for one in machines)
+    return any(
+        has_failed(one, target) and one.failure and one.failure.went_back for one in machines
+    )
 
 
-def waiting_machines(wish: Wish, machines: Sequence[MachineSoftware]) -> list[MachineSoftware]:
+def waiting_machines(
+    target: UpdateTarget, machines: Sequence[MachineSoftware]
+) -> list[MachineSoftware]:
     """Return the machines that have not begun the update yet, and can."""
-    sources = holders(wish.build, machines)
+    sources = holders(target.build, machines)
     if not sources or (build := sources[0].build) is None:
         return []
     return [
         one
         for one in machines
-        if needs(one, build, is_chosen=wish.is_chosen)
+        if needs(one, build, is_chosen=target.is_chosen)
         and not one.by_hand
         and one.step is UpdateStep.NONE
-        and not has_failed(one, wish)
+        and not has_failed(one, target)
     ]
 
 
 def next_machine(
-    wish: Wish, machines: Sequence[MachineSoftware], manager: str, busy: Collection[str]
+    target: UpdateTarget, machines: Sequence[MachineSoftware], manager: str, busy: Collection[str]
 ) -> MachineSoftware | None:
     """Return the machine that begins its update now. `busy`: the nodes that run a task.
 
     A machine on which an earlier attempt has failed comes last, so that it keeps back no other.
     """
     steps = {one.step for one in machines} - {UpdateStep.NONE}
-    if len(holders(wish.build, machines)) > wish.proven:
+    if len(holders(target.build, machines)) > target.proven:
         steps.discard(UpdateStep.CANARY)
     if steps:
         return None
 
     def order(one: MachineSoftware) -> tuple[bool, bool, bool, str]:
-        has_failed_before = failure_of(one, wish.build) is not None
+        has_failed_before = failure_of(one, target.build) is not None
         return has_failed_before, one.node == manager, one.node in busy, one.name
 
-    return min(waiting_machines(wish, machines), key=order, default=None)
+    return min(waiting_machines(target, machines), key=order, default=None)
 
 
 def unmet(
@@ -190,14 +194,14 @@ def _is_within(version: tuple[int, ...], limits: str) -> bool:
 
 
 def farm_update(
-    machines: Sequence[MachineSoftware], off: Sequence[NodeView], wish: Wish | None
+    machines: Sequence[MachineSoftware], off: Sequence[NodeView], target: UpdateTarget | None
 ) -> records.FarmUpdate:
     """Return the state of the farm's update. `machines`: those that are on; at least one."""
-    waiting = [] if wish is None else waiting_machines(wish, machines)
+    waiting = [] if target is None else waiting_machines(target, machines)
     is_running = bool(waiting) or any(one.step for one in machines)
     build = newest = newest_build(machines)
-    if wish is not None and is_running:
-        build = next((m.build for m in machines if m.build and m.build.id == wish.build), build)
+    if target is not None and is_running:
+        build = next((m.build for m in machines if m.build and m.build.id == target.build), build)
     builds = {one.build for one in machines if one.build is not None}
     version = machines[0].version if build is None else _title(build, builds)
     rows = [_row(one, build, builds, waits=one in waiting) for one in machines]

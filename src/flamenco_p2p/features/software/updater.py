@@ -217,7 +217,7 @@ class Coordinator:
             if one.software.startswith("flamenco-p2p ")
         }
         off = [replace(one, version=one.version or last.get(one.id, "")) for one in off]
-        return rules.farm_update(machines, off, self._wish())
+        return rules.farm_update(machines, off, self._target())
 
     async def software_of(self, worker_id: WorkerId) -> MachineSoftware | None:
         """Return the programs of a worker's machine; None if its node does not answer soon."""
@@ -232,7 +232,9 @@ class Coordinator:
     async def start(self, source: str, request: RequestId) -> None:
         """Update all machines to the version of `source`; "": to the newest. Raises `FarmError`."""
         machines = await self._survey()
-        if (wish := self._wish()) is not None and rules.farm_update(machines, (), wish).is_running:
+        if (target := self._target()) is not None and rules.farm_update(
+            machines, (), target
+        ).is_running:
             if not source:
                 return
             raise Conflict("An update is running.", remedy="Wait for its end, or cancel it.")
@@ -243,15 +245,17 @@ class Coordinator:
                 f"No machine can be updated to {build.version}.",
                 remedy="`flamenco-p2p versions` shows what each one has.",
             )
-        attempt = max(clock.now_ms(), 0 if wish is None else wish.attempt + 1)
+        attempt = max(clock.now_ms(), 0 if target is None else target.attempt + 1)
         proven = len(rules.holders(build.id, machines))
-        wish = rules.Wish(build.version, build.id, attempt, proven, is_chosen=bool(source))
-        await self.context.settings.change({UPDATE_TO: str(wish)}, request)
+        target = rules.UpdateTarget(
+            build.version, build.id, attempt, proven, is_chosen=bool(source)
+        )
+        await self.context.settings.change({UPDATE_TO: str(target)}, request)
         self._wake.set()
 
     async def cancel(self, request: RequestId) -> None:
         """Stop the update before the next machine. Raises `FarmError`."""
-        if self._wish() is not None:
+        if self._target() is not None:
             await self.context.settings.change({UPDATE_TO: rules.STOPPED}, request)
 
     async def may_raise_level(self) -> bool:
@@ -268,24 +272,24 @@ class Coordinator:
             await clock.aligned_wait(self._wake, COORDINATE_EVERY_S if is_running else IDLE_S)
             self._wake.clear()
             manager = self.context.cluster.manager()
-            if (wish := self._wish()) is None or manager is None or not manager.here:
+            if (target := self._target()) is None or manager is None or not manager.here:
                 seen, is_running = None, False
                 continue
-            now = (wish, [(one.id, one.version) for one in self._members()])
+            now = (target, [(one.id, one.version) for one in self._members()])
             if is_running or now != seen or clock.steady_s() - looked_s > LOOK_AGAIN_S:
                 seen, looked_s, is_running = now, clock.steady_s(), True
                 try:
-                    is_running = await self._advance(wish)
+                    is_running = await self._advance(target)
                 except FarmError as error:
                     log.info("the update waits: %s", error)
 
-    async def _advance(self, wish: rules.Wish) -> bool:
+    async def _advance(self, target: rules.UpdateTarget) -> bool:
         """Take the next step, if it is due; return whether more follow."""
         context, machines = self.context, await self._survey()
-        if wish != self._wish():
+        if target != self._target():
             return True
-        if rules.must_stop(wish, machines):
-            log.warning("the update to %s stops, as a machine went back", wish.version)
+        if rules.must_stop(target, machines):
+            log.warning("the update to %s stops, as a machine went back", target.version)
             await self.cancel(clock.fresh_request_id())
             return False
         state, own = context.live_state, format_id(context.node)
@@ -294,21 +298,21 @@ class Coordinator:
             for w in state.workers.values()
             if w.node and state.holds.leases_of(w.id)
         }
-        if (machine := rules.next_machine(wish, machines, own, busy)) is not None:
-            source = rules.holders(wish.build, machines)[0]
+        if (machine := rules.next_machine(target, machines, own, busy)) is not None:
+            source = rules.holders(target.build, machines)[0]
             assert source.build is not None  # noqa: S101 -- it has the build
             trial_s = context.settings.now.update_trial_ms / 1000
             order = UpdateOrder(
-                build=source.build, source=source.node, attempt=wish.attempt, trial_s=trial_s
+                build=source.build, source=source.node, attempt=target.attempt, trial_s=trial_s
             )
-            log.info("updating %s to %s", machine.name, wish.version)
+            log.info("updating %s to %s", machine.name, target.version)
             await self._order(machine, order)
         answered = {one.node for one in machines}
         is_complete = all(format_id(one.id) in answered for one in self._members())
-        if not is_complete or rules.farm_update(machines, (), wish).is_running:
+        if not is_complete or rules.farm_update(machines, (), target).is_running:
             return True
-        if wish.is_chosen:  # else it would replace the next build that a person installs
-            lasting = str(wish._replace(is_chosen=False))
+        if target.is_chosen:  # else it would replace the next build that a person installs
+            lasting = str(target._replace(is_chosen=False))
             await context.settings.change({UPDATE_TO: lasting}, clock.fresh_request_id())
         return False
 
@@ -324,8 +328,8 @@ class Coordinator:
         """Return the connected machines; temporary ones keep the version of their image."""
         return [one for one in self.context.neighbours() if not one.temporary]
 
-    def _wish(self) -> rules.Wish | None:
-        return rules.parse_wish(self.context.settings.now.update_to)
+    def _target(self) -> rules.UpdateTarget | None:
+        return rules.parse_target(self.context.settings.now.update_to)
 
     async def _survey(self) -> list[MachineSoftware]:
         """Return the machines that answer, and those that are away for their update."""

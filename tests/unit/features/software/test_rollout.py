@@ -10,25 +10,27 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.features.software.records import Build, MachineSoftware, UpdateFailure, UpdateStep
 from flamenco_p2p.features.software.rules import (
-    Wish,
+    UpdateTarget,
     farm_update,
     must_stop,
     next_machine,
-    parse_wish,
+    parse_target,
     unmet,
 )
 from flamenco_p2p.rules.journal import describe_action
 
 OLD, NEW = Build(id="a" * 16, version="0.9.0"), Build(id="b" * 16, version="0.10.0")
-WISH = Wish(NEW.version, NEW.id, attempt=7, proven=1)
+WISH = UpdateTarget(NEW.version, NEW.id, attempt=7, proven=1)
 
 
 def machine(name: str, build: Build = OLD, **more: Any) -> MachineSoftware:
     return MachineSoftware(node=name, name=name, version=build.version, build=build, **more)
 
 
-def following(*machines: MachineSoftware, wish: Wish = WISH, busy: str = "") -> str | None:
-    found = next_machine(wish, [machine("source", NEW), *machines], "boss", [busy])
+def following(
+    *machines: MachineSoftware, target: UpdateTarget = WISH, busy: str = ""
+) -> str | None:
+    found = next_machine(target, [machine("source", NEW), *machines], "boss", [busy])
     return None if found is None else found.name
 
 
@@ -71,10 +73,10 @@ def test_machines_that_cannot_take_the_version_keep_back_no_other() -> None:
 def test_a_build_replaces_one_that_is_not_older_only_if_it_is_as_new_and_chosen() -> None:
     chosen = WISH._replace(is_chosen=True)
     other = machine("a", Build(id="c" * 16, version=NEW.version))
-    assert (following(other), following(other, wish=chosen)) == (None, "a")
+    assert (following(other), following(other, target=chosen)) == (None, "a")
     later = machine("a", Build(id="c" * 16, version=NEW.version, committed_s=1))
-    assert following(later, wish=chosen) is None
-    assert [parse_wish(str(one)) for one in (WISH, chosen, "stopped")] == [WISH, chosen, None]
+    assert following(later, target=chosen) is None
+    assert [parse_target(str(one)) for one in (WISH, chosen, "stopped")] == [WISH, chosen, None]
 
 
 def test_the_offer_counts_the_machines_that_the_farm_can_update() -> None:
