@@ -108,7 +108,7 @@ TEMPLATE = """\
 
 _HTTP_URL = re.compile(r"https?://[^\s/]+(/\S*)?")
 _WINDOWS_PATH = re.compile(r'"((?:[A-Za-z]:|\\\\[^"\\\n]+)\\(?!\\)[^"\'\n]*)"')
-_TYPOGRAPHY = str.maketrans("\u201c\u201d\u201e\u2018\u2019\u00a0", '"""\'\' ')
+_TYPOGRAPHY = str.maketrans("\u201c\u201d\u201e\u2018\u2019\u00a0", '"' * 3 + "'' ")
 
 
 class Config(Struct, frozen=True, kw_only=True):

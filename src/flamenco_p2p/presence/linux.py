@@ -20,11 +20,7 @@ from msgspec.structs import replace
 
 from flamenco_p2p import clock
 from flamenco_p2p.presence import display_servers
-from flamenco_p2p.presence.display_servers import (
-    DisplayError,
-    WaylandIdle,
-    XServer,
-)
+from flamenco_p2p.presence.display_servers import DisplayError, WaylandIdle, XServer
 from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
 from flamenco_p2p.system.tools import user_id
 

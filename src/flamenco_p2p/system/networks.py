@@ -24,9 +24,7 @@ from msgspec import Struct
 from flamenco_p2p import clock
 from flamenco_p2p.rules.cluster import network_interfaces as rules
 from flamenco_p2p.rules.cluster.members import DIRECT_LINK
-from flamenco_p2p.rules.cluster.network_interfaces import (
-    Interface,
-)
+from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.system.tools import runs_on, text_of
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network

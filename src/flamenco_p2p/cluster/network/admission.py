@@ -31,12 +31,7 @@ from flamenco_p2p.cluster.network.connection import (
 )
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.wire.cluster import peer_protocol as protocol
-from flamenco_p2p.wire.cluster.peer_protocol import (
-    Address,
-    CloseCode,
-    Greeting,
-    KnownNode,
-)
+from flamenco_p2p.wire.cluster.peer_protocol import Address, CloseCode, Greeting, KnownNode
 
 log = logging.getLogger(__name__)
 

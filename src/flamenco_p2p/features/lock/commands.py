@@ -17,12 +17,7 @@ from flamenco_p2p.cli.farm_requests import (
     farm_options,
     yes_option,
 )
-from flamenco_p2p.cli.output import (
-    confirm,
-    print_line,
-    print_note,
-    short_id,
-)
+from flamenco_p2p.cli.output import confirm, print_line, print_note, short_id
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.errors import FarmSaid

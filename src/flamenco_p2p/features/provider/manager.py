@@ -282,12 +282,12 @@ class ProviderRequests(ManagerPart):
 
     async def _send_away(self, workers: list[Worker]) -> None:
         """Let machines leave after their tasks; they would stay for as long as there is work."""
-        decisions = (
+        requests = (
             decisions.RequestWorkerStatus(worker=one.id, status=WorkerStatus.OFFLINE, is_lazy=True)
             for one in workers
             if one.status is WorkerStatus.AWAKE and one.requested is None
         )
-        await asyncio.gather(*map(self._proposer.propose, decisions))
+        await asyncio.gather(*map(self._proposer.propose, requests))
 
     def _observed(self, now_ms: int, ledger: Ledger, *, is_needed: bool) -> Ledger:
         is_set = self._settings.has_provider
