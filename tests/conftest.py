@@ -27,7 +27,6 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from flamenco_p2p.cli.errors import GC_THRESHOLD
 from flamenco_p2p.cluster.persistence import disk_reserve
 from tests import forked_children, forks
 
@@ -49,7 +48,7 @@ settings.register_profile("seeded", settings.get_profile("any machine"), derando
 settings.load_profile("seeded")
 
 
-gc.set_threshold(*GC_THRESHOLD)  # as in the program; this saves a third of the collection of tests
+gc.set_threshold(200_000, 20, 50)  # this saves a third of the collection of tests
 # Else Blender's threads that simulate cloth spin, for seconds on a busy machine.
 os.environ["OMP_WAIT_POLICY"] = "passive"
 disk_reserve.SIZE_BYTES //= 8  # else the folders of a thousand nodes take 20 GB

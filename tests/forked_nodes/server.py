@@ -21,7 +21,7 @@ from tests.forked_nodes import EMBEDDED_SCRIPT
 from tests.forks.serving import serve_python
 
 PARTS = (
-    "node", "worker.service", "presence.linux", "cluster.network.discovery", "library.own_node",
+    "node", "worker.service", "presence.linux", "cluster.network.discovery",
 )  # fmt: skip
 LIBRARIES = (
     "nacl.signing", "nacl.secret", "rich.live", "rich.progress", "encodings.idna",

@@ -13,7 +13,7 @@ import psutil
 import pytest
 
 from flamenco_p2p.bundled_files import bundled_folder
-from flamenco_p2p.library import job_builder, own_node
+from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.submit.blend.paths import files_below
 from flamenco_p2p.submit.job_settings import SceneAnswer
@@ -168,7 +168,7 @@ async def test_an_idle_machine_starts_blender_for_the_scene_of_another_one(tmp_p
 def test_the_waiting_blender_reads_the_scene_if_it_is_the_wanted_one(
     started: Farm, small_scene: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(own_node, "_LIMIT_S", LIMIT_S)
+    monkeypatch.setattr(job_builder, "_ANNOUNCEMENT_LIMIT_S", LIMIT_S)
     monkeypatch.setattr(job_builder, "_READING_LIMIT_S", LIMIT_S)
     with closing(doors(started)) as at:
         worker_of(at)
@@ -188,7 +188,10 @@ def test_the_waiting_blender_reads_the_scene_if_it_is_the_wanted_one(
 
     answer = asyncio.run(asyncio.wait_for(read(), LIMIT_S))
     assert answer.values == {"last": 16}
-    assert job_builder.announce_submission(target, small_scene, "auto", ["another"]) is None
+    assert (
+        asyncio.run(job_builder.announce_submission(target, small_scene, "auto", ["another"]))
+        is None
+    )
 
 
 @pytest.mark.blender

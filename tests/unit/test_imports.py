@@ -9,10 +9,8 @@ import sys
 import pytest
 
 SELDOM_NEEDED = {
-    "PIL.Image",
     "markdown_it",
     "smtplib",
-    "zeroconf",
     "blender_asset_tracer",
     "dbus_fast",
     "xml",
@@ -21,7 +19,15 @@ SELDOM_NEEDED = {
     "zoneinfo",
     "zstandard",
 }
-NODE_ONLY = {"nacl", "sqlite3", "aiohttp.web_app", "flamenco_p2p.config", "flamenco_p2p.store"}
+NODE_ONLY = {
+    "PIL",
+    "zeroconf",
+    "nacl",
+    "sqlite3",
+    "aiohttp.web_app",
+    "flamenco_p2p.config",
+    "flamenco_p2p.store",
+}
 
 
 @pytest.mark.parametrize(
@@ -29,11 +35,6 @@ NODE_ONLY = {"nacl", "sqlite3", "aiohttp.web_app", "flamenco_p2p.config", "flame
     [
         ("flamenco_p2p", {"asyncio", "msgspec", "flamenco_p2p.library", "flamenco_p2p.farm"}),
         ("flamenco_p2p.library.blocking", SELDOM_NEEDED | {"click", "rich", "flamenco_p2p.cli"}),
-        # These come after Blender's start.
-        (
-            "flamenco_p2p.cli.early_announcement, flamenco_p2p.system.tools",
-            {"msgspec", "logging", "psutil", "tempfile"},
-        ),
         ("flamenco_p2p.cli.program", SELDOM_NEEDED | NODE_ONLY | {"aiohttp", "rich"}),
         ("flamenco_p2p.presence.sensor", {"dbus_fast", "flamenco_p2p.presence.linux"}),
         ("flamenco_p2p.submit.blend.scan_child", {"asyncio", "ssl", "tomllib"}),

@@ -21,16 +21,12 @@ def main(prog_name: str | None = None) -> None:
                 signal.signal(signal.SIGTERM, lambda number, _: os._exit(128 + number))
             if sys.platform != "win32":  # see `hand_over`
                 signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
-            from flamenco_p2p.cli.early_announcement import announce_early, data_dir_in
             from flamenco_p2p.system.tools import give_home
 
             give_home()
-            arguments = sys.argv[1:]
-            data_dir = data_dir_in(arguments)
-            announce_early(arguments, data_dir)  # Blender starts during the other imports
             from flamenco_p2p.cli.hand_over import run_current_version
 
-            run_current_version(arguments, data_dir)
+            run_current_version(sys.argv[1:])
             from flamenco_p2p.cli.program import program
 
         program(prog_name=prog_name)

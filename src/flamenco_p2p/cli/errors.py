@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import atexit
 import errno
-import gc
 import io
 import os
 import re
@@ -22,7 +20,6 @@ from flamenco_p2p.farm.errors import FarmError, unexpected
 
 EXIT_WRONG_INPUT: Final = 2
 EXIT_INTERNAL_ERROR: Final = 70  # `EX_SOFTWARE`
-GC_THRESHOLD: Final = (200_000, 20, 50)
 TRACEBACK_FILE: Final = "last-failure.txt"
 _OTHER_NAMES: Final = {
     "render": "submit", "list": "jobs", "ls": "jobs", "machines": "workers", "machine": "worker",
@@ -52,8 +49,6 @@ class ErrorReportingGroup(click.Group):
 
         On Windows the encoding is UTF-8: files and pipes would get an old one.
         """
-        gc.set_threshold(*GC_THRESHOLD)  # imports make many objects, and hardly any garbage
-        atexit.register(gc.freeze)  # else Python searches them all again at its end
         encoding = "utf-8" if sys.platform == "win32" else None
         for stream in (sys.stdout, sys.stderr):
             if isinstance(stream, io.TextIOWrapper):

@@ -7,24 +7,22 @@ import signal
 import subprocess
 import sys
 from collections.abc import Sequence
-from pathlib import Path
 
+from flamenco_p2p.cli.hints import data_dir_in, started_as
 from flamenco_p2p.cli.interrupts import STOP_SIGNALS
 from flamenco_p2p.data_folder import default_folder
 
 
-def run_current_version(arguments: Sequence[str], named: Path | None) -> None:
+def run_current_version(arguments: Sequence[str]) -> None:
     """Run the command with the node's current version and exit; return if this is that version.
 
     The arguments are not parsed yet, as that version may have other commands and options.
-    `named`: the data folder, if it is not the default one.
     """
     if "uninstall" in arguments:  # it deletes that version
         return
-    data_dir = named or default_folder()
+    data_dir = data_dir_in(arguments) or default_folder()
     if not (data_dir / "updates").is_dir():
         return
-    from flamenco_p2p.cli.hints import started_as
     from flamenco_p2p.features.software import updates  # few machines need it
 
     if updates.INSTALLED_VARIABLE in os.environ:

@@ -8,12 +8,14 @@ import re
 import shlex
 import shutil
 import sys
+from collections.abc import Sequence
+from itertools import pairwise
 from pathlib import Path, PurePath
 from typing import Final
 
 from flamenco_p2p.bundled_files import is_standalone
 from flamenco_p2p.cli.command_list import COMMANDS
-from flamenco_p2p.cli.early_announcement import data_dir_in
+from flamenco_p2p.distribution.installation import download_command
 
 _STARTED_AS: Final = "_FLAMENCO_P2P_STARTED_AS"
 _NAME: Final = "flamenco-p2p"
@@ -72,6 +74,13 @@ def _own_program() -> Path | None:
         return started.absolute()
     if started.name != "__main__.py" or not is_standalone():
         return None
-    from flamenco_p2p.distribution.installation import download_command  # slow to import
-
     return download_command()
+
+
+def data_dir_in(arguments: Sequence[str]) -> Path | None:
+    """Return the data folder that the arguments or the environment name, if any."""
+    named = os.environ.get("FLAMENCO_P2P_DATA_DIR", "")
+    for before, word in pairwise(("", *arguments)):
+        if before == "--data-dir" or word.startswith("--data-dir="):
+            named = word.removeprefix("--data-dir=")
+    return Path(named).absolute() if named else None

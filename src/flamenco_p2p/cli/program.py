@@ -12,7 +12,6 @@ from flamenco_p2p import __version__
 from flamenco_p2p.cli.command_list import COMMANDS
 from flamenco_p2p.cli.errors import ErrorReportingGroup
 from flamenco_p2p.cli.interrupts import exit_on_interrupt
-from flamenco_p2p.cli.libraries import lean_imports
 from flamenco_p2p.cli.target import data_dir_option, manager_option, target_node
 
 _EPILOG = """
@@ -55,8 +54,7 @@ class LazyCommandGroup(ErrorReportingGroup):
 
 
 def import_command(name: str) -> click.Command:
-    with lean_imports():
-        module = import_module(COMMANDS[name].module)
+    module = import_module(COMMANDS[name].module)
     command: click.Command = getattr(module, COMMANDS[name].function)
     return command
 

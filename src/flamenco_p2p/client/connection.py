@@ -6,7 +6,6 @@ import math
 from base64 import b64encode
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
-from ssl import SSLContext
 from typing import Any, Final, Self, TypeVar
 from urllib.parse import quote
 
@@ -17,7 +16,6 @@ from yarl import URL
 
 from flamenco_p2p import __version__
 from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable, StrangeAnswer
-from flamenco_p2p.client.trust import trust_for
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.routes import GET_CLUSTER
 from flamenco_p2p.rules.errors import certificate_problem
@@ -41,17 +39,14 @@ def node_url(text: str) -> str:
 
 
 def new_session(
-    *,
-    ssl: SSLContext | bool = True,
-    sockets: aiohttp.SocketFactoryType | None = None,
-    **options: Any,
+    *, sockets: aiohttp.SocketFactoryType | None = None, **options: Any
 ) -> aiohttp.ClientSession:
     """Return a session without cookies, and without a limit of connections: long polls hold some.
 
     All sessions of the program are made here. `options`: of `aiohttp.ClientSession`.
     """
     options.setdefault("cookie_jar", aiohttp.DummyCookieJar())
-    connector = aiohttp.TCPConnector(limit=0, ssl=ssl, socket_factory=sockets)
+    connector = aiohttp.TCPConnector(limit=0, socket_factory=sockets)
     return aiohttp.ClientSession(connector=connector, **options)
 
 
@@ -103,9 +98,7 @@ class Connection:
         self._session: aiohttp.ClientSession | None = None
 
     async def __aenter__(self) -> Self:
-        self._session = new_session(
-            ssl=await trust_for(self.url), headers=self._headers, cookie_jar=aiohttp.CookieJar()
-        )
+        self._session = new_session(headers=self._headers, cookie_jar=aiohttp.CookieJar())
         return self
 
     async def __aexit__(self, *_error: object) -> None:

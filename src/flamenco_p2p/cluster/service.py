@@ -15,6 +15,7 @@ from flamenco_p2p import __version__, clock
 from flamenco_p2p.cluster.manager_role import LeaderDuties, ManagerRole
 from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.network.connection import Connection
+from flamenco_p2p.cluster.network.discovery import Discovery
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.cluster.persistence import recovery
 from flamenco_p2p.cluster.replication.consistency_check import ConsistencyCheck
@@ -162,8 +163,6 @@ class ClusterService:
         )
         if not config.discovery:
             return [power]
-        from flamenco_p2p.cluster.network.discovery import Discovery  # slow to import
-
         on_sighting = self.membership.on_node_announced
         return [power, Discovery(self._announcement(), on_sighting, host=config.host).run()]
 

@@ -21,6 +21,8 @@ from pathlib import Path
 from typing import BinaryIO, Final
 from uuid import uuid4
 
+from PIL import Image, UnidentifiedImageError
+
 from flamenco_p2p.system import disk
 
 log = logging.getLogger(__name__)
@@ -102,8 +104,6 @@ def _check(path: Path) -> ImageState:
 
 
 def _check_by_decoding(file: BinaryIO) -> ImageState:
-    from PIL import Image, UnidentifiedImageError  # slow to import, and seldom needed
-
     try:
         with Image.open(file, formats=IMAGE_FORMATS) as image:
             image.load()

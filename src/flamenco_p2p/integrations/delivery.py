@@ -16,7 +16,6 @@ from urllib.request import getproxies, proxy_bypass
 import aiohttp
 
 from flamenco_p2p.client.connection import new_session
-from flamenco_p2p.client.trust import trust_for
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.rules.errors import explain_certificate_error
 
@@ -111,12 +110,15 @@ async def post(
     Raises `NothingDone` for an untrusted certificate, and otherwise aiohttp's errors.
     """
     proxy = await _proxy_for(address)
-    ssl = await trust_for(address, proxy or "")
     try:
         async with (
             new_session(timeout=aiohttp.ClientTimeout(total=timeout_s)) as session,
             session.post(
-                address, data=data, headers=headers, allow_redirects=False, proxy=proxy, ssl=ssl
+                address,
+                data=data,
+                headers=headers,
+                allow_redirects=False,
+                proxy=proxy,
             ) as response,
         ):
             yield response

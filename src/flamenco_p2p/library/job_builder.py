@@ -8,16 +8,17 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
+from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final, Self
 
+from flamenco_p2p import routes
 from flamenco_p2p.config import load_config
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.features.software.copy_folder import CopyFolder
 from flamenco_p2p.files.blend_file import as_on_disk, check_blend_file, require_utf8_path
 from flamenco_p2p.library.lookup import TypedConditions
-from flamenco_p2p.library.own_node import expect_submission
 from flamenco_p2p.library.target import TargetNode, local_node_token
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
@@ -31,7 +32,7 @@ from flamenco_p2p.submit.job_settings import (
 )
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, NewJob, default_output_root
 from flamenco_p2p.system.tools import user_and_host
-from flamenco_p2p.wire.submissions import SceneQuestion, WantedWay
+from flamenco_p2p.wire.submissions import ExpectedSubmission, SceneQuestion, WantedWay
 from flamenco_p2p.worker.programs import (
     BlenderProgram,
     BlenderRequirement,
@@ -42,6 +43,8 @@ from flamenco_p2p.worker.programs import (
 
 LAST_FRAME: Final = 1_048_574  # for a later one, Blender renders this one
 SCENE_OUTPUT: Final = "scene"  # as the output; a folder of this name is `./scene`
+
+_ANNOUNCEMENT_LIMIT_S: Final = 1.0
 
 _READING_LIMIT_S: Final = 5.0
 """The node's Blender may have a low priority, so on a busy machine another one is quicker."""
@@ -121,9 +124,7 @@ async def scene_in_blender(
         # Settings of other job types may read this program's environment.
         is_shipped = request.job_type in (DEFAULT_JOB_TYPE, IMAGE_JOB_TYPE)
         reader = blender.argv if is_shipped else ()
-        ask_node = await asyncio.to_thread(
-            announce_submission, node, scene.path, request.way, reader
-        )
+        ask_node = await announce_submission(node, scene.path, request.way, reader)
     async with opened_scene(blender.argv, scene.path, ask_node) as open_scene:
         yield open_scene
 
@@ -216,17 +217,22 @@ def output_folder(settings: Mapping[str, Any]) -> str | None:
     return str(Path(path).parent) if isinstance(path, str) and path else None
 
 
-def announce_submission(
+async def announce_submission(
     target: TargetNode, blendfile: Path, way: WantedWay, blender: Sequence[str] = ()
 ) -> AskNode | None:
-    """Announce a submission, if a node runs on this machine. Blocks briefly.
+    """Announce a submission, if a node runs on this machine.
 
     Returns how to ask the node about the scene, if the Blender with this command waits there.
     """
-    if (token := local_node_token(target)) is not None:
-        with suppress(OSError):  # the submission itself reports problems
-            blender = tuple(blender) if blendfile.stat().st_size <= _LARGEST_BYTES else ()
-            if expect_submission(target.data_dir, blendfile, way=way, blender=blender):
+    if (token := await asyncio.to_thread(local_node_token, target)) is not None:
+        with suppress(FarmError, OSError, UnicodeError):  # the submission itself reports problems
+            size = (await asyncio.to_thread(blendfile.stat)).st_size
+            blender = tuple(blender) if size <= _LARGEST_BYTES else ()
+            path = str(await asyncio.to_thread(blendfile.absolute))
+            expected = ExpectedSubmission(blendfile=path, way=way, blender=blender)
+            async with asyncio.timeout(_ANNOUNCEMENT_LIMIT_S), target.connect() as farm:
+                reply = await farm.send(routes.EXPECT_SUBMISSION, body=expected, token=token)
+            if reply.answer.status == HTTPStatus.ACCEPTED:
                 return partial(_ask, target, token, blender)
     return None
 

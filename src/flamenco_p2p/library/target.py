@@ -54,7 +54,7 @@ class TargetNode(Struct, frozen=True):
 
         Raises `NodeNotRunning` if only another one could answer.
         """
-        from flamenco_p2p.client.farm_client import FarmClient  # slow to import
+        from flamenco_p2p.client.farm_client import FarmClient  # not for `--help` and the Tab key
 
         url, addressee, user = await asyncio.to_thread(self._contact)
         async with FarmClient(url, user, addressee) as farm:

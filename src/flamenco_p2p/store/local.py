@@ -17,6 +17,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeVar
 from uuid import uuid4
 
 from msgspec import Struct
+from nacl.exceptions import CryptoError
+from nacl.secret import SecretBox
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.files import Blob
@@ -399,17 +401,12 @@ class JobDeliveries:
 
 def _seal(key: bytes, place: tuple[str, str]) -> str:
     """Return a folder and its disk, encrypted."""
-    from nacl.secret import SecretBox  # slow to import; commands only record what they download
-
     text = "\0".join(place).encode()
     return urlsafe_b64encode(SecretBox(key).encrypt(text)).decode()
 
 
 def _unseal(key: bytes, sealed: str) -> tuple[str, str] | None:
     """Return a folder and its disk; None if they were not encrypted with this key."""
-    from nacl.exceptions import CryptoError
-    from nacl.secret import SecretBox
-
     try:
         text = SecretBox(key).decrypt(urlsafe_b64decode(sealed))
     except (ValueError, CryptoError):

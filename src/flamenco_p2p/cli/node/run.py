@@ -20,7 +20,6 @@ from msgspec.structs import replace
 
 from flamenco_p2p import __version__, clock
 from flamenco_p2p.cli.errors import EXIT_INTERNAL_ERROR, find_farm_error
-from flamenco_p2p.cli.libraries import use_less_memory
 from flamenco_p2p.cli.node.log_setup import LEVELS, node_log
 from flamenco_p2p.cli.node.signals import StopSignals, wake_loop_on_signals
 from flamenco_p2p.cli.output import print_line, print_note
@@ -199,7 +198,6 @@ def _run_with_updates(start: _Start, *, open_page: bool) -> int:
 
 def _run_with_restarts(start: _Start, *, open_page: bool, is_supervised: bool) -> _Update | int:
     data_dir, flags, signals, by_hand = start
-    use_less_memory()
     with secrets_withheld() as environ, open_data_folder(data_dir) as folder:
         if not is_supervised:  # a supervisor may run from a former version
             delete_unused_builds(data_dir)
@@ -335,7 +333,7 @@ async def _stoppable_node(
     config: Config, folder: DataFolder, signals: StopSignals
 ) -> AsyncIterator[RunningNode]:
     """Run a node for which a signal and the command `stop` are the same, until it has ended."""
-    from flamenco_p2p.node import running_node  # slow to import, and only needed here
+    from flamenco_p2p.node import running_node  # a supervisor would keep it in memory
 
     soon = asyncio.get_running_loop().call_soon_threadsafe
     with ExitStack() as until_end:

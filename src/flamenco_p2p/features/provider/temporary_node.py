@@ -19,7 +19,6 @@ from yarl import URL
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.client.trust import trust_for
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.config import Config
 from flamenco_p2p.farm.errors import FarmError, Refused
@@ -186,8 +185,7 @@ class TemporaryNode:
 async def wait_for_warning(url: str) -> None:
     """Return once the address warns. One that fails is no warning, and is logged once."""
     headers, logged = {"Metadata-Flavor": "Google"}, ""
-    timeout, trust = aiohttp.ClientTimeout(total=_TIMEOUT_S), await trust_for(url)
-    async with new_session(timeout=timeout, ssl=trust) as session:
+    async with new_session(timeout=aiohttp.ClientTimeout(total=_TIMEOUT_S)) as session:
         while True:
             problem = ""
             try:

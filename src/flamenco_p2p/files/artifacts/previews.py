@@ -15,10 +15,11 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
 from msgspec import Struct, field
+from PIL import Image
 
 from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
@@ -37,9 +38,6 @@ from flamenco_p2p.wire.files.artifacts import (
     preview_part,
     thumbnails_part,
 )
-
-if TYPE_CHECKING:
-    from PIL import Image
 
 log = logging.getLogger(__name__)
 
@@ -67,8 +65,6 @@ READ_BYTES: Final = 4096
 
 def to_ppm(path: Path) -> bytes:
     """Return a picture as PPM, which has uncompressed pixels. Blocks."""
-    from PIL import Image  # slow to import, and not needed before the first picture
-
     buffer = io.BytesIO()
     with Image.open(path) as image:
         image.convert("RGB").save(buffer, "PPM")
@@ -169,8 +165,6 @@ class Previews(PartWriter):
 
     def _grown(self, job: JobId, picture: bytes) -> bytes:
         """Return the job's last picture with this one, if both are ranges of an image."""
-        from PIL import Image  # slow to import, and not needed before the first picture
-
         with _open(picture) as new:
             shown = read_range(new)
             last = None if shown is None else self._files.newest_pictures(job).get(PREVIEW_NAMES[0])
@@ -214,8 +208,6 @@ def make_thumbnail(picture: bytes) -> bytes | None:
 
 
 def _resized(picture: bytes) -> list[tuple[str, bytes]]:
-    from PIL import Image  # slow to import, and not needed before the first picture
-
     resized = []
     names_and_sizes = [*zip(PREVIEW_NAMES, SIZES, strict=True)]
     with _open(picture) as opened:
@@ -257,8 +249,6 @@ def read_range(picture: Image.Image) -> ShownRange | None:
 
 def range_picture(picture: Image.Image, shown: ShownRange, largest: tuple[int, int]) -> bytes:
     """Return Blender's picture of a range as a JPEG of the whole image, black elsewhere. Blocks."""
-    from PIL import Image  # slow to import
-
     whole = picture.convert("RGB")
     if shown.kind == "rows":
         whole = Image.new("RGB", (picture.width, shown.total))
@@ -270,8 +260,6 @@ def range_picture(picture: Image.Image, shown: ShownRange, largest: tuple[int, i
 
 def add_range(before: Image.Image, new: Image.Image, shown: ShownRange) -> bytes | None:
     """Return the picture with another range; None if the one before is another image. Blocks."""
-    from PIL import Image  # slow to import
-
     earlier = read_range(before)
     if earlier is None or earlier.image != shown.image or before.size != new.size:
         return None
@@ -289,8 +277,6 @@ def add_range(before: Image.Image, new: Image.Image, shown: ShownRange) -> bytes
 
 
 def _open(picture: bytes) -> Image.Image:
-    from PIL import Image
-
     return Image.open(io.BytesIO(picture), formats=("PNG", "JPEG"))
 
 
@@ -463,8 +449,6 @@ class Thumbnails(PartWriter):
 
 def look_at(image: Image.Image, size: Sequence[int], invalid: float = 0.0) -> FrameLook:
     """Return what a frame looks like. `image`: in RGB, possibly smaller than the frame's `size`."""
-    from PIL import Image
-
     cells = image.resize((WIDTH, HEIGHT), Image.Resampling.BOX, reducing_gap=2.0)
     return FrameLook(cells.tobytes(), (size[0], size[1]), invalid)
 

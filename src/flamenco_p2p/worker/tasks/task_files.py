@@ -14,9 +14,10 @@ import sys
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
+from PIL import Image
 
 from flamenco_p2p.bundled_files import was_replaced
 from flamenco_p2p.client.answers import AssignedTask, Command
@@ -50,9 +51,6 @@ from flamenco_p2p.rules.settings.variables import (
 )
 from flamenco_p2p.wire.files.artifacts import NewThumbnail
 from flamenco_p2p.worker.programs import Programs
-
-if TYPE_CHECKING:
-    from PIL import Image
 
 log = logging.getLogger(__name__)
 
@@ -339,8 +337,6 @@ async def _try(upload: Awaitable[None]) -> None:
 
 
 def _read_range(path: Path, shown: ShownRange) -> bytes:
-    from PIL import Image
-
     try:
         with Image.open(path, formats=("JPEG",)) as picture:
             return range_picture(picture, shown, _LARGEST)
@@ -371,8 +367,6 @@ def make_thumbnail_and_preview(path: Path, invalid: float = 0.0) -> PreviewImage
     `invalid`: the share of the frame's pixels that are no numbers.
     Quick methods are good enough: the machine should render meanwhile.
     """
-    from PIL import Image  # only a node that renders needs it
-
     try:
         with Image.open(path, formats=IMAGE_FORMATS) as image:
             size = image.size
@@ -397,8 +391,6 @@ def encode_image(image: Image.Image, quality: int, comment: bytes = b"") -> byte
 
 def _on_black(image: Image.Image) -> Image.Image:
     """Return the image on a black background."""
-    from PIL import Image
-
     if image.mode.startswith("I"):  # 16 bits of grey
         return image.convert("I").point(lambda grey: grey / 256).convert("L")
     if image.has_transparency_data:
