@@ -160,11 +160,11 @@ def test_no_saved_frame_is_lost_when_batches_are_interrupted(
     monkeypatch.setattr(purposes, "LAST_FRAME_S", LIMIT_S)
     interrupted, report = threading.Event(), purposes.Batch.report
 
-    async def report_late(self: purposes.Batch, peak_bytes: int) -> None:
+    async def report_late(self: purposes.Batch) -> None:
         if not interrupted.is_set():  # until the next batch has frames
             reporting.append(self)
             await asyncio.to_thread(interrupted.wait, LIMIT_S)
-        await report(self, peak_bytes)
+        await report(self)
 
     reporting: list[purposes.Batch] = []
     monkeypatch.setattr(purposes.Batch, "report", report_late)
@@ -172,7 +172,9 @@ def test_no_saved_frame_is_lost_when_batches_are_interrupted(
         in_any_case.callback(interrupted.set)
         farm.run("submit", shot, "--frames", "1-100", "--set", "fps=0", "--output", tmp_path)
         patiently(lambda: reporting)
-        last = len(reporting[0]) + sum(task["status"] == "completed" for task in first_tasks(farm))
+        last = reporting[0].tasks_done + sum(
+            task["status"] == "completed" for task in first_tasks(farm)
+        )
         patiently(lambda: len(saved.read_text().split()) > last + 1)  # one more is finished
         if interruption == "sleep":
             farm.run("worker", farm.get("/worker-mgt/workers")["workers"][0]["id"], "sleep")

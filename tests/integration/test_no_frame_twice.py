@@ -15,7 +15,6 @@ from random import Random
 
 import pytest
 
-from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.farm.job_decisions import HandBackTasks
 from flamenco_p2p.manager.work import holds
 from flamenco_p2p.rules.frames import batches
@@ -123,10 +122,10 @@ def test_two_machines_repeat_no_batch_after_a_short_interruption(
     folder, frames = tmp_path / "job", range(1, 41)
     finished, interrupted, report = threading.Event(), threading.Event(), purposes.Batch.report
 
-    async def report_late(self: purposes.Batch, peak_bytes: int) -> None:
+    async def report_late(self: purposes.Batch) -> None:
         finished.set()
         await asyncio.to_thread(interrupted.wait, LIMIT_S)
-        await report(self, peak_bytes)
+        await report(self)
 
     monkeypatch.setattr(purposes.Batch, "report", report_late)
 
@@ -166,13 +165,14 @@ def test_a_batch_beside_another_one_keeps_its_frames_when_its_job_is_canceled(
 ) -> None:
     beside: list[task_run.TaskRun] = []
 
-    class Watched(task_runner.TasksBeside):
-        async def _watch(self, task: AssignedTask) -> None:
-            beside.append(self._running[task.uuid][0])
-            await super()._watch(task)
+    watch = task_runner.TaskRunner._watch
+
+    async def note_and_watch(self: task_runner.TaskRunner, run: task_run.TaskRun) -> None:
+        beside.append(run)
+        await watch(self, run)
 
     monkeypatch.setattr(task_runner, "FramesAtOnce", TwoLongBatches)
-    monkeypatch.setattr(task_runner, "TasksBeside", Watched)
+    monkeypatch.setattr(task_runner.TaskRunner, "_watch", note_and_watch)
     monkeypatch.setattr(blender, "BATCH_LIMIT_S", LIMIT_S)
     monkeypatch.setattr(purposes, "LAST_FRAME_S", LIMIT_S)
     folder, seconds = tmp_path / "job", dict.fromkeys(range(1, 201), LONG_S)
@@ -192,5 +192,5 @@ def test_a_batch_beside_another_one_keeps_its_frames_when_its_job_is_canceled(
         farm.set_job(job, "canceled")
         eventually(lambda: beside and beside[0].programs_have_ended, LIMIT_S)
         eventually(lambda: completed() == rendered(), LIMIT_S)
-        assert 1 < beside[0].frames_done < 50
+        assert 1 < beside[0].purpose.tasks_done < 50
         farm.close()

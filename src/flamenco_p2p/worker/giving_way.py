@@ -27,9 +27,10 @@ from flamenco_p2p.farm.workers import Availability, Takes, UseSetting
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.workers.machine_use import Judgement, MachineUse, Presence
 from flamenco_p2p.rules.workers.sleep import ALLOW_AWAKE, MAY_FALL_ASLEEP
+from flamenco_p2p.worker.blender.devices import uses_card
 from flamenco_p2p.worker.capacity import has_roomy_memory
 from flamenco_p2p.worker.process import ProcessRegistry
-from flamenco_p2p.worker.tasks.task_run import TaskRun
+from flamenco_p2p.worker.tasks.task_run import Stage, TaskRun
 
 log = logging.getLogger(__name__)
 
@@ -42,6 +43,37 @@ _RENDERS: Final = {
     Takes.OWN: "this machine only renders its own person's jobs:",
     Takes.NOTHING: "this machine renders nothing:",
 }
+
+PAUSE_S: Final = 10.0
+"""The machine stays awake this long after a task: usually another one follows."""
+
+REFUSES_WITHIN_S: Final = 2.0
+"""A program that may not keep the machine awake has ended by then."""
+
+ENDS_WITHIN_S: Final = 1.0
+"""Most programs end when their input does."""
+
+_WHY: Final = "Rendering for the farm"
+_UNTIL_END_OF_INPUT: Final = "cat"
+_SYSTEM_BUS: Final = Path("/run/dbus/system_bus_socket")  # without it, nothing suspends machines
+# Desktops ignore logind's inhibitors, or ask for a password when people send the machine to sleep.
+_GNOME_PROGRAM: Final = (
+    *("gnome-session-inhibit", "--inhibit", "suspend", "--reason", _WHY, _UNTIL_END_OF_INPUT),
+)
+_DESKTOP_PROGRAMS: Final = {
+    # It gives its program an input that never ends.
+    "KDE": ("kde-inhibit", "--power", "tail", "-f", "/dev/null", "--pid", str(os.getpid())),
+    "GNOME": _GNOME_PROGRAM,
+    "X-Cinnamon": _GNOME_PROGRAM,
+    "MATE": ("mate-session-inhibit", *_GNOME_PROGRAM[1:]),
+}
+_LOGIND_PROGRAM: Final = ("systemd-inhibit", "--who=flamenco-p2p", f"--why={_WHY}", "--mode=block")
+# Without a login at the machine itself, such as over SSH, only this is allowed. It stops logind's
+# own timer, but not that of a login screen.
+_ONLY_IDLE: Final = "--what=idle"
+# Both kinds together need another permission than the one that `ALLOW_AWAKE` gives.
+_LOGIND_KINDS: Final = ("--what=idle:sleep", "--what=sleep", _ONLY_IDLE)
+_CONTINUOUS, _SYSTEM_REQUIRED = 0x80000000, 0x1  # of Windows' SetThreadExecutionState
 
 
 class UseSettings(Struct, frozen=True, kw_only=True):
@@ -159,7 +191,7 @@ class GivingWay:
         for run in self.runs:
             if not self.has_to_wait(is_own=run.is_own):
                 run.resume()
-                run.set_gentle(is_gentle=judgement.is_gentle)
+                run.slot.set_gentle(is_gentle=judgement.is_gentle)
 
     def _update_keep_awake(self) -> None:
         """Keep the machine awake while it renders, but not for tasks that wait."""
@@ -167,7 +199,7 @@ class GivingWay:
 
     async def _stop(self, run: TaskRun) -> None:
         """Suspend a task, or return it if its memory or graphics card is needed."""
-        if self.judgement.may_hold and not run.uses_card:
+        if self.judgement.may_hold and not uses_card(run.programs, run.commands.device_need):
             run.suspend()  # at once: measuring the memory takes a while
             if await asyncio.to_thread(has_roomy_memory):
                 return
@@ -181,7 +213,8 @@ class GivingWay:
             await self._report()
 
     async def _report(self) -> None:
-        held = [parse_task_id(run.task_id) for run in self.runs if run.is_held]
+        assigned = (run for run in self.runs if run.stage is Stage.CONFIRMED)
+        held = [parse_task_id(run.task.uuid) for run in assigned if run.is_suspended]
         availability = Availability(
             takes=self.judgement.takes,
             reason=self.judgement.reason,
@@ -195,42 +228,6 @@ class GivingWay:
                 log.info("the farm does not know yet who uses this machine: %s", error)
             else:
                 self._reported = availability
-
-
-# --- Keep the machine from falling asleep by itself while tasks run.
-# Linux and macOS have programs that do this while they run. On desktops, people can still send the
-# machine to sleep. Where the system refuses, the node says once what to set.
-
-PAUSE_S: Final = 10.0
-"""The machine stays awake this long after a task: usually another one follows."""
-
-REFUSES_WITHIN_S: Final = 2.0
-"""A program that may not keep the machine awake has ended by then."""
-
-ENDS_WITHIN_S: Final = 1.0
-"""Most programs end when their input does."""
-
-_WHY: Final = "Rendering for the farm"
-_UNTIL_END_OF_INPUT: Final = "cat"
-_SYSTEM_BUS: Final = Path("/run/dbus/system_bus_socket")  # without it, nothing suspends machines
-# Desktops ignore logind's inhibitors, or ask for a password when people send the machine to sleep.
-_GNOME_PROGRAM: Final = (
-    *("gnome-session-inhibit", "--inhibit", "suspend", "--reason", _WHY, _UNTIL_END_OF_INPUT),
-)
-_DESKTOP_PROGRAMS: Final = {
-    # It gives its program an input that never ends.
-    "KDE": ("kde-inhibit", "--power", "tail", "-f", "/dev/null", "--pid", str(os.getpid())),
-    "GNOME": _GNOME_PROGRAM,
-    "X-Cinnamon": _GNOME_PROGRAM,
-    "MATE": ("mate-session-inhibit", *_GNOME_PROGRAM[1:]),
-}
-_LOGIND_PROGRAM: Final = ("systemd-inhibit", "--who=flamenco-p2p", f"--why={_WHY}", "--mode=block")
-# Without a login at the machine itself, such as over SSH, only this is allowed. It stops logind's
-# own timer, but not that of a login screen.
-_ONLY_IDLE: Final = "--what=idle"
-# Both kinds together need another permission than the one that `ALLOW_AWAKE` gives.
-_LOGIND_KINDS: Final = ("--what=idle:sleep", "--what=sleep", _ONLY_IDLE)
-_CONTINUOUS, _SYSTEM_REQUIRED = 0x80000000, 0x1  # of Windows' SetThreadExecutionState
 
 
 class KeepAwake:

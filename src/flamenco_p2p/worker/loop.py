@@ -29,7 +29,7 @@ from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.system.disk import read_json, write_atomically
 from flamenco_p2p.wire.blender_versions import InstalledBlender
-from flamenco_p2p.worker import state_machine
+from flamenco_p2p.worker import state_machine as sm
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import Programs, format_version
 from flamenco_p2p.worker.state_machine import Event, State, WorkerStateMachine
@@ -37,15 +37,15 @@ from flamenco_p2p.worker.tasks.task_runner import TaskRunner
 
 log = logging.getLogger(__name__)
 
-_ENDS_PREPARATION: Final = (
-    NothingToDo,
-    StateWanted,
-    state_machine.StopRequested,
-    state_machine.FinishRequested,
-)
+_ENDS_PREPARATION: Final = (NothingToDo, StateWanted, sm.StopRequested, sm.FinishRequested)
+_ENDS_TASKS_BESIDE: Final = (sm.SignOn, sm.FlushOutbox, sm.ReportState, sm.SignOff)
 
 _CAUSE: Final = ContextVar("cause", default=0)
 """The number of the event whose instruction has started this asyncio task; 0: none has."""
+
+_LONG_POLL_S: Final = 30
+
+_CREDENTIALS_FILE: Final = "credentials.json"
 
 
 class WorkerLoop:
@@ -53,11 +53,10 @@ class WorkerLoop:
 
     def __init__(self, options: WorkerOptions) -> None:
         self._farm = WorkerClient(options.client_url)
-        self._registration = Registration(self._farm, options)
         self._runner = TaskRunner(self._farm, options, self._post)
         self.giving_way, self.outbox = self._runner.giving_way, self._runner.outbox
         self.early_blender = self._runner.slot.resident_blender.early
-        self.requests = FarmRequests(self._farm, self._registration, self._runner)
+        self.requests = FarmRequests(self._farm, options, self._runner)
         self._machine = WorkerStateMachine(once=options.once)
         self._events: asyncio.Queue[tuple[Event, int]] = asyncio.Queue()
         self._request_task: asyncio.Task[None] | None = None
@@ -69,12 +68,12 @@ class WorkerLoop:
 
         This takes up to 8 seconds if the farm does not answer, and usually much less.
         """
-        self._post(state_machine.StopRequested())
+        self._post(sm.StopRequested())
         await self._ended.wait()
 
     async def finish(self) -> None:
         """Let the worker leave after its present tasks, and wait for that."""
-        self._post(state_machine.FinishRequested())
+        self._post(sm.FinishRequested())
         await self._ended.wait()
 
     @property
@@ -85,12 +84,12 @@ class WorkerLoop:
     def update_programs(self, programs: Programs) -> None:
         """Use these programs from the next task on. An idle worker tells the farm now."""
         self._runner.programs = programs
-        self._post(state_machine.ProgramsChanged())
+        self._post(sm.ProgramsChanged())
         self.requests.end_long_poll()  # jobs may wait for them, or for their graphics cards
 
     def add_programs(self, programs: Programs, task_types: Sequence[str]) -> None:
         """As `update_programs`, with the types of tasks that they can run."""
-        self._registration.task_types = tuple(task_types)
+        self.requests.task_types = tuple(task_types)
         self.update_programs(programs)
 
     async def start_blender_early(self, argv: Sequence[str], *, is_own: bool) -> None:
@@ -107,9 +106,9 @@ class WorkerLoop:
         If cancelled, the worker ends its programs and does not sign off.
         """
         try:
-            is_registered = await self._registration.load()
+            is_registered = await self.requests.use_saved_credentials()
             async with self._farm, self._runner.running() as self._tasks:
-                self._post(state_machine.Started(known=is_registered))
+                self._post(sm.Started(known=is_registered))
                 return await self._handle_events()
         finally:
             _CAUSE.set(0)  # the caller may run another worker
@@ -124,40 +123,40 @@ class WorkerLoop:
             event, cause = await self._events.get()
             _CAUSE.set(number := number + 1)
             if isinstance(event, _ENDS_PREPARATION):
-                self._runner.prepared.drop()
-            if isinstance(event, state_machine.StopRequested):
-                self._runner.beside.cancel()
+                self._runner.drop_reserved()
+            if isinstance(event, sm.StopRequested):
+                self._runner.cancel_beside()
             instructions = self._machine.handle(event)
             log.debug("event %d (from %d) %s -> %s", number, cause, event, instructions)
             for instruction in instructions:
-                if isinstance(instruction, state_machine.Leave):
+                if isinstance(instruction, sm.Leave):
                     return instruction.why
                 self._execute(instruction)
             if not self._machine.waits_for_task:
                 self._runner.cancel_spare_blender()
-            elif isinstance(event, state_machine.TaskEnded):
+            elif isinstance(event, sm.TaskEnded):
                 self._runner.start_spare_blender()
 
-    def _execute(self, instruction: state_machine.Action) -> None:
+    def _execute(self, instruction: sm.Action) -> None:
         match instruction:
-            case state_machine.RunTask(task):
+            case sm.RunTask(task):
                 self._runner.run(task)
-            case state_machine.PrepareTask(task):
+            case sm.PrepareTask(task):
                 self._runner.prepare(task)
-            case state_machine.CancelTask():
+            case sm.CancelTask():
                 self._runner.cancel()
-            case state_machine.AskForNextTask():
+            case sm.AskForNextTask():
                 self._tasks.create_task(self._send(instruction))
-            case state_machine.StopMayRunPolling():
+            case sm.StopMayRunPolling():
                 _cancel(self._may_run_task)
-            case state_machine.AskMayRun() | state_machine.Wait(then=state_machine.AskMayRun()):
+            case sm.AskMayRun() | sm.Wait(then=sm.AskMayRun()):
                 _cancel(self._may_run_task)
                 self._may_run_task = self._tasks.create_task(self._send(instruction))
             case _:
                 _cancel(self._request_task)
                 self._request_task = self._tasks.create_task(self._send(instruction))
 
-    async def _send(self, request: state_machine.Request | state_machine.Wait) -> None:
+    async def _send(self, request: sm.Request | sm.Wait) -> None:
         self._post(await self.requests.send(request))
 
 
@@ -166,92 +165,77 @@ def _cancel(task: asyncio.Task[Any] | None) -> None:
         task.cancel()
 
 
-# --- Send the requests of the worker's state machine to the farm, and turn answers into events.
-
-_LONG_POLL_S: Final = 30
-
-
 class FarmRequests:
-    """The requests of one worker. `has_signed_on`: the farm has accepted it."""
+    """Sends the state machine's requests to the farm, and turns the answers into events."""
 
-    def __init__(self, farm: WorkerClient, registration: Registration, runner: TaskRunner) -> None:
-        self._farm = farm
-        self._registration = registration
-        self._runner = runner
+    def __init__(self, farm: WorkerClient, options: WorkerOptions, runner: TaskRunner) -> None:
+        self._farm, self._options, self._runner = farm, options, runner
+        self.task_types = tuple(options.task_types)
+        self.has_signed_on = self._has_just_registered = False
         self._long_poll: asyncio.Timeout | None = None
-        self._has_just_registered = False
-        self.has_signed_on = False
+        # The secret and the idempotency key of a registration without an answer yet.
+        self._pending: tuple[str, str] | None = None
 
     def end_long_poll(self) -> None:
         """Stop waiting for a task, as if the farm had answered that there is none."""
         if self._long_poll is not None and not self._long_poll.expired():
             self._long_poll.reschedule(0)
 
-    async def send(self, request: state_machine.Request | state_machine.Wait) -> Event:
+    async def send(self, request: sm.Request | sm.Wait) -> Event:
         """Send a request; return the event that answers it."""
-        if isinstance(request, state_machine.Wait):
+        if isinstance(request, sm.Wait):
             # Spread the requests of all workers over time.
             await asyncio.sleep(request.seconds * random.uniform(0.9, 1.1))  # noqa: S311 - no secret
             request = request.then
-        if isinstance(
-            request,
-            (
-                state_machine.SignOn,
-                state_machine.FlushOutbox,
-                state_machine.ReportState,
-                state_machine.SignOff,
-            ),
-        ):
-            await self._runner.beside.finish()  # the farm would take these tasks from the worker
-        if not isinstance(request, state_machine.AskMayRun):  # else it would get their frames again
-            await self._runner.prepared.until_dropped()
+        if isinstance(request, _ENDS_TASKS_BESIDE):
+            await self._runner.finish_beside()  # the farm would take these tasks from the worker
+        if not isinstance(request, sm.AskMayRun):  # else it would get their frames again
+            await self._runner.until_dropped()
         try:
             return await self._perform(request)
         except FarmSaid as error:
-            is_unknown = isinstance(request, state_machine.SignOn) and error.answered == 403
+            is_unknown = isinstance(request, sm.SignOn) and error.answered == 403
             if is_unknown and not self._has_just_registered:  # usual after `leave`
                 log.info("the farm does not know this worker, so it registers again")
             else:
                 log.warning("%s: %d, %s", type(request).__name__, error.answered, error)
-            return state_machine.Failed(request, error.answered)
+            return sm.Failed(request, error.answered)
         except FarmError as error:
             is_silent = isinstance(error, FarmUnreachable)  # its advice is to start this very node
             why = "the farm does not answer yet" if is_silent else error
             log.info("%s: %s", type(request).__name__, why)
-            return state_machine.Failed(request, None)
+            return sm.Failed(request, None)
 
-    async def _perform(self, request: state_machine.Request) -> Event:
+    async def _perform(self, request: sm.Request) -> Event:
         match request:
-            case state_machine.Register():
-                await self._registration.register()
+            case sm.Register():
+                await self._register()
                 self._has_just_registered = True
-                return state_machine.Registered()
-            case state_machine.SignOn():
-                wanted = await self._registration.sign_on(programs := self._runner.programs)
+                return sm.Registered()
+            case sm.SignOn():
+                wanted = await self._sign_on(programs := self._runner.programs)
                 await self._runner.giving_way.introduce()
                 self.has_signed_on, self._has_just_registered = True, False
-                return state_machine.SignedOn(
-                    wanted, is_outdated=programs is not self._runner.programs
-                )
-            case state_machine.FlushOutbox(limit_s):
+                return sm.SignedOn(wanted, is_outdated=programs is not self._runner.programs)
+            case sm.FlushOutbox(limit_s):
                 with suppress(TimeoutError):
                     async with asyncio.timeout(limit_s):
                         await self._runner.outbox.flush()
-                return state_machine.OutboxFlushed()
-            case state_machine.ReportState(state):
+                return sm.OutboxFlushed()
+            case sm.ReportState(state):
                 return await self._report_state(state)
-            case state_machine.AskForTask():
+            case sm.AskForTask():
                 return await self._ask_for_task()
-            case state_machine.AskForNextTask(after):
+            case sm.AskForNextTask(after):
                 return await self._ask_for_next_task(after)
-            case state_machine.AskForState():
+            case sm.AskForState():
                 return await self._farm.state(wait_s=_LONG_POLL_S)
-            case state_machine.AskMayRun(task):
+            case sm.AskMayRun(task):
                 answer, held = await self._farm.may_i_run(task, wait_s=_LONG_POLL_S)
-                return state_machine.MayRun(task, keep=answer.may_keep_running, held=held)
-            case state_machine.SignOff(limit_s):
+                return sm.MayRun(task, keep=answer.may_keep_running, held=held)
+            case sm.SignOff(limit_s):
                 await self._farm.sign_off(limit_s=limit_s)
-                return state_machine.SignedOff()
+                return sm.SignedOff()
             case _:
                 assert_never(request)
 
@@ -259,10 +243,10 @@ class FarmRequests:
         if state is not State.AWAKE:  # people may need the memory
             await self._runner.slot.resident_blender.close()
         await self._farm.state_changed(state)
-        return state_machine.StateReported()
+        return sm.StateReported()
 
     async def _ask_for_task(self) -> Event:
-        running = self._runner.beside.running
+        running = tuple(self._runner.beside)
         try:
             async with asyncio.timeout(None) as self._long_poll:
                 answer = await self._farm.schedule_task(wait_s=_LONG_POLL_S, running=running)
@@ -278,31 +262,16 @@ class FarmRequests:
         batch, is_early = self._runner.frames_at_once.batch, self._runner.is_rendering
         task = await self._farm.next_task(after, batch, is_early=is_early)
         if task is None:
-            return state_machine.NothingReserved(after)
-        return state_machine.NextTaskReserved(after, task)
+            return sm.NothingReserved(after)
+        return sm.NextTaskReserved(after, task)
 
-
-# --- Make a worker known to the farm: register it once, and sign it on at each start.
-
-
-class Registration:
-    """What the farm has to know of a worker."""
-
-    def __init__(self, farm: WorkerClient, options: WorkerOptions) -> None:
-        self._farm = farm
-        self._options = options
-        self.task_types = tuple(options.task_types)
-        # The secret and the idempotency key of a registration without an answer yet.
-        self._pending: tuple[str, str] | None = None
-
-    async def load(self) -> bool:
-        """Use the saved credentials; return whether there are any."""
+    async def use_saved_credentials(self) -> bool:
         credentials = await asyncio.to_thread(load_credentials, self._options.folder)
         if credentials is not None:
             self._farm.speak_for(credentials.worker, credentials.secret)
         return credentials is not None
 
-    async def register(self) -> None:
+    async def _register(self) -> None:
         """Register the worker, and save its credentials."""
         # Repeat the same request until an answer arrives, so that there is never a second worker.
         self._pending = self._pending or (
@@ -328,7 +297,7 @@ class Registration:
             )
         self._farm.speak_for(answer.uuid, secret)
 
-    async def sign_on(self, programs: Programs) -> str:
+    async def _sign_on(self, programs: Programs) -> str:
         """Sign on; return the status that the farm wants the worker to have."""
         memory_mib = psutil.virtual_memory().total >> 20
         answer = await self._farm.sign_on(
@@ -351,11 +320,6 @@ class Registration:
             can_fetch=self._options.file_provider is not None,
         )
         return answer.status_requested
-
-
-# --- Save the worker's id in the farm, and the secret that proves it.
-
-_CREDENTIALS_FILE: Final = "credentials.json"
 
 
 class Credentials(msgspec.Struct, frozen=True):

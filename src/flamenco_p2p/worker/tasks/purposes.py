@@ -1,8 +1,4 @@
-"""Render a task together with the short ones that follow it; see `rules/frames/batches`.
-
-A batch has a folder of its own, and only the files of finished frames count. If anything goes
-wrong, it ends there without a failure: that frame is rendered alone next, which tells the reason.
-"""
+"""What a worker does with a task, other than simply running its commands."""
 
 from __future__ import annotations
 
@@ -11,17 +7,17 @@ import logging
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 
 from msgspec import Struct, field, structs
 
-from flamenco_p2p.client.answers import AssignedTask, Command
-from flamenco_p2p.farm.files import OutputFile, ReportProgress, TaskFolders
-from flamenco_p2p.farm.ids import format_task_id, parse_task_id
+from flamenco_p2p.client.answers import Command
+from flamenco_p2p.farm.files import OutputFile
+from flamenco_p2p.farm.ids import format_task_id
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.files.images import pixel_digests
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S, with_frames
-from flamenco_p2p.rules.frames.image_slices import with_slices
+from flamenco_p2p.rules.frames.image_slices import image_part, with_slices
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
 from flamenco_p2p.system.disk import delete_file
@@ -29,10 +25,10 @@ from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 from flamenco_p2p.wire.tasks import BatchTask
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.blender_run import OpenBlenderFailed
-from flamenco_p2p.worker.commands.context import CommandContext, TaskSetup
+from flamenco_p2p.worker.commands.context import CommandContext
 from flamenco_p2p.worker.process import keep_file
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
-from flamenco_p2p.worker.tasks.reports import TaskReports, completion_fields
+from flamenco_p2p.worker.tasks.reports import TaskReassigned, completion_fields
 from flamenco_p2p.worker.tasks.slot import TaskStopwatch
 from flamenco_p2p.worker.tasks.task_files import (
     FramePicture,
@@ -40,13 +36,24 @@ from flamenco_p2p.worker.tasks.task_files import (
     real_names,
     with_artists_paths,
 )
+from flamenco_p2p.worker.tasks.task_run import Purpose, TaskRun
 
 log = logging.getLogger(__name__)
 
 LAST_FRAME_S: Final = 1.0
-"""So long a batch that ends early waits for its present frame."""
+"""How long a batch that ends early waits for its present frame."""
 
 _MOST_REMARKS: Final = 32 * 1024  # characters; one report has them twice, and must fit a request
+
+_BETWEEN_FRAMES_S: Final = 0.03  # that Blender's times leave out; very short frames gain less
+
+
+def purpose_of(run: TaskRun) -> Purpose:
+    if run.task.compared_frames:
+        return Comparison(run, *run.task.compared_frames)
+    if run.task.batch and any(image_part(one.parameters) for one in run.task.commands):
+        return Range(run)
+    return Batch(run, run.files) if run.task.batch and run.files else Purpose(run)
 
 
 class _Frame(Struct):
@@ -64,53 +71,81 @@ class _Frame(Struct):
         return completion_fields(peak_bytes, self.remarks, self.stopwatch.result())
 
 
-class Batch(CommandContext):
-    """One attempt at a batch."""
+class Batch(Purpose, CommandContext):
+    """Renders a task together with the short ones that follow it; see `rules/frames/batches`.
 
-    def __init__(
-        self, setup: TaskSetup, task: AssignedTask, reports: TaskReports, files: TaskFiles
-    ) -> None:
-        """All arguments are those of the first task."""
-        super().__init__(setup, TaskStopwatch())
+    A batch has a folder of its own, and only the files of finished frames count. If anything goes
+    wrong, it ends there without a failure: that frame is rendered alone next, to show why.
+    """
+
+    def __init__(self, run: TaskRun, files: TaskFiles) -> None:
+        Purpose.__init__(self, run)
+        CommandContext.__init__(self, run.setup, TaskStopwatch())
         self.frame_finished = self._finish_frame
-        self.task_files = files.for_batch()
-        self._task = task
-        self._reports = reports
+        self._task, self._reports, self._files = run.task, run.reports, files.for_batch()
         self._finished: list[_Frame] = []
         self._begin_frame(None)
         self._limit = asyncio.Timeout(None)
         self._is_rendering = self.is_ending = False
-        self._command: Command | None = None
 
-    def __len__(self) -> int:
-        """Return the number of finished frames."""
-        return len(self._finished)
+    @property
+    def tasks_done(self) -> int:
+        return len(self._finished) or 1
 
-    async def prepare(self, report_progress: ReportProgress) -> None:
-        """Lay out the files; see `TaskFiles.prepare`."""
-        (command,) = await self.task_files.prepare(self._task.commands, report_progress)
-        self.folders = self.task_files.folders
+    async def execute(self) -> str | None:
+        (command,) = await self._files.prepare(self._task.commands, self.run.report_activity)
+        self.folders = self._files.folders
         args = with_frames(command.parameters["args"], (one.frame for one in self._task.batch))
-        self._command = structs.replace(command, parameters=command.parameters | {"args": args})
-
-    async def render(self) -> None:
-        """Render as many frames as go well."""
-        assert self._command is not None  # noqa: S101 -- after `prepare`
+        await self.run.wait_for_turn()
         self._is_rendering = True
         try:
             async with self._limit:
-                await run_command(self._command.name, self._command.parameters, self)
+                await run_command(command.name, command.parameters | {"args": args}, self)
         except (CommandFailed, OpenBlenderFailed, TimeoutError) as error:
             await self.log(f"note: this frame ends its batch, and begins anew. {error}".strip())
         finally:
             self._is_rendering = False
             self._reports.log_into(None)
+        if self.is_ending and not self._finished:
+            raise TaskReassigned
+        return None if self._finished else await super().execute()
+
+    async def save(self) -> None:
+        if not self._finished:
+            await super().save()
+            return
+        paths = {path for frame in self._finished for path in frame.paths}
+        files = {file.path: file for file in await self._files.save_outputs(paths)}
+        await self.run.has_begun.wait()
+        first = self._files.request.task
+        for frame in self._finished:
+            frame.files = [files[path] for path in frame.paths if path in files]
+            task = format_task_id(first._replace(no=frame.task.task) if frame.task else first)
+            for path in frame.saved:
+                self.run.previews.enqueue(FramePicture(task, Path(path)))
+            if frame.picture is not None:
+                self.run.previews.enqueue(FramePicture(task, *frame.picture))
+
+    async def report(self) -> None:
+        if not self._finished:
+            await super().report()
+            return
+        peak_bytes, first = self.run.memory.peak_bytes, self._finished[0]
+        batch = [
+            _batch_result(frame.task, files=frame.files, **frame.result(peak_bytes))
+            for frame in self._finished
+            if frame.task is not None
+        ]
+        await self._reports.report_files(first.files)
+        await self._reports.completed(first.result(peak_bytes), batch=batch)
+        await self.run.previews.until_read()  # the files are deleted next
+
+    async def release(self) -> None:
+        await super().release()
+        await self._files.release()
 
     def end_early(self) -> bool:
-        """Begin no more frames; return whether some are finished, or may still be.
-
-        Blender is asked to stop. If it were killed, a frame that it has just saved would be lost.
-        """
+        """Ask Blender to stop. If it were killed, a frame that it has just saved would be lost."""
         if self._is_rendering and not self.is_ending and not self._limit.expired():
             self.is_ending = True
             self._limit.reschedule(asyncio.get_running_loop().time() + LAST_FRAME_S)
@@ -135,39 +170,6 @@ class Batch(CommandContext):
         self._begin_frame(following[0] if following else None)
         if self._is_rendering and not self.is_ending and not self._limit.expired():
             self._limit.reschedule(asyncio.get_running_loop().time() + LONG_FRAME_S)
-
-    def pictures(self) -> list[FramePicture]:
-        """Return what shows the finished frames."""
-        first = parse_task_id(self._task.uuid)
-        assert first is not None  # noqa: S101 -- else its files would not be copied
-        pictures = []
-        for frame in self._finished:
-            task = format_task_id(first._replace(no=frame.task.task) if frame.task else first)
-            pictures += [FramePicture(task, Path(path)) for path in frame.saved]
-            if frame.picture is not None:
-                pictures.append(FramePicture(task, *frame.picture))
-        return pictures
-
-    async def save(self) -> None:
-        """Store the files of the finished frames; see `TaskFiles.save_outputs`."""
-        paths = {path for frame in self._finished for path in frame.paths}
-        files = {file.path: file for file in await self.task_files.save_outputs(paths)}
-        for frame in self._finished:
-            frame.files = [files[path] for path in frame.paths if path in files]
-
-    async def report(self, peak_bytes: int) -> None:
-        """Report the finished frames as completed. Raises `TaskReassigned`."""
-        first, *others = self._finished
-        batch = [
-            {
-                "task": frame.task.task, "attempt": frame.task.attempt, "epoch": frame.task.epoch,
-                "files": frame.files, **frame.result(peak_bytes),
-            }
-            for frame in others
-            if frame.task is not None
-        ]  # fmt: skip
-        await self._reports.report_files(first.files)
-        await self._reports.completed(first.result(peak_bytes), batch=batch)
 
     # --- for the command
 
@@ -199,71 +201,73 @@ class Batch(CommandContext):
             )
 
 
-# --- Render a slice of an image together with the ones that the farm has reserved after it.
-# They become one file, which is the result of the first task; see `rules/frames/image_slices`.
+class Range(Purpose):
+    """Renders neighbouring slices of an image into one file, the result of the first task."""
+
+    async def execute(self) -> str | None:
+        (first,) = self.run.task.commands
+        parameters = with_slices(first.parameters, len(self.run.task.batch))
+        commands = await self.run.prepare([structs.replace(first, parameters=parameters)])
+        return await self.run.commands.execute(commands)
+
+    async def report(self) -> None:
+        activity = f"Completed together with {self.run.task.name}"
+        batch = [_batch_result(one, activity=activity, files=[]) for one in self.run.task.batch]
+        await self._report_commands(batch)
 
 
-def range_commands(task: AssignedTask) -> Sequence[Command]:
-    """Return the commands that render all slices."""
-    if not task.batch:
-        return task.commands
-    (command,) = task.commands
-    return [structs.replace(command, parameters=with_slices(command.parameters, len(task.batch)))]
+def _batch_result(task: BatchTask, /, **fields: object) -> dict[str, object]:
+    return {"task": task.task, "attempt": task.attempt, "epoch": task.epoch, **fields}
 
 
-def other_slices(task: AssignedTask) -> Sequence[object]:
-    """Return the reports that complete the other tasks."""
-    activity = f"Completed together with {task.name}"
-    return [
-        {
-            "task": one.task, "attempt": one.attempt, "epoch": one.epoch, "activity": activity,
-            "files": [],
-        }
-        for one in task.batch
-    ]  # fmt: skip
+class Comparison(Purpose, CommandContext):
+    """Renders a frame with and without Persistent Data, and compares pixels and time.
 
+    With it, the frame follows the frame `before`: only then does Cycles use what it has kept.
+    No Blender that took part renders for the job afterwards.
+    """
 
-# --- Render a frame with and without Persistent Data, and compare pixels and time.
-# With it, the frame is the second one of its Blender: only then does Cycles use what it has kept.
-# Nothing is delivered, and no Blender that took part renders for the job afterwards.
-
-_BETWEEN_FRAMES_S: Final = 0.03  # that Blender's times leave out; very short frames gain less
-
-
-class Finding(NamedTuple):
-    """`gain`: how many times as fast the frame was; 0: its pixels differ; None: unknown."""
-
-    sentence: str
-    gain: float | None = None
-
-
-class Comparison(CommandContext):
-    """One comparison. Nobody sees its frames, and all files in its output folder count."""
-
-    def __init__(self, setup: TaskSetup, folders: TaskFolders | None) -> None:
-        """`setup`: of the task whose commands are used. `folders`: with its files laid out."""
-        super().__init__(setup, TaskStopwatch())
-        self.folders = folders
+    def __init__(self, run: TaskRun, before: int, frame: int) -> None:
+        Purpose.__init__(self, run)
+        CommandContext.__init__(self, run.setup, TaskStopwatch())
         self.measured = lambda _: None  # the job's frames cost something else
+        self._frames = before, frame
         self._frames_s: list[float] = []
 
-    async def run(self, commands: Sequence[Command], before: int, frame: int) -> Finding:
-        """Compare `frame`; with Persistent Data it follows the frame `before`."""
+    async def execute(self) -> None:
+        commands = await self.run.prepare(self.run.task.commands)
+        self.folders = self.run.commands.folders
+        self._finding, self._gain = await self._compare(commands, *self._frames)
+
+    async def save(self) -> None:
+        """Nothing is delivered."""
+
+    async def report(self) -> None:
+        gain = None if self.run.was_suspended else self._gain
+        await self.run.reports.compared(self._finding, gain)
+
+    async def report_failure(self, why: str) -> None:
+        await self.run.reports.compared(why, None)
+
+    async def _compare(
+        self, commands: Sequence[Command], before: int, frame: int
+    ) -> tuple[str, float | None]:
+        """Return a sentence, and how many times as fast the frame was; 0: its pixels differ."""
         try:
             usual = await self._render(commands, str(frame), is_persistent=False)
             kept = await self._render(commands, f"{before},{frame}", is_persistent=True)
         except (CommandFailed, OSError) as error:
-            return Finding(f"Nothing was compared. {error}")
+            return f"Nothing was compared. {error}", None
         finally:
             await self.resident_blender.close()
         if not usual or len(self._frames_s) != 3:
-            return Finding("Nothing was compared: Blender did not render each frame once.")
+            return "Nothing was compared: Blender did not render each frame once.", None
         if not usual.items() <= kept.items():
-            return Finding(f"Frame {frame} has other pixels with Persistent Data.", 0.0)
+            return f"Frame {frame} has other pixels with Persistent Data.", 0.0
         # The frame before was prepared in full, too. The shorter time promises less.
         usual_s, kept_s = min(self._frames_s[:2]), self._frames_s[2]
         sentence = f"Frame {frame} is the same, and takes {kept_s:.2f} s instead of {usual_s:.2f}."
-        return Finding(sentence, (usual_s + _BETWEEN_FRAMES_S) / (kept_s + _BETWEEN_FRAMES_S))
+        return sentence, (usual_s + _BETWEEN_FRAMES_S) / (kept_s + _BETWEEN_FRAMES_S)
 
     async def _render(
         self, commands: Sequence[Command], frames: str, *, is_persistent: bool

@@ -58,6 +58,17 @@ PLATFORM: Final = "windows" if sys.platform == "win32" else sys.platform
 
 _PROGRAM: Final = str(Path(__file__).parents[2])
 
+_LARGEST: Final = (1920, 1080)  # managers store no larger ones
+_QUALITY: Final = 85
+_THUMBNAIL_QUALITY: Final = 72
+_MAX_WAITING: Final = 1000
+_READ_AT_ONCE: Final = 32
+_UPLOAD_BYTES: Final = 128 * 1024  # as JSON, they stay within what a request may have
+_SHOW_INTERVAL_S: Final = 5.0
+"""The farm shows one large picture of each worker, so quick frames need not all be sent."""
+
+_FRAME: Final = re.compile(r"([0-9]{1,18})[^0-9]*$")  # views add a suffix, such as "_L"
+
 
 class FilesUnavailable(Exception):
     """The files are not available now. The text says why."""
@@ -78,7 +89,7 @@ class TaskFiles:
     """The files of one attempt."""
 
     def __init__(self, request: TaskFilesRequest, file_provider: TaskFileProvider) -> None:
-        self._request = request
+        self.request = request
         self._file_provider = file_provider
         self.folders: TaskFolders | None = None  # after `prepare`
 
@@ -101,8 +112,8 @@ class TaskFiles:
 
     def for_batch(self) -> TaskFiles:
         """Return the files of this task's batch."""
-        name = self._request.attempt + BATCH_SUFFIX
-        return TaskFiles(msgspec.structs.replace(self._request, attempt=name), self._file_provider)
+        name = self.request.attempt + BATCH_SUFFIX
+        return TaskFiles(msgspec.structs.replace(self.request, attempt=name), self._file_provider)
 
     async def prepare(
         self, commands: Sequence[Command], report_progress: ReportProgress
@@ -113,7 +124,7 @@ class TaskFiles:
         fault.
         """
         with _as_unavailable():
-            folders = await self._file_provider.open(self._request, report_progress)
+            folders = await self._file_provider.open(self.request, report_progress)
         self.folders = folders
         return [_with_real_paths(command, folders) for command in commands]
 
@@ -124,7 +135,7 @@ class TaskFiles:
         cannot save them, for example because its disk is full.
         """
         with _as_unavailable():
-            return await self._file_provider.save_outputs(self._request, only)
+            return await self._file_provider.save_outputs(self.request, only)
 
     async def check_machine(self) -> None:
         """Raise `FilesUnavailable` if this machine may be the reason why a task has failed."""
@@ -134,7 +145,7 @@ class TaskFiles:
     async def release(self, *, is_interrupted: bool = False) -> None:
         """Release the task's folders."""
         with suppress(FarmError, OSError):
-            await self._file_provider.close(self._request, is_interrupted=is_interrupted)
+            await self._file_provider.close(self.request, is_interrupted=is_interrupted)
 
 
 def require_whole_program(why: str) -> None:
@@ -198,22 +209,6 @@ def _with_real_paths(command: Command, folders: TaskFolders) -> Command:
         parameters = {key: for_windows(value) for key, value in parameters.items()}
     parameters = table.expand_parameters(parameters, platform=PLATFORM)
     return msgspec.structs.replace(command, parameters=parameters)
-
-
-# --- Upload previews of a task's frames: a large picture of the newest one, and a thumbnail of
-# each.
-# The task never waits for a preview, and never fails because of one.
-
-_LARGEST: Final = (1920, 1080)  # managers store no larger ones
-_QUALITY: Final = 85
-_THUMBNAIL_QUALITY: Final = 72
-_MAX_WAITING: Final = 1000
-_READ_AT_ONCE: Final = 32
-_UPLOAD_BYTES: Final = 128 * 1024  # as JSON, they stay within what a request may have
-_SHOW_INTERVAL_S: Final = 5.0
-"""The farm shows one large picture of each worker, so quick frames need not all be sent."""
-
-_FRAME: Final = re.compile(r"([0-9]{1,18})[^0-9]*$")  # views add a suffix, such as "_L"
 
 
 class PreviewImages(NamedTuple):

@@ -1,16 +1,19 @@
-"""Run a worker's tasks: the present one, the one that is prepared, and those beside them."""
+"""The table of the tasks that this worker holds.
+
+The state machine starts and ends the *present* task. The *reserved* one follows it in the same
+slot. On a machine that one task does not fill, more tasks of the job run *beside* it in further
+slots; they come and go with the present one.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
-from functools import partial
-from typing import Any, Final
+from typing import Final, TypeVar
 
 import psutil
-from msgspec import structs
 
 from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.client.worker_client import WorkerClient
@@ -23,12 +26,21 @@ from flamenco_p2p.worker.giving_way import GivingWay, KeepAwake
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.state_machine import Event
+from flamenco_p2p.worker.tasks.purposes import purpose_of
 from flamenco_p2p.worker.tasks.reports import Outbox
 from flamenco_p2p.worker.tasks.slot import Slot
 from flamenco_p2p.worker.tasks.task_files import PreviewUploader
-from flamenco_p2p.worker.tasks.task_run import TaskRun
+from flamenco_p2p.worker.tasks.task_run import ReservedRun, Stage, TaskRun
 
 log = logging.getLogger(__name__)
+
+RENEW_S: Final = 4.0
+"""How often the worker tells the farm that it still counts on its next task."""
+
+_WATCH_S: Final = 30
+_PAUSE_S: Final = 3.0  # between questions, if the farm answers at once or not at all
+
+_Run = TypeVar("_Run", bound=TaskRun)
 
 
 class TaskRunner:
@@ -52,12 +64,11 @@ class TaskRunner:
         )  # fmt: skip
         self.slot = Slot(self._children)
         self.frames_at_once = FramesAtOnce(psutil.cpu_count() or 1)
-        self.beside = TasksBeside(
-            farm, self._children, self.frames_at_once, self._task_run, self._run_and_report
-        )
-        self.prepared = PreparedTask(self._prepare)
-        self._present: TaskRun | None = None
-        self._running: asyncio.Task[None] | None = None
+        self._runs: dict[TaskRun, asyncio.Task[bool]] = {}
+        self._present: TaskRun | None = None  # stays after its end
+        self._more_slots: dict[int, Slot] = {}
+        self._filling: dict[int, asyncio.Task[None]] = {}  # get tasks for these slots
+        self._beside_of: str | None = None  # the present task, while more are wanted
         self._spare: asyncio.Task[None] | None = None
 
     @asynccontextmanager
@@ -77,7 +88,9 @@ class TaskRunner:
                 yield self._group
             finally:
                 self.cancel_spare_blender()
-                await self.beside.close()
+                for filling in self._filling.values():
+                    filling.cancel()
+                await self.finish_beside()
                 await self.slot.resident_blender.close()
 
     @property
@@ -85,22 +98,45 @@ class TaskRunner:
         """Whether the programs of the present task have not ended yet."""
         return self._present is not None and not self._present.programs_have_ended
 
-    def run(self, task: AssignedTask) -> None:
-        """Start an assigned task, or continue it if it was prepared."""
-        self._running = self._continue_prepared(task) or self._start(task)
-        self.beside.begin(task)
+    def _new_run(self, kind: type[_Run], task: AssignedTask, slot: Slot) -> _Run:
+        self.frames_at_once.begin(task.job)
+        if slot is self.slot:
+            slot.card = 0 if self.frames_at_once.uses_one_card_each else None
+        return kind(
+            task, self.programs, self.outbox, slot, self._previews,
+            self._options.file_provider, self._options.oom_score_adjust,
+            purpose_of, self._programs_ended, self._commands_ended,
+        )  # fmt: skip
 
-    def prepare(self, task: AssignedTask) -> None:
-        """Begin the task that is reserved for this worker, if that is possible."""
-        if self._options.file_provider is not None and not self.prepared.is_running(task):
-            self.prepared.prepare(task)
+    def _hold(self, run: TaskRun, running: asyncio.Task[bool]) -> None:
+        self._runs[run] = running
+        running.add_done_callback(lambda _: self._runs.pop(run))
 
-    def cancel(self) -> None:
-        """End the present task. It still reports what is finished."""
-        run, running = self._present, self._running
-        if run is not None and running is not None:
-            # Not at once: cancelled before its first step, it would never post its end.
-            running.get_loop().call_soon(lambda: run.end_early() or running.cancel())
+    def _cancel(self, run: TaskRun) -> None:
+        """End a task. It still reports what is finished."""
+        if run in self._runs and not run.end_early():
+            self._runs[run].cancel()
+
+    def _programs_ended(self, run: TaskRun) -> None:
+        self.frames_at_once.time_frames(run.task.job, run.cost)
+        if run.cost is not None:
+            self.frames_at_once.add(
+                run.task.job,
+                run.cost,
+                frames=run.purpose.tasks_done,
+                ended_s=steady_s(),
+                running=1 + len(self.beside),
+                room_for_more=run.slot.resident_blender.room_for_more,
+                idle_cores=run.slot.resident_blender.idle_cores,
+            )
+        if run.slot is self.slot:
+            if reserved := self._reserved():
+                reserved.has_turn.set()
+            self._post(state_machine.ProgramsEnded(run.task.uuid))
+
+    def _commands_ended(self, run: TaskRun) -> None:
+        if run is self._present:
+            self._post(state_machine.CommandsEnded())
 
     def start_spare_blender(self) -> None:
         """Start a Blender for the next job after a while, if one is wanted."""
@@ -111,94 +147,13 @@ class TaskRunner:
         if self._spare is not None:
             self._spare.cancel()
 
-    def _start(self, task: AssignedTask) -> asyncio.Task[None]:
-        log.info("task %s (%s)", task.name, task.uuid)
-        self._present = self._task_run(task, self.slot)
-        return self._group.create_task(self._run_task(self._present))
-
-    def _prepare(self, task: AssignedTask) -> tuple[TaskRun, asyncio.Task[None]]:
-        assert self._present is not None  # noqa: S101 -- this one follows it
-        run = self._task_run(task, self.slot, is_assigned=False)
-        return run, self._group.create_task(self._run_prepared(task, run, self._present))
-
-    async def _run_prepared(self, task: AssignedTask, run: TaskRun, present: TaskRun) -> None:
-        if present.programs_have_ended:
-            run.allow_programs()
-        ask = partial(self._farm.next_task, present.task_id)
-        keeping = self._group.create_task(self.prepared.keep_reserved(task, ask))
-        try:
-            await self._run_task(run)
-        finally:
-            keeping.cancel()  # else a worker that stops would wait for it
-        if not run.is_assigned:
-            self._post(state_machine.NothingReserved(present.task_id))  # so it is asked for again
-
-    def _continue_prepared(self, task: AssignedTask) -> asyncio.Task[None] | None:
-        if (prepared := self.prepared.confirm(task)) is None:
-            return None
-        run, running = prepared
-        self._present = run
-        if run.programs_have_ended:
-            self._post(state_machine.ProgramsEnded(task.uuid))  # the first one came too early
-        return running
-
-    def _task_run(
-        self,
-        task: AssignedTask,
-        slot: Slot,
-        commands_ended: Callable[[], object] | None = None,
-        *,
-        is_assigned: bool = True,
-    ) -> TaskRun:
-        self.frames_at_once.begin(task.job)
-        if slot is self.slot:
-            slot.card = 0 if self.frames_at_once.uses_one_card_each else None
-        run = TaskRun(
-            task,
-            programs=self.programs,
-            outbox=self.outbox,
-            slot=slot,
-            previews=self._previews,
-            commands_ended=commands_ended or (lambda: self._post(state_machine.CommandsEnded())),
-            programs_ended=lambda: self._handle_end_of_programs(task, slot, run),
-            is_assigned=is_assigned,
-            oom_score_adjust=self._options.oom_score_adjust,
-            file_provider=self._options.file_provider,
-        )
-        return run
-
-    def _handle_end_of_programs(self, task: AssignedTask, slot: Slot, run: TaskRun) -> None:
-        self.frames_at_once.time_frames(task.job, run.cost)
-        if run.cost is not None:
-            self.frames_at_once.add(
-                task.job,
-                run.cost,
-                frames=run.frames_done,
-                ended_s=steady_s(),
-                running=1 + len(self.beside.running),
-                room_for_more=slot.resident_blender.room_for_more,
-                idle_cores=slot.resident_blender.idle_cores,
-            )
-        if slot is self.slot:
-            self.prepared.allow_programs()
-            self._post(state_machine.ProgramsEnded(task.uuid))
-
-    async def _run_task(self, run: TaskRun) -> None:
-        reported = False
-        try:
-            await self.prepared.until_dropped()
-            reported = await self._run_and_report(run)
-        finally:
-            if run.is_assigned:
-                self._post(state_machine.TaskEnded(reported, run.duration_s))
-
     async def _run_and_report(self, run: TaskRun) -> bool:
         """Run a task; return whether the farm knows its result, or will."""
         try:
             with self.giving_way.watch(run):
                 reported = await run.run()
         except Exception:  # the next task may succeed
-            log.exception("task %s failed with an internal error", run.task_id)
+            log.exception("task %s failed with an internal error", run.task.uuid)
             return False
         if run.lacks_device:  # the farm may not know yet what this machine has
             self._post(state_machine.ProgramsChanged())
@@ -206,209 +161,163 @@ class TaskRunner:
 
     def _close_idle(self) -> None:
         """Free the memory that no running task needs."""
-        self.prepared.drop()
+        self.drop_reserved()
         self.cancel_spare_blender()
         self.slot.resident_blender.early.want_spare(())
         self._group.create_task(self.slot.resident_blender.close())
-        self._group.create_task(self.beside.close_idle())
+        self._group.create_task(self._close_more_slots())
 
+    # --- the present task
 
-# --- Begin the next task before the farm has assigned it, while the last one is still being saved.
+    def run(self, task: AssignedTask) -> None:
+        """Start an assigned task, or continue it if it was reserved."""
+        reserved = self._reserved()
+        if reserved and reserved.matches(task):
+            log.info("task %s (%s), prepared before", task.name, task.uuid)
+            self._present = reserved
+            reserved.confirm(task)
+            if reserved.programs_have_ended:
+                self._post(state_machine.ProgramsEnded(task.uuid))  # the first one came too early
+        else:
+            log.info("task %s (%s)", task.name, task.uuid)
+            # A report would complete this attempt with frames of other commands.
+            self.drop_reserved(keeps_results=not reserved or reserved.task.attempt != task.attempt)
+            self._present = run = self._new_run(TaskRun, task, self.slot)
+            self._hold(run, self._group.create_task(self._run_in_first_slot(run)))
+        self._begin_beside(task.uuid)
 
-RENEW_S: Final = 4.0
-"""How often the worker tells the farm that it still counts on its next task."""
+    def cancel(self) -> None:
+        if self._present is not None:
+            # Not at once: cancelled before its first step, it would never post its end.
+            asyncio.get_running_loop().call_soon(self._cancel, self._present)
 
+    async def _run_in_first_slot(self, run: TaskRun) -> bool:
+        reported = False
+        try:
+            await self.until_dropped()
+            reported = await self._run_and_report(run)
+        finally:
+            if run.stage is Stage.CONFIRMED:
+                self._post(state_machine.TaskEnded(reported, steady_s() - run.began_s))
+        return reported
 
-def can_prepare(task: AssignedTask) -> bool:
-    """Return whether a task changes nothing outside its own folders."""
-    return task.checkout is not None and all(
-        command.name == "blender-render" for command in task.commands
-    )
+    # --- the reserved task
 
-
-class PreparedTask:
-    """At most one task. `begin` starts it without reporting anything."""
-
-    def __init__(self, begin: Callable[[AssignedTask], tuple[TaskRun, asyncio.Task[None]]]) -> None:
-        self._begin = begin
-        self._prepared: tuple[AssignedTask, TaskRun, asyncio.Task[None]] | None = None
-        self._dropped: set[asyncio.Task[None]] = set()
+    def _reserved(self) -> ReservedRun | None:
+        for run, running in self._runs.items():
+            if isinstance(run, ReservedRun) and run.stage is Stage.RESERVED and not running.done():
+                return run
+        return None
 
     def prepare(self, task: AssignedTask) -> None:
-        """Begin a task, if that is possible."""
-        self.drop()
-        if can_prepare(task):
-            self._prepared = (task, *self._begin(task))
+        """Begin a reserved task, if it changes nothing outside its own folders."""
+        if (reserved := self._reserved()) and reserved.matches(task):
+            return
+        self.drop_reserved()
+        is_copied = task.checkout is not None and self._options.file_provider is not None
+        only_renders = all(one.name == "blender-render" for one in task.commands)
+        if is_copied and only_renders and self._present is not None:
+            run = self._new_run(ReservedRun, task, self.slot)
+            self._hold(run, self._group.create_task(self._run_reserved(run, self._present)))
 
-    def is_running(self, task: AssignedTask) -> bool:
-        """Return whether a task has begun and waits for its assignment."""
-        prepared = self._prepared
-        if prepared is None or prepared[2].done():
-            return False
-        # This flag changes no frame, and turns when the job is canceled.
-        task = structs.replace(task, is_own=prepared[0].is_own)
-        # Only the first task of a batch is assigned.
-        return task in (prepared[0], structs.replace(prepared[0], batch=[]))
+    async def _run_reserved(self, run: ReservedRun, before: TaskRun) -> bool:
+        if before.programs_have_ended:
+            run.has_turn.set()
+        renewing = self._group.create_task(self._renew(run, before.task.uuid))
+        try:
+            reported = await self._run_in_first_slot(run)
+        finally:
+            renewing.cancel()  # else a worker that stops would wait for it
+        if run.stage is not Stage.CONFIRMED:
+            self._post(state_machine.NothingReserved(before.task.uuid))  # so it asks again
+        return reported
 
-    def allow_programs(self) -> None:
-        """Let the task start its programs, as those of the present task have ended."""
-        if self._prepared is not None:
-            self._prepared[1].allow_programs()
-
-    async def keep_reserved(
-        self, task: AssignedTask, ask: Callable[[], Awaitable[AssignedTask | None]]
-    ) -> None:
-        """Keep the farm from giving the task to others, and end it if that has happened.
-
-        `ask`: returns the task that this worker will get next.
-        """
-        while self.is_running(task):
-            await asyncio.sleep(RENEW_S)
+    async def _renew(self, run: ReservedRun, after: str) -> None:
+        """Keep the farm from giving a reserved task to others, and drop it if that has happened."""
+        await asyncio.sleep(RENEW_S)
+        while run is self._reserved():
             with suppress(FarmError):
-                if self.is_running(task) and await ask() != task and self.is_running(task):
-                    self.drop()
+                if await self._farm.next_task(after) != run.task and run is self._reserved():
+                    self.drop_reserved()
+            await asyncio.sleep(RENEW_S)
 
-    def confirm(self, task: AssignedTask) -> tuple[TaskRun, asyncio.Task[None]] | None:
-        """Continue the prepared task if it is the assigned one; else drop it and return None."""
-        if self._prepared is None or not self.is_running(task):
-            # A report would complete this attempt with frames of other commands.
-            is_changed = self._prepared is not None and self._prepared[0].attempt == task.attempt
-            self.drop(keeps_results=not is_changed)
-            return None
-        log.info("task %s (%s), prepared before", task.name, task.uuid)
-        _, run, running = self._prepared
-        self._prepared = None
-        run.is_own = task.is_own
-        run.confirm()
-        return run, running
-
-    def drop(self, *, keeps_results: bool = True) -> None:
-        """End the prepared task, if there is one. `keeps_results`: report its finished frames."""
-        if self._prepared is not None:
-            (_, run, running), self._prepared = self._prepared, None
-            if not (keeps_results and run.give_up()):
-                running.cancel()
-            self._dropped.add(running)
-            running.add_done_callback(self._dropped.discard)
+    def drop_reserved(self, *, keeps_results: bool = True) -> None:
+        """End the reserved task, if there is one. `keeps_results`: report its finished frames."""
+        if run := self._reserved():
+            run.stage = Stage.DROPPED
+            if keeps_results and run.end_early():
+                run.may_report.set()
+            else:
+                self._runs[run].cancel()
 
     async def until_dropped(self) -> None:
         """Return once dropped tasks have reported, and deleted their folders for a new attempt."""
-        if others := self._dropped - {asyncio.current_task()}:
+        dropped = {running for run, running in self._runs.items() if run.stage is Stage.DROPPED}
+        if others := dropped - {asyncio.current_task()}:
             await asyncio.wait(others)
 
-
-# --- Run more tasks of a job beside the worker's own one, on a machine that one does not fill.
-# These tasks come and go with the worker's own one: it decides whether the worker renders, and
-# what.
-
-_WATCH_S: Final = 30
-_PAUSE_S: Final = 3.0  # between questions, if the farm answers at once or not at all
-
-
-class TasksBeside:
-    """Runs tasks in further slots, as many as `frames_at_once` wants."""
-
-    def __init__(
-        self,
-        farm: WorkerClient,
-        registry: ProcessRegistry,
-        frames_at_once: FramesAtOnce,
-        new_run: Callable[[AssignedTask, Slot, Callable[[], object]], TaskRun],
-        run_task: Callable[[TaskRun], Coroutine[Any, Any, bool]],
-    ) -> None:
-        """A run calls the last argument of `new_run` before it reports the task's end.
-
-        `run_task` returns whether the farm knows the result, or will.
-        """
-        self._farm = farm
-        self._registry = registry
-        self._frames_at_once = frames_at_once
-        self._new_run = new_run
-        self._run_task = run_task
-        self._own: AssignedTask | None = None
-        self._slots: dict[int, Slot] = {}
-        self._loops: dict[int, asyncio.Task[None]] = {}
-        self._running: dict[str, tuple[TaskRun, asyncio.Task[bool]]] = {}
+    # --- tasks beside the present one
 
     @property
-    def running(self) -> tuple[str, ...]:
-        """The ids of the tasks."""
-        return tuple(self._running)
+    def beside(self) -> dict[str, TaskRun]:
+        return {run.task.uuid: run for run in self._runs if run.slot is not self.slot}
 
-    def begin(self, own: AssignedTask) -> None:
-        """Get tasks for free slots, beside the task that the worker has just begun."""
-        self._own = own
-        for number in range(1, self._frames_at_once.count):
-            if number not in self._loops:
-                slot = self._slots.setdefault(number, Slot(self._registry))
-                # It ends with the worker's task, or `close` ends it.
-                self._loops[number] = asyncio.create_task(self._serve(number, slot))  # noqa: TID251
+    def _begin_beside(self, present: str) -> None:
+        self._beside_of = present
+        for number in range(1, self.frames_at_once.count):
+            if number not in self._filling:
+                # It ends with the present task, or with `running`.
+                self._filling[number] = asyncio.create_task(self._fill_slot(number))  # noqa: TID251
 
-    async def finish(self) -> None:
-        """Get no more tasks, and wait for the end of the present ones."""
-        self._own = None
-        await asyncio.gather(*self._loops.values(), return_exceptions=True)
-        await self.close_idle()
-
-    def cancel(self) -> None:
-        """End the present tasks. They still report what is finished."""
-        self._own = None
-        for task in self._running:
-            self._cancel(task)
-
-    def _cancel(self, task: str) -> None:
-        run, running = self._running[task]
-        if not run.end_early():
-            running.cancel()
-
-    async def close_idle(self) -> None:
-        """Close the Blenders that no task uses."""
-        for slot in self._slots.values():
-            await slot.resident_blender.close()
-
-    async def close(self) -> None:
-        """End all tasks and programs."""
-        for loop in self._loops.values():
-            loop.cancel()
-        await self.finish()
-
-    async def _serve(self, number: int, slot: Slot) -> None:
+    async def _fill_slot(self, number: int) -> None:
+        slot, rule = self._more_slots.setdefault(number, Slot(self._children)), self.frames_at_once
         try:
-            while (own := self._own) is not None and number < self._frames_at_once.count:
-                slot.card = number if self._frames_at_once.uses_one_card_each else None
-                task = await self._farm.task_beside(own.uuid, self._frames_at_once.batch)
+            while (present := self._beside_of) is not None and number < rule.count:
+                slot.card = number if rule.uses_one_card_each else None
+                task = await self._farm.task_beside(present, rule.batch)
                 # The worker may have begun to stop or sleep meanwhile; then the farm takes it back.
-                if task is None or self._own is None or not await self._run(task, slot):
+                if task is None or not self._beside_of or not await self._run_beside(task, slot):
                     break
-            if number >= self._frames_at_once.count:
+            if number >= rule.count:
                 await slot.resident_blender.close()
         except FarmError as error:
             log.info("no task beside another one: %s", error)
         finally:
-            del self._loops[number]
+            del self._filling[number]
 
-    async def _run(self, task: AssignedTask, slot: Slot) -> bool:
+    async def _run_beside(self, task: AssignedTask, slot: Slot) -> bool:
         log.info("task %s (%s), beside others", task.name, task.uuid)
-        async with asyncio.TaskGroup() as together:
-            run = self._new_run(task, slot, lambda: watching.cancel())
-            running = together.create_task(self._run_task(run))
-            self._running[task.uuid] = run, running
-            watching = together.create_task(self._watch(task))
-            try:
-                await asyncio.wait([running])
-            finally:
-                del self._running[task.uuid]
-                watching.cancel()
+        run = self._new_run(TaskRun, task, slot)
+        async with background(self._watch(run)) as together:
+            self._hold(run, running := together.create_task(self._run_and_report(run)))
+            await asyncio.wait([running])
         return not running.cancelled() and running.result()
 
-    async def _watch(self, task: AssignedTask) -> None:
-        """Cancel a task when the farm says so."""
+    async def _watch(self, run: TaskRun) -> None:
+        """Cancel a task when the farm says so, unless its own last report is the reason."""
         while True:
             held = False
             with suppress(FarmError):
-                answer, held = await self._farm.may_i_run(task.uuid, wait_s=_WATCH_S)
+                answer, held = await self._farm.may_i_run(run.task.uuid, wait_s=_WATCH_S)
                 if not answer.may_keep_running:
-                    self._cancel(task.uuid)
-                    return
+                    break
             if not held:
                 await asyncio.sleep(_PAUSE_S)
+        if not run.is_reporting:
+            self._cancel(run)
+
+    def cancel_beside(self) -> None:
+        self._beside_of = None
+        for run in self.beside.values():
+            self._cancel(run)
+
+    async def finish_beside(self) -> None:
+        """Get no more such tasks, and wait for the end of the running ones."""
+        self._beside_of = None
+        await asyncio.gather(*self._filling.values(), return_exceptions=True)
+        await self._close_more_slots()
+
+    async def _close_more_slots(self) -> None:
+        """Close the Blenders that no task uses."""
+        for slot in list(self._more_slots.values()):
+            await slot.resident_blender.close()

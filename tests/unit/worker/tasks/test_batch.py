@@ -29,7 +29,9 @@ def batch_with(reports: TaskReports) -> Batch:
         BatchTask(task=no, attempt="a", epoch=1, frame=no) for no in range(2, MOST_FRAMES + 1)
     ]
     task = AssignedTask("task-1", "job-1", "render", [], batch=others)
-    return Batch(setup, task, reports, Mock())
+    run = Mock(setup=setup, task=task, reports=reports, previews=AsyncMock())
+    run.memory.peak_bytes = 0
+    return Batch(run, Mock())
 
 
 async def test_a_batch_with_many_remarks_ends_while_its_report_fits_into_a_request() -> None:
@@ -44,8 +46,8 @@ async def test_a_batch_with_many_remarks_ends_while_its_report_fits_into_a_reque
 
     with pytest.raises(CommandFailed, match="many remarks"):
         await render()
-    assert len(batch) > 1
-    await batch.report(0)
+    assert batch.tasks_done > 1
+    await batch.report()
     assert len(send.call_args.args[0].body) < 256 * 1024
 
 

@@ -103,7 +103,7 @@ async def last_update(
             task, programs=Programs(), outbox=outbox,
             slot=Slot(ProcessRegistry(folder)),
             previews=PreviewUploader(client.output_produced, client.keep_thumbnails),
-            commands_ended=lambda: None, file_provider=provider,
+            file_provider=provider,
         )  # fmt: skip
         await run.run()
         await outbox.flush()

@@ -74,7 +74,6 @@ async def run_of(
             outbox=outbox,
             slot=slot or Slot(ProcessRegistry(folder)),
             previews=OfferedPreviews([] if previews is None else previews),
-            commands_ended=lambda: None,
         )
 
 
@@ -347,7 +346,7 @@ async def test_a_task_continues_while_the_farm_is_offline(
         assert await run.run()
         farm.is_offline = False
         async with asyncio.timeout(60):
-            await run._commands._outbox.flush()
+            await run.outbox.flush()
     assert farm.statuses() == ["active", "completed"]
     log = "".join(update.get("log", "") for update in farm.updates)
     assert log == 'echo: "a"\necho: "b"\n'

@@ -7,7 +7,7 @@ import os
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 from typing import Any
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import Mock
 
 import psutil
 import pytest
@@ -16,10 +16,8 @@ from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.worker.capacity import FramesAtOnce
 from flamenco_p2p.worker.loop import WorkerLoop
 from flamenco_p2p.worker.options import WorkerOptions
-from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.programs import Programs
 from flamenco_p2p.worker.tasks import task_runner
-from flamenco_p2p.worker.tasks.task_runner import TasksBeside
 from tests.unit.worker.fake_manager import FakeManager, serve_fake_manager
 from tests.unit.worker.test_loop import at_work
 
@@ -83,7 +81,7 @@ async def test_each_task_is_reported_and_the_next_one_is_asked_for_beside_the_ot
         first, second, third = await three_at_work(farm, worker, tmp_path)
         second.write_text("done")
         await farm.next_update(taskStatus="completed")
-        await until(lambda: worker._runner.beside.running == ("task-3",))
+        await until(lambda: tuple(worker._runner.beside) == ("task-3",))
         first.write_text("done")
         await farm.next_update(taskStatus="completed")
         while "running" not in farm.queries["task"]:
@@ -136,21 +134,16 @@ async def test_a_worker_sleeps_after_the_end_of_its_present_tasks(
         assert await farm.next_call("state-changed") == {"status": "asleep"}
 
 
-async def test_a_task_that_arrives_while_the_worker_stops_does_not_begin(tmp_path: Path) -> None:
+async def test_a_task_that_arrives_while_the_worker_stops_does_not_begin(
+    worker: WorkerLoop,
+) -> None:
     answer: asyncio.Future[AssignedTask] = asyncio.get_running_loop().create_future()
-    new_run = Mock()
-
-    class SlowFarm:
-        async def task_beside(self, _task: str, _batch: int) -> AssignedTask:
-            return await answer
-
-    rule = ThreeAtOnce(2)
-    beside = TasksBeside(
-        SlowFarm(), ProcessRegistry(tmp_path), rule, new_run, AsyncMock(return_value=False)
-    )
-    beside.begin(AssignedTask("task-1", "job-1", "a task"))
-    await asyncio.sleep(0)  # now it asks
-    beside.cancel()
+    runner = worker._runner
+    runner._farm, runner._new_run = Mock(task_beside=Mock(return_value=answer)), Mock()
+    runner._begin_beside("task-1")
+    await asyncio.sleep(0)
+    runner._farm.task_beside.assert_called()
+    runner.cancel_beside()
     answer.set_result(AssignedTask("task-2", "job-1", "a task"))
-    await beside.finish()
-    new_run.assert_not_called()
+    await runner.finish_beside()
+    runner._new_run.assert_not_called()
