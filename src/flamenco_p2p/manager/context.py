@@ -61,7 +61,6 @@ class ManagerPart:
 
     @property
     def is_managing(self) -> bool:
-        """Whether this node manages the farm now."""
         return not self._wake_ups.is_suspended
 
 

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.decisions import ForgetRequests
 from flamenco_p2p.farm.errors import FarmError, NotManager
 from flamenco_p2p.farm.events import FarmStatusChanged
 from flamenco_p2p.farm.statuses import FarmStatus
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.jobs.control import JobRemoval
 from flamenco_p2p.manager.workers.machines import Machines
 from flamenco_p2p.rules.jobs.status import farm_status
@@ -27,25 +28,17 @@ CLEANUP_INTERVAL_MS = 10 * 60 * 1000
 MACHINE_CHECK_INTERVAL_MS = 15_000  # it may read all undelivered results
 
 
+@dataclass(eq=False)
 class Housekeeping(ManagerPart):
-    """Does the periodic work while `is_managing`. Each round calls all `checks` with the time."""
+    """Does the periodic work while `is_managing`. Each round calls all `_checks` with the time."""
 
-    def __init__(
-        self,
-        context: ManagerContext,
-        removal: JobRemoval,
-        machines: Machines,
-        checks: Sequence[Callable[[int], Awaitable[None]]],
-    ) -> None:
-        super().__init__(context)
-        self._removal = removal
-        self._machines = machines
-        self._checks = checks
-        self._last_round_ms = self._last_cleanup_ms = self._last_machine_check_ms = 0
-        self.status = FarmStatus.STARTING
+    _removal: JobRemoval
+    _machines: Machines
+    _checks: Sequence[Callable[[int], Awaitable[None]]]
+    _last_round_ms = _last_cleanup_ms = _last_machine_check_ms = 0
+    status: FarmStatus = FarmStatus.STARTING
 
     async def run(self) -> None:
-        """Do a round every second until cancelled."""
         while True:
             now_ms = clock.now_ms()
             self.handle_clock_jump(now_ms)
@@ -73,7 +66,6 @@ class Housekeeping(ManagerPart):
         self._last_round_ms = now_ms
 
     async def run_once(self, now_ms: int) -> None:
-        """Do one round."""
         for check in self._checks:
             await check(now_ms)
         await self._removal.check()
@@ -93,7 +85,6 @@ class Housekeeping(ManagerPart):
         )
 
     def publish_status(self, status: FarmStatus) -> None:
-        """Publish the farm's status if it has changed."""
         if status is not self.status:
             self.status = status
             self._bus.publish([FarmStatusChanged(status=status)])

@@ -10,24 +10,15 @@ import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import dataclass
 from typing import Final
 
 from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.clock import wait_for
+from flamenco_p2p.farm import events
 from flamenco_p2p.farm.errors import NotAllowed, NotManager
-from flamenco_p2p.farm.events import (
-    Event,
-    JobChanged,
-    JobRemoved,
-    SettingsChanged,
-    TagChanged,
-    TaskChanged,
-    TaskLeaseChanged,
-    TasksReady,
-    WorkerChanged,
-)
 from flamenco_p2p.farm.ids import JobId, TagId, WorkerId
 from flamenco_p2p.farm.job_reports import JobState, JobSummary
 from flamenco_p2p.farm.jobs import Job
@@ -59,8 +50,6 @@ Otherwise jobs would change between rendering and waiting with every frame.
 
 
 class LiveState:
-    """Workers and their leases, tags and unfinished jobs."""
-
     def __init__(self, reads: FarmReads, wake_ups: WakeUps) -> None:
         self._reads = reads
         self._wake_ups = wake_ups
@@ -155,7 +144,6 @@ class LiveState:
         )  # fmt: skip
 
     def without_deleted_tag(self, job: Job) -> Job:
-        """Return a job without its tag if that was deleted."""
         tag = job.spec.worker_tag
         if tag is None or tag in self.tags:
             return job
@@ -223,7 +211,6 @@ class LiveState:
     # --- ephemeral state
 
     def mark_seen(self, worker: WorkerId, now_ms: int) -> None:
-        """Note that a worker was seen."""
         self.seen_ms[worker] = now_ms
 
     def update_availability(self, worker: WorkerId, present: Availability, now_ms: int) -> bool:
@@ -242,16 +229,15 @@ class LiveState:
         self.availability[worker] = present
         return is_new
 
-    def add_gains(self, gains: Mapping[str, float]) -> list[Event]:
+    def add_gains(self, gains: Mapping[str, float]) -> list[events.Event]:
         """Note what Persistent Data gains in scenes; return the events that show it."""
         new = {scene: gain for scene, gain in gains.items() if self.gains.get(scene) != gain}
         if not new:
             return []
         self.gains = dict([*(self.gains | new).items()][-MAX_GAINS:])
-        return [JobChanged(job=job) for job in self.jobs.values() if scene_key(job) in new]
+        return [events.JobChanged(job=job) for job in self.jobs.values() if scene_key(job) in new]
 
     def reset_timeouts(self, now_ms: int) -> None:
-        """Restart the timeouts of all workers and leases."""
         self.seen_ms = dict.fromkeys(self.workers, now_ms)
         for lease in self.holds.leases.values():
             lease.last_report_ms = lease.last_progress_ms = now_ms
@@ -263,46 +249,43 @@ class LiveState:
             lease.started_ms = now_ms
 
     def update_steps(self, lease: Hold, steps: int) -> None:
-        """Update how many steps of a task are done."""
         job = lease.task.job
         self._steps[job] = self._steps.get(job, 0) + steps - lease.steps_done
         if steps != lease.steps_done:
             lease.frame, lease.steps_ms = None, max(0, clock.now_ms() - lease.started_ms)
         lease.steps_done = steps
 
-    def progress_events(self, lease: Hold, now_ms: int) -> list[Event]:
-        """Return the events that tell how far a task is."""
-        task = TaskChanged(
+    def progress_events(self, lease: Hold, now_ms: int) -> list[events.Event]:
+        task = events.TaskChanged(
             key=lease.task, name=lease.name, status=TaskStatus.ACTIVE, previous=None,
             activity=lease.activity, steps_done=lease.steps_done, steps_total=lease.steps_total,
             updated_ms=now_ms, worker=lease.worker,
         )  # fmt: skip
         job = self.jobs.get(lease.task.job)
-        return [task] if job is None else [task, JobChanged(job=job)]
+        return [task] if job is None else [task, events.JobChanged(job=job)]
 
     # --- events
 
     def on_event(
         self,
-        event: WorkerChanged
-        | TagChanged
-        | TaskLeaseChanged
-        | JobChanged
-        | JobRemoved
-        | TasksReady
-        | SettingsChanged,
+        event: events.WorkerChanged
+        | events.TagChanged
+        | events.TaskLeaseChanged
+        | events.JobChanged
+        | events.JobRemoved
+        | events.TasksReady
+        | events.SettingsChanged,
     ) -> None:
-        """Update from an event."""
         match event:
-            case WorkerChanged(worker=worker):
+            case events.WorkerChanged(worker=worker):
                 self._update_worker(worker)
-            case TagChanged(tag=tag, removed=False):
+            case events.TagChanged(tag=tag, removed=False):
                 self.tags[tag.id] = tag
-            case TagChanged(tag=tag):
+            case events.TagChanged(tag=tag):
                 self.tags.pop(tag.id, None)
-            case TaskLeaseChanged():
+            case events.TaskLeaseChanged():
                 self._update_lease(event)
-            case JobChanged(job=job, refresh_tasks=refresh):
+            case events.JobChanged(job=job, refresh_tasks=refresh):
                 before = self.jobs.get(job.id)
                 self._update_job(job)
                 is_new_work = (
@@ -313,12 +296,14 @@ class LiveState:
                 )
                 if self.waiting_jobs.update(job) or (is_schedulable(job) and is_new_work):
                     self._wake_ups.wake(WORK_AVAILABLE)
-            case JobRemoved(job=job_id):
+            case events.JobRemoved(job=job_id):
                 self._remove_job(job_id)
-            case TasksReady() | SettingsChanged():  # the farm may have been paused before
+            case (
+                events.TasksReady() | events.SettingsChanged()
+            ):  # the farm may have been paused before
                 self._wake_ups.wake(WORK_AVAILABLE)
 
-    def _update_lease(self, event: TaskLeaseChanged) -> None:
+    def _update_lease(self, event: events.TaskLeaseChanged) -> None:
         if (ended := self.holds.end_lease(event.task)) is not None:
             self.update_steps(ended, 0)
             if not self.holds.leases_of(ended.worker):
@@ -379,7 +364,7 @@ class LiveState:
 
 
 class WakeUps:
-    """Lets requests wait for one of several names."""
+    """Wakes requests that wait for one of several names; each then looks for what has changed."""
 
     def __init__(self) -> None:
         self._waiting: defaultdict[Hashable, set[asyncio.Event]] = defaultdict(set)
@@ -387,7 +372,6 @@ class WakeUps:
         self.is_suspended = False
 
     def wake(self, name: Hashable) -> None:
-        """Wake everyone who waits for this name."""
         for event in self._waiting.get(name, ()):
             event.set()
 
@@ -402,13 +386,11 @@ class WakeUps:
         self._wake_all()
 
     def resume(self) -> None:
-        """Allow waiting again."""
         self.is_suspended = False
 
     def _wake_all(self) -> None:
-        for events in self._waiting.values():
-            for event in events:
-                event.set()
+        for name in self._waiting:
+            self.wake(name)
 
     @contextmanager
     def subscribe(self, names: Collection[Hashable]) -> Iterator[Waiter]:
@@ -425,12 +407,10 @@ class WakeUps:
                     del self._waiting[name]
 
 
+@dataclass
 class Waiter:
-    """One waiting request."""
-
-    def __init__(self, wake_ups: WakeUps, event: asyncio.Event) -> None:
-        self._wake_ups = wake_ups
-        self._event = event
+    _wake_ups: WakeUps
+    _event: asyncio.Event
 
     async def wait(self, seconds: float) -> bool:
         """Return True when woken, False after so many seconds; can be called again.

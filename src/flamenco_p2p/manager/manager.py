@@ -201,7 +201,6 @@ class Manager:
             bus.subscribe(listener.on_event)
 
     async def run(self) -> None:
-        """Run the periodic work of all parts until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self.presence.run())
             group.create_task(self.housekeeping.run())

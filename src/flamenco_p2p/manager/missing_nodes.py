@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from flamenco_p2p.farm.cluster import Contact, NodeView
@@ -23,28 +24,16 @@ _NO_NETWORK: Final = (
 )
 
 
+@dataclass(eq=False)
 class MissingNodes:
-    """Runs on every node. `others` returns the other nodes; `host`: where this one listens.
-
-    `disconnected`: a sentence while this machine has no network. `problem`: a line for each node
-    that results wait for.
-    """
-
-    def __init__(
-        self,
-        others: Callable[[], Sequence[NodeView]],
-        reads: FarmReads,
-        files: FileReads,
-        host: str,
-    ) -> None:
-        self._others = others
-        self._reads = reads
-        self._files = files
-        self._host = host
-        self.disconnected = self.problem = ""
+    _others: Callable[[], Sequence[NodeView]]
+    _reads: FarmReads
+    _files: FileReads
+    _host: str  # where this node listens
+    disconnected: str = ""  # a sentence while this machine has no network
+    problem: str = ""  # a line for each node that results wait for
 
     async def run(self) -> None:
-        """Keep the texts up to date until cancelled."""
         await repeat(self._check, CHECK_INTERVAL_S, "checking for missing nodes")
 
     async def _check(self) -> None:

@@ -22,17 +22,7 @@ from flamenco_p2p.features.lock.rules import parse_access
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
 from flamenco_p2p.rules.secrets import Secrets, secrets_in, secrets_of_hook
-from flamenco_p2p.rules.settings.farm_settings import (
-    MQTT_BROKER,
-    MQTT_PASSWORD,
-    SETTINGS,
-    VARIABLES_PREFIX,
-    FarmSettings,
-    encode_value,
-    parse_settings,
-    setting_of,
-    setting_value,
-)
+from flamenco_p2p.rules.settings import farm_settings
 from flamenco_p2p.rules.settings.variables import (
     JOBS_VARIABLE,
     Variable,
@@ -71,7 +61,7 @@ class Settings:
         self._rebuild()
 
     def _rebuild(self) -> None:
-        self.now: FarmSettings = parse_settings(self._stored)
+        self.now: farm_settings.FarmSettings = farm_settings.parse_settings(self._stored)
         self.access = parse_access(self._stored)
         self.secrets = Secrets(self._known_secrets(), self.access)
         own = VariableTable(self.now.variables, manager_platform=self._platform)
@@ -96,7 +86,11 @@ class Settings:
             listener()
 
     def _known_secrets(self) -> Iterator[str]:
-        values = (str(setting_value(self.now, key)) for key, one in SETTINGS.items() if one.secret)
+        values = (
+            str(farm_settings.setting_value(self.now, key))
+            for key, one in farm_settings.SETTINGS.items()
+            if one.secret
+        )
         for value in (*self._own_secrets, *values):
             yield from secrets_in(value)
         for text in self.stored_below(HOOK_PREFIX).values():
@@ -121,7 +115,6 @@ class Settings:
         self._rebuild()
 
     def on_event(self, event: SettingsChanged) -> None:
-        """Update from an event."""
         self._stored.update(event.values)
         for key, text in event.values.items():
             if text is None and key.startswith(ACCESS_PREFIX):
@@ -154,17 +147,15 @@ class Settings:
         }
 
     def set_variables(self) -> frozenset[str]:
-        """Return the names of the variables that are set."""
-        return frozenset(self.stored_below(VARIABLES_PREFIX))
+        return frozenset(self.stored_below(farm_settings.VARIABLES_PREFIX))
 
     def allows_caller(self, address: str) -> bool:
-        """Return whether an IP address belongs to an allowed network."""
         ip = parse_ip(address)
         return any(ip in network for network in self._allowed_networks)
 
     def variables_with_changes(self, values: Mapping[str, object]) -> VariableTable:
         """Return the variables as they would be with these changes. Raises `InvalidSetting`."""
-        changed = parse_settings(self._stored | self._texts(values))
+        changed = farm_settings.parse_settings(self._stored | self._texts(values))
         return VariableTable(changed.variables, manager_platform=self._platform)
 
     async def change(
@@ -178,10 +169,10 @@ class Settings:
         the password for the previous one.
         """
         texts = self._texts(values)
-        if MQTT_BROKER in texts and MQTT_PASSWORD not in texts:
-            new_broker = parse_settings(self._stored | texts).mqtt_broker
+        if farm_settings.MQTT_BROKER in texts and farm_settings.MQTT_PASSWORD not in texts:
+            new_broker = farm_settings.parse_settings(self._stored | texts).mqtt_broker
             if new_broker != self.now.mqtt_broker:
-                texts[MQTT_PASSWORD] = None
+                texts[farm_settings.MQTT_PASSWORD] = None
         unchanged = {key: text for key, text in texts.items() if self._stored.get(key) == text}
         changed = {key: text for key, text in texts.items() if key not in unchanged}
         unchanged |= {key: self._stored.get(key) for key in reaffirmed if key not in texts}
@@ -198,14 +189,18 @@ class Settings:
 
     def _key(self, key: str) -> str:
         """Return a key with its variable's name normalized, unless it is stored otherwise."""
-        if not key.startswith(VARIABLES_PREFIX) or key in self._stored:
+        if not key.startswith(farm_settings.VARIABLES_PREFIX) or key in self._stored:
             return key
-        return VARIABLES_PREFIX + normalize_name(key.removeprefix(VARIABLES_PREFIX))
+        return farm_settings.VARIABLES_PREFIX + normalize_name(
+            key.removeprefix(farm_settings.VARIABLES_PREFIX)
+        )
 
     def _text(self, key: str, value: object) -> str | None:
         if value is not None:
-            return encode_value(key, value)
+            return farm_settings.encode_value(key, value)
         can_reset = key in self._stored and not key.startswith(ACCESS_PREFIX)
-        if not key.startswith(VARIABLES_PREFIX) and not can_reset:
-            setting_of(key)  # raises `InvalidSetting`; what a newer version has set can be reset
+        if not key.startswith(farm_settings.VARIABLES_PREFIX) and not can_reset:
+            farm_settings.setting_of(
+                key
+            )  # raises `InvalidSetting`; what a newer version has set can be reset
         return None

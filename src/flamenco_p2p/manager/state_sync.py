@@ -5,26 +5,13 @@ A client that was away names the last log entry that it knows, to any node.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from typing import Final
 
 from msgspec import UNSET, UnsetType, structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.events import (
-    AvailabilityChanged,
-    Event,
-    JobChanged,
-    JobRemoved,
-    LastRendered,
-    SettingsChanged,
-    TagChanged,
-    TaskChanged,
-    TaskLeaseChanged,
-    TaskLogged,
-    ThumbnailStored,
-    WorkerChanged,
-)
+from flamenco_p2p.farm import events
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import Job
@@ -38,7 +25,6 @@ from flamenco_p2p.wire.events import FollowedJob, Message, News, Work, render_ev
 from flamenco_p2p.wire.files.artifacts import NewestStill, Still
 from flamenco_p2p.wire.json import rfc3339
 from flamenco_p2p.wire.tasks import TaskCell
-from flamenco_p2p.wire.workers import render_tags
 
 MAX_JOBS: Final = 500
 MAX_TASK_SUMMARIES: Final = 2000
@@ -46,10 +32,7 @@ MAX_TASK_SUMMARIES: Final = 2000
 
 
 class StateSync(ManagerPart):
-    """Reads from this node's copy of the farm's data."""
-
     def overview(self) -> tuple[str, dict[JobState, int]]:
-        """Return what the farm does in a sentence, and how many unfinished jobs have each state."""
         return self._live_state.overview(is_paused=self._settings.now.is_paused)
 
     async def full_state(self) -> News:
@@ -90,11 +73,8 @@ class StateSync(ManagerPart):
             changes.tasks or changes.logged or changes.thumbnails or changes.tasks_reset
         ):
             reload = changes.tasks_reset or len(changes.tasks) > MAX_TASK_SUMMARIES
-            cells = (
-                []
-                if reload
-                else await self._task_summaries.by_number(changes.job, sorted(changes.tasks))
-            )
+            numbers = [] if reload else sorted(changes.tasks)
+            cells = await self._task_summaries.by_number(changes.job, numbers)
             followed = structs.replace(
                 self._followed_job(changes.job, cells), anew=reload, logged=sorted(changes.logged),
                 stills=[Still(one.frame, one.key.no, one.at_ms) for one in changes.thumbnails],
@@ -109,7 +89,9 @@ class StateSync(ManagerPart):
             workers=self._workers(changes.workers | changes.leases),
             work=self._work(changes.assignments),
             gone=[format_id(id_) for id_ in changes.removed],
-            tags=render_tags(self._live_state.tags.values()) if changes.tags else UNSET,
+            tags=wire_workers.render_tags(self._live_state.tags.values())
+            if changes.tags
+            else UNSET,
             rendered=[format_id(id_) for id_ in changes.rendered],
             stills=[
                 NewestStill(job_id=format_id(job), frame=one.frame, task=one.key.no, at=one.at_ms)
@@ -120,7 +102,6 @@ class StateSync(ManagerPart):
         )
 
     async def task_summaries(self, job: JobId, after: int, limit: int) -> list[TaskCell]:
-        """Return a page of a job's tasks, in order."""
         return self._with_steps(job, await self._task_summaries.page(job, after=after, limit=limit))
 
     def _workers_and_tags(self) -> News:
@@ -130,7 +111,7 @@ class StateSync(ManagerPart):
             headline=self.overview()[0],
             workers=self._workers(self._live_state.workers),
             work=self._work(self._live_state.workers),
-            tags=render_tags(self._live_state.tags.values()),
+            tags=wire_workers.render_tags(self._live_state.tags.values()),
         )
 
     def _changed_jobs(self, changes: ChangeSet) -> Iterable[Job]:
@@ -169,14 +150,12 @@ class StateSync(ManagerPart):
         ]
 
     def _work(self, workers: Iterable[WorkerId]) -> list[Work]:
-        return [
-            _work(id_, self._holds.leases_of(id_)) or self._second_attempt(id_) for id_ in workers
-        ]
+        return [self._work_of(id_) for id_ in workers]
 
-    def _second_attempt(self, worker: WorkerId) -> Work:
-        present = self._live_state.availability.get(worker)
-        task = None if present is None else present.second_attempt
-        if task is None:
+    def _work_of(self, worker: WorkerId) -> Work:
+        if leases := self._holds.leases_of(worker):
+            return _work(*leases)
+        if (task := self._live_state.availability_of(worker).second_attempt) is None:
             return Work(worker_id=format_id(worker))
         return Work(
             worker_id=format_id(worker),
@@ -200,12 +179,9 @@ class StateSync(ManagerPart):
         ]
 
 
-def _work(worker: WorkerId, leases: Sequence[Hold]) -> Work | None:
-    if not leases:
-        return None
-    lease, *others = leases
+def _work(lease: Hold, *others: Hold) -> Work:
     return Work(
-        worker_id=format_id(worker),
+        worker_id=format_id(lease.worker),
         job_id=format_id(lease.task.job),
         task_id=format_task_id(lease.task),
         name=lease.name,
@@ -214,17 +190,15 @@ def _work(worker: WorkerId, leases: Sequence[Hold]) -> Work | None:
         since=rfc3339(lease.started_ms),
         heard=rfc3339(lease.last_progress_ms),
         frame=UNSET if lease.frame is None else lease.frame,
-        others=[work for other in others if (work := _work(worker, [other])) is not None],
+        others=[*map(_work, others)],
         held=lease.suspended_ms is not None,
     )
-
-
-# --- Collects what changed, so that a subscriber gets each thing once however often it changed.
 
 
 class ChangeSet:
     """Changes since the last update to a subscriber, who may also follow the tasks of one `job`.
 
+    Each thing is sent once, however often it has changed.
     `assignments`: workers whose task or its progress changed. `worked_on`: jobs that workers
     began or left. `renumbered`: jobs with another version now. `tasks`, `logged`: task numbers of
     `job`; `tasks_reset`: many of its tasks changed, without events of their own. `thumbnails`: its
@@ -243,54 +217,52 @@ class ChangeSet:
         self.rendered: set[JobId] = set()
         self.tasks: set[int] = set()
         self.logged: set[int] = set()
-        self.newest_thumbnails: dict[JobId, ThumbnailStored] = {}
-        self.thumbnails: list[ThumbnailStored] = []
+        self.newest_thumbnails: dict[JobId, events.ThumbnailStored] = {}
+        self.thumbnails: list[events.ThumbnailStored] = []
         self.tasks_reset = False
         self.tags = False
         self.settings = False
 
     @property
     def has_changes(self) -> bool:
-        """Whether there is anything to send."""
         return any(value for name, value in vars(self).items() if name != "job")
 
-    def add(self, event: Event) -> None:  # noqa: C901 -- a few lines per kind of event
-        """Note what an event changed."""
+    def add(self, event: events.Event) -> None:  # noqa: C901 -- a few lines per kind of event
         match event:
-            case JobChanged(job=job) if job.deleted_ms is not None:
+            case events.JobChanged(job=job) if job.deleted_ms is not None:
                 self.jobs.pop(job.id, None)
                 self.removed.add(job.id)
-            case JobChanged(job=job, refresh_tasks=refresh):
+            case events.JobChanged(job=job, refresh_tasks=refresh):
                 self.removed.discard(job.id)  # it may have been restored
                 self.jobs[job.id] = job
                 self.tasks_reset = self.tasks_reset or (refresh and job.id == self.job)
-            case JobRemoved(job=id_):
+            case events.JobRemoved(job=id_):
                 self.jobs.pop(id_, None)
                 self.removed.add(id_)
-            case TaskChanged(key=key, worker=worker):
+            case events.TaskChanged(key=key, worker=worker):
                 self._add_task(key, self.tasks)
                 if worker is not None:
                     self.assignments.add(worker)
-            case TaskLogged(key=key):
+            case events.TaskLogged(key=key):
                 self._add_task(key, self.logged)
-            case TaskLeaseChanged(worker=id_, task=key):
+            case events.TaskLeaseChanged(worker=id_, task=key):
                 self.leases.add(id_)
                 self.assignments.add(id_)
                 self.worked_on.add(key.job)
-            case WorkerChanged(worker=changed) if changed.deleted_ms is not None:
+            case events.WorkerChanged(worker=changed) if changed.deleted_ms is not None:
                 self.removed.add(changed.id)
-            case WorkerChanged(worker=changed):
+            case events.WorkerChanged(worker=changed):
                 self.workers.add(changed.id)
-            case AvailabilityChanged(worker=id_):
+            case events.AvailabilityChanged(worker=id_):
                 self.workers.add(id_)
                 self.assignments.add(id_)  # its tasks may wait now
-            case TagChanged():
+            case events.TagChanged():
                 self.tags = True
-            case SettingsChanged():
+            case events.SettingsChanged():
                 self.settings = True
-            case LastRendered(job=id_):
+            case events.LastRendered(job=id_):
                 self.rendered.add(id_)
-            case ThumbnailStored(key=key):
+            case events.ThumbnailStored(key=key):
                 self.newest_thumbnails[key.job] = event
                 if key.job == self.job:
                     self.thumbnails.append(event)
@@ -302,10 +274,7 @@ class ChangeSet:
             numbers.add(task.no)
 
 
-# --- Events as clients get them over any channel, completed from the live state.
-
-
-def event_payloads(event: Event, live_state: LiveState) -> tuple[Message, ...]:
+def event_payloads(event: events.Event, live_state: LiveState) -> tuple[Message, ...]:
     """Return the messages that tell clients of an event."""
 
     def name(worker: WorkerId) -> str | None:
@@ -313,12 +282,10 @@ def event_payloads(event: Event, live_state: LiveState) -> tuple[Message, ...]:
         return None if known is None else known.name
 
     match event:
-        case JobChanged(job=job):
+        case events.JobChanged(job=job):
             event = structs.replace(event, job=live_state.with_current_steps(job))
-        case TaskLeaseChanged(worker=id, attempt=attempt) if (
-            attempt is not None and id in live_state.workers
-        ):
-            event = WorkerChanged(worker=live_state.workers[id])  # it has a new task
+        case events.TaskLeaseChanged(worker=id) if event.attempt and id in live_state.workers:
+            event = events.WorkerChanged(worker=live_state.workers[id])  # it has a new task
         case _:
             pass
     return render_event(event, name, live_state.seen_ms.get)

@@ -5,11 +5,10 @@ worker can take its place, and it can work for Flamenco's own manager. Long poll
 verified outputs use optional fields and headers.
 
 - `service` runs the worker as a part of its node, with `options`.
-- `state_machine` makes all decisions; `protocol` has its events and instructions; `loop` carries
-  them out, with `farm_requests` and `task_runner`.
-- `task_run` runs one task: `task_commands` its `commands` one after the other, each program in a
-  `process`.
-- `task_reports` collects what the farm should know about a task, and `outbox` delivers it.
+- `state_machine` makes all decisions, and `loop` carries them out.
+- `tasks/task_runner` is the table of the tasks that the worker holds. `tasks/task_run` runs one:
+  its `commands` one after the other, each program in a `process`.
+- `tasks/reports` collects what the farm should know about a task, and delivers it.
 
 The end of a task is on disk before the worker reports it, and stays there until the farm has
 confirmed it. So no completed task is lost, whatever crashes. The price: one fsync per task, and the

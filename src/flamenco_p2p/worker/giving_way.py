@@ -24,11 +24,11 @@ from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import parse_task_id
 from flamenco_p2p.farm.workers import Availability, Takes, UseSetting
-from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.workers.machine_use import Judgement, MachineUse, Presence
 from flamenco_p2p.rules.workers.sleep import ALLOW_AWAKE, MAY_FALL_ASLEEP
 from flamenco_p2p.worker.blender.devices import uses_card
 from flamenco_p2p.worker.capacity import has_roomy_memory
+from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.tasks.task_run import Stage, TaskRun
 
@@ -92,24 +92,17 @@ class GivingWay:
         farm: WorkerClient,
         registry: ProcessRegistry,
         keep_awake: KeepAwake,
-        sensor: PresenceSensor | None,
-        *,
-        person: str,
-        started_by_hand: bool,
+        options: WorkerOptions,
         close_idle: Callable[[], object],
     ) -> None:
-        """`sensor`: None: this machine renders whatever people do.
-
-        `person`: USER@HOST of this machine's person. `close_idle`: ends what runs without a task,
-        and the task that was only prepared.
-        """
+        """`close_idle`: ends what runs without a task, and the task that is only reserved."""
         self._farm = farm
         self._registry = registry
         self._keep_awake = keep_awake
-        self._sensor = sensor
-        self._person = person
+        self._sensor = options.sensor
+        self._person = options.person
         self._close_idle = close_idle
-        self._rule = MachineUse(started_by_hand=started_by_hand, now_s=clock.steady_s())
+        self._rule = MachineUse(started_by_hand=options.started_by_hand, now_s=clock.steady_s())
         self._wake = asyncio.Event()
         self._looking = asyncio.Lock()
         self._has_looked = asyncio.Event()
@@ -124,7 +117,6 @@ class GivingWay:
         self._wake.set()
 
     def has_to_wait(self, *, is_own: bool) -> bool:
-        """Return whether a task may not run at the moment."""
         takes = self.judgement.takes
         return takes is Takes.NOTHING or (takes is Takes.OWN and not is_own)
 
@@ -148,7 +140,6 @@ class GivingWay:
             await self._report()
 
     async def run(self) -> None:
-        """Look, and give way, until cancelled."""
         if self._sensor is not None:
             async with asyncio.TaskGroup() as together:
                 together.create_task(self._look_regularly())
@@ -231,9 +222,10 @@ class GivingWay:
 
 
 class KeepAwake:
-    """Keeps this machine awake while it is needed, and for `pause_s` afterwards.
+    """Keeps this machine from falling asleep by itself while needed, and for `pause_s` afterwards.
 
-    `commands`: the programs that may keep it awake, best first; None: those of this system.
+    `commands`: programs that do so while they run, best first; None: those of this system. On
+    desktops, people can still send it to sleep. If the system refuses, a warning says what to set.
     """
 
     def __init__(
@@ -245,12 +237,10 @@ class KeepAwake:
         self._needed, self._unneeded = asyncio.Event(), asyncio.Event()
 
     def set_needed(self, *, is_needed: bool) -> None:
-        """Keep the machine awake from now on, or let it sleep again."""
         (self._needed if is_needed else self._unneeded).set()
         (self._unneeded if is_needed else self._needed).clear()
 
     async def run(self) -> None:
-        """Do so until cancelled."""
         while await self._needed.wait():
             async with self._awake():
                 while await clock.wait_for(self._needed, self._pause_s):

@@ -182,7 +182,6 @@ class FarmRequests:
             self._long_poll.reschedule(0)
 
     async def send(self, request: sm.Request | sm.Wait) -> Event:
-        """Send a request; return the event that answers it."""
         if isinstance(request, sm.Wait):
             # Spread the requests of all workers over time.
             await asyncio.sleep(request.seconds * random.uniform(0.9, 1.1))  # noqa: S311 - no secret
@@ -272,7 +271,6 @@ class FarmRequests:
         return credentials is not None
 
     async def _register(self) -> None:
-        """Register the worker, and save its credentials."""
         # Repeat the same request until an answer arrives, so that there is never a second worker.
         self._pending = self._pending or (
             secrets.token_hex(32),
@@ -330,10 +328,8 @@ class Credentials(msgspec.Struct, frozen=True):
 
 
 def load_credentials(folder: Path) -> Credentials | None:
-    """Return the saved credentials; None if there are none or if they cannot be read."""
     return read_json(folder / _CREDENTIALS_FILE, Credentials, warns=True)
 
 
 def save_credentials(folder: Path, credentials: Credentials) -> None:
-    """Save credentials so that they survive a crash."""
     write_atomically(folder / _CREDENTIALS_FILE, msgspec.json.encode(credentials), private=True)

@@ -10,6 +10,7 @@ import asyncio
 import logging
 import os
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
@@ -46,6 +47,7 @@ INTERNAL_ERROR_STATUS: Final = 70
 """Exit status of a node with `once` whose task failed by an internal error (`EX_SOFTWARE`)."""
 
 
+@dataclass(eq=False)
 class WorkerService:
     """Runs the worker until it leaves. An error here ends the worker, not the node.
 
@@ -54,21 +56,14 @@ class WorkerService:
     which the node should end; it is only set if the worker's end ends the node.
     """
 
-    def __init__(
-        self,
-        config: Config,
-        folder: Path,
-        node: NodeId,
-        url: str,
-        file_provider: TaskFileProvider | None = None,
-        more_programs: MorePrograms = NO_MORE_PROGRAMS,
-    ) -> None:
-        self._more_programs = more_programs
-        self.config = config
-        self._folder = folder
-        self._node = node
-        self._url = url
-        self._file_provider = file_provider
+    config: Config
+    _folder: Path
+    _node: NodeId
+    _url: str
+    file_provider: TaskFileProvider | None = None
+    more_programs: MorePrograms = NO_MORE_PROGRAMS
+
+    def __post_init__(self) -> None:
         self._worker: WorkerLoop | None = None
         self._ended = asyncio.Event()
         self._stopping = False
@@ -117,7 +112,7 @@ class WorkerService:
         """
         if self._worker is None or self._stopping:
             return
-        provider, score = self._file_provider, self.config.oom_score_adjust
+        provider, score = self.file_provider, self.config.oom_score_adjust
         try:
             command = variables.expand_parameters(BLENDER_COMMAND, platform=os_name())
             argv = early_command_line(command, self._worker.programs, version, need)
@@ -159,9 +154,9 @@ class WorkerService:
 
     async def use_programs(self, more: MorePrograms) -> None:
         """Search for programs again, with these as well, and use them from the next task on."""
-        if more == self._more_programs:
+        if more == self.more_programs:
             return
-        self._more_programs = more
+        self.more_programs = more
         if self._worker is None:  # it is starting
             return
         if more.awaits_blender:  # at once, as frames fail meanwhile
@@ -197,7 +192,7 @@ class WorkerService:
         await self._ended.wait()
 
     async def _run_worker(self) -> State:
-        more = self._more_programs
+        more = self.more_programs
         async with asyncio.TaskGroup() as searching:
             self._search = search = searching.create_task(find_programs(self.config.blenders, more))
             if self._stopping:  # `stop` came too early to cancel it
@@ -212,7 +207,7 @@ class WorkerService:
         person = await asyncio.to_thread(user_and_host)
         if self._stopping:  # from here on, `stop` reaches the new worker
             return State.OFFLINE
-        if more != self._more_programs:
+        if more != self.more_programs:
             return await self._run_worker()
         score = self.config.oom_score_adjust
         sensor = PresenceSensor()
@@ -228,7 +223,7 @@ class WorkerService:
             can_restart=True,
             once=self.config.once,
             oom_score_adjust=None if score < 0 else score,
-            file_provider=self._file_provider,
+            file_provider=self.file_provider,
             sensor=sensor,
             person=person,
             started_by_hand=self.config.started_by_hand,
@@ -243,7 +238,6 @@ class WorkerService:
 
 
 def use_settings(config: Config) -> UseSettings:
-    """Return when this machine renders for others, from its settings."""
     return UseSettings(
         use=UseSetting(config.use),
         away_after_s=parse_duration(config.away_after) / 1000,

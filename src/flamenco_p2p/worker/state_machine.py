@@ -19,9 +19,7 @@ SHORT_TASK_S: Final = 3.0
 """After such a task, the worker reserves the next one early. Otherwise it would keep the task from
 other workers for too long."""
 
-MAY_RUN_INTERVAL_S: Final = (
-    3.0  # if the farm does not delay its answers; then a canceled task ends within this time
-)
+MAY_RUN_INTERVAL_S: Final = 3.0  # if the farm does not delay its answers
 TASK_POLL_INTERVAL_S: Final = 5.0
 STATE_POLL_INTERVAL_S: Final = 3.0
 FLUSH_AT_START_S: Final = 10.0
@@ -30,8 +28,6 @@ SIGN_OFF_LIMIT_S: Final = 3.0
 
 
 class WorkerStateMachine:
-    """The state machine of one worker."""
-
     def __init__(self, *, once: bool = False) -> None:
         """`once`: leave after one task, if there is no task, or instead of sleeping."""
         self._once = once
@@ -45,7 +41,7 @@ class WorkerStateMachine:
         self._leaving: State | None = None  # after the present task, if there is one
         self._state_reported = False  # the farm knows the present state
         self._programs_changed = False  # since the last sign-on
-        self._duty_failures = 0  # since the last successful request
+        self._request_failures = 0  # since the last successful request
         self._watch_failures = 0
         self._refusals = 0  # how often in a row the farm refused the credentials
 
@@ -56,7 +52,6 @@ class WorkerStateMachine:
         return is_ready and self._running is None and self._leaving is None
 
     def handle(self, event: Event) -> list[Instruction]:
-        """Process an event; return the instructions in order."""
         match event:
             case CommandsEnded():
                 # The report of its end makes the farm answer that the task may not continue.
@@ -112,7 +107,7 @@ class WorkerStateMachine:
             case NothingToDo(held):
                 if self._once:
                     return self._leave(State.OFFLINE)
-                self._duty_failures = 0
+                self._request_failures = 0
                 ask = self._next_poll()
                 pause_s = (
                     TASK_POLL_INTERVAL_S if self._state is State.AWAKE else STATE_POLL_INTERVAL_S
@@ -123,29 +118,21 @@ class WorkerStateMachine:
                 self._watch_failures = 0
                 self._next_task_requested = self._tasks_are_short
                 ask_next = [AskForNextTask(task.uuid)] if self._tasks_are_short else []
-                return [
-                    RunTask(task),
-                    Wait(FIRST_MAY_RUN_AFTER_S, AskMayRun(task.uuid)),
-                    *ask_next,
-                ]
+                return [RunTask(task), Wait(FIRST_MAY_RUN_AFTER_S, AskMayRun(task.uuid)), *ask_next]
             case _:
                 return []
 
     def _enter_state(self, wanted: str) -> list[Instruction]:
         """Take the requested status; sleep if the status is unknown."""
-        match wanted:
-            case State.OFFLINE:
-                return self._leave(State.OFFLINE)
-            case State.RESTART:
-                return self._leave(State.RESTART)
-            case _:
-                state = State.AWAKE if wanted == State.AWAKE else State.ASLEEP
+        if wanted in (State.OFFLINE, State.RESTART):
+            return self._leave(State(wanted))
+        state = State.AWAKE if wanted == State.AWAKE else State.ASLEEP
         if self._once and state is State.ASLEEP:
             return self._leave(State.OFFLINE)
         if state is self._state and self._state_reported:
             # The farm has lost the report, or wants a status that this worker does not have.
             again = ReportState(state) if wanted == state else self._next_poll()
-            return [Wait(self._next_backoff(0.5, 10.0), again)]
+            return [self._retry(again)]
         self._state, self._state_reported = state, False
         return [ReportState(state)]
 
@@ -164,15 +151,15 @@ class WorkerStateMachine:
                 return [Wait(_backoff(self._refusals, 1.0, 60.0), Register())]
             case AskForTask() | AskForState() | ReportState(), 403:
                 # The farm does not know this worker any longer, or it is another farm.
-                return [Wait(self._next_backoff(0.5, 10.0), SignOn())]
+                return [self._retry(SignOn())]
             case AskForTask(), 409:
-                return [Wait(self._next_backoff(0.5, 10.0), ReportState(self._state))]
+                return [self._retry(ReportState(self._state))]
             case ((Register() | SignOn()), _):
-                return [Wait(self._next_backoff(0.2, 5.0), request)]
+                return [self._retry(request, 0.2, 5.0)]
             case ReportState(), int():
-                return [Wait(self._next_backoff(0.5, 10.0), self._next_poll())]
+                return [self._retry(self._next_poll())]
             case _:
-                return [Wait(self._next_backoff(0.5, 10.0), request)]
+                return [self._retry(request)]
 
     def _prepare_next(
         self, event: ProgramsEnded | NextTaskReserved | NothingReserved
@@ -197,9 +184,9 @@ class WorkerStateMachine:
         may_continue = self._leaving is None and not self._once
         return is_running and may_continue
 
-    def _next_backoff(self, first_s: float, longest_s: float) -> float:
-        self._duty_failures += 1
-        return _backoff(self._duty_failures, first_s, longest_s)
+    def _retry(self, request: Request, first_s: float = 0.5, longest_s: float = 10.0) -> Wait:
+        self._request_failures += 1
+        return Wait(_backoff(self._request_failures, first_s, longest_s), request)
 
     def _handle_may_run(self, event: Event) -> list[Instruction]:
         """Cancel the task only if the farm says so; otherwise keep asking."""
@@ -225,11 +212,11 @@ class WorkerStateMachine:
         if self._leaving is not None:
             return [StopMayRunPolling(), FlushOutbox(FLUSH_AT_END_S)]
         if reported:
-            self._duty_failures = 0
+            self._request_failures = 0
             return [StopMayRunPolling(), self._next_poll()]
         # The farm may assign the same task again, with the same result.
         ask = SignOn() if self._programs_changed else AskForTask()
-        return [StopMayRunPolling(), Wait(self._next_backoff(0.5, 10.0), ask)]
+        return [StopMayRunPolling(), self._retry(ask)]
 
     def _stop(self, *, at_once: bool) -> list[Instruction]:
         first = self._leaving is None
@@ -260,11 +247,6 @@ def _backoff(failures: int, first_s: float, longest_s: float) -> float:
     return min(first_s * 2.0 ** min(failures - 1, 10), longest_s)
 
 
-# --- Events and instructions between the worker's state machine and its loop.
-# The loop answers an instruction that is a request with one event: the one named below, or
-# `Failed`.
-
-
 class State(StrEnum):
     """The status of a worker. The last two are also reasons to leave."""
 
@@ -275,7 +257,7 @@ class State(StrEnum):
     RESTART = "restart"
 
 
-# Instructions. For requests, the docstring names the event that answers them.
+# Instructions. A request's docstring names the event that answers it, unless `Failed` does.
 
 
 class Register(Struct, frozen=True):

@@ -18,7 +18,7 @@ from flamenco_p2p.farm.events import (
 )
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import FarmStatus
-from flamenco_p2p.manager.ephemeral_state import FULL_BATCH_EVERY, MAX_BATCH_BYTES
+from flamenco_p2p.manager.ephemeral_state import FULL_MESSAGE_EVERY, MAX_MESSAGE_BYTES
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.wire.cluster.peer_protocol import decode_ephemeral_state
 from flamenco_p2p.wire.tasks import TaskUpdate
@@ -46,7 +46,7 @@ async def rendering(farm: SmallFarm, member: SmallFarm) -> tuple[WorkerId, TaskK
 def send(farm: SmallFarm, member: SmallFarm) -> None:
     """Send the next batch from the manager to the member."""
     member.events.clear()
-    batch = farm.manager.ephemeral_state.next_batch()
+    batch = farm.manager.ephemeral_state.next_message()
     assert batch is not None
     member.manager.ephemeral_state.receive(batch)
 
@@ -75,9 +75,9 @@ async def test_unchanged_values_are_only_sent_again_with_a_full_batch(
 ) -> None:
     anna, _ = await rendering(farm, member)
     send(farm, member)
-    for _ in range(1, FULL_BATCH_EVERY):
-        assert farm.manager.ephemeral_state.next_batch() is None
-    again = farm.manager.ephemeral_state.next_batch()
+    for _ in range(1, FULL_MESSAGE_EVERY):
+        assert farm.manager.ephemeral_state.next_message() is None
+    again = farm.manager.ephemeral_state.next_message()
     assert again is not None
     batch = decode_ephemeral_state(again)
     assert batch is not None
@@ -88,7 +88,7 @@ async def test_unchanged_values_are_only_sent_again_with_a_full_batch(
 async def test_progress_of_an_ended_lease_is_ignored(farm: SmallFarm, member: SmallFarm) -> None:
     anna, task = await rendering(farm, member)
     await farm.manager.dispatch.report(anna, task, TaskUpdate(steps_completed=4))
-    batch = farm.manager.ephemeral_state.next_batch()
+    batch = farm.manager.ephemeral_state.next_message()
     assert batch is not None
     farm.events.clear()
     await farm.completes(anna, task)
@@ -116,10 +116,10 @@ async def test_a_picture_is_sent_again_after_a_lost_batch(
 ) -> None:
     still = ThumbnailStored(key=TaskKey(JobId(bytes(16)), 1), frame=7, at_ms=clock.now_ms())
     farm.manager._bus.publish([still])
-    assert farm.manager.ephemeral_state.next_batch() is not None  # and the batch is lost
+    assert farm.manager.ephemeral_state.next_message() is not None  # and the batch is lost
     received = 0
-    for _ in range(3 * FULL_BATCH_EVERY):
-        if batch := farm.manager.ephemeral_state.next_batch():
+    for _ in range(3 * FULL_MESSAGE_EVERY):
+        if batch := farm.manager.ephemeral_state.next_message():
             member.events.clear()
             member.manager.ephemeral_state.receive(batch)
             received += member.events.count(still)
@@ -134,8 +134,8 @@ async def test_a_batch_is_bounded(farm: SmallFarm) -> None:
     line = TaskLogged(key=TaskKey(JobId(bytes(16)), 1), text="x" * 1000)
     farm.manager._bus.publish([line] * 1000)
     seen: set[WorkerId] = set()
-    while batch := farm.manager.ephemeral_state.next_batch():
-        assert len(batch) < MAX_BATCH_BYTES + 64 * 1024
+    while batch := farm.manager.ephemeral_state.next_message():
+        assert len(batch) < MAX_MESSAGE_BYTES + 64 * 1024
         found = decode_ephemeral_state(batch)
         assert found is not None
         seen |= {worker for worker, _ in found.seen}
@@ -144,7 +144,7 @@ async def test_a_batch_is_bounded(farm: SmallFarm) -> None:
 
 async def test_a_manager_ignores_the_batches_of_others(farm: SmallFarm, member: SmallFarm) -> None:
     anna, _ = await rendering(farm, member)
-    batch = farm.manager.ephemeral_state.next_batch()
+    batch = farm.manager.ephemeral_state.next_message()
     assert batch is not None
     await member.manager.start_managing()
     seen_ms = member.manager.live_state.seen_ms[anna]

@@ -18,17 +18,6 @@ from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import TagId, WorkerId, format_id
 from flamenco_p2p.farm.workers import StatusRequest, Tag, Worker
 from flamenco_p2p.wire import workers as wire
-from flamenco_p2p.wire.workers import (
-    SleepPreview,
-    WorkerSleepSchedule,
-    WorkerTag,
-    WorkerTagList,
-    parse_sleep_schedule,
-    parse_tag,
-    parse_tag_change,
-    render_sleep_schedule,
-    render_tag,
-)
 
 
 async def fetch_workers(request: web.Request, farm: Farm) -> wire.WorkerList:
@@ -89,63 +78,60 @@ async def request_worker_status_change(request: web.Request, farm: Farm) -> None
 
 
 async def set_worker_tags(request: web.Request, farm: Farm) -> None:
-    tags = parse_tag_change(await read_json(request))
+    tags = wire.parse_tag_change(await read_json(request))
     await farm.manager.worker_administration.set_tags(
         _worker_in_path(request), tags, request_id(request)
     )
 
 
-async def fetch_sleep_schedule(request: web.Request, farm: Farm) -> WorkerSleepSchedule | None:
+async def fetch_sleep_schedule(request: web.Request, farm: Farm) -> wire.WorkerSleepSchedule | None:
     worker = farm.manager.live_state.workers.get(_worker_in_path(request))
     if worker is None or worker.sleep is None:
         return None
-    return render_sleep_schedule(worker.sleep)
+    return wire.render_sleep_schedule(worker.sleep)
 
 
 async def set_sleep_schedule(request: web.Request, farm: Farm) -> None:
-    schedule = parse_sleep_schedule(await read_json(request))
+    schedule = wire.parse_sleep_schedule(await read_json(request))
     await farm.manager.worker_administration.set_schedule(
         _worker_in_path(request), schedule, request_id(request)
     )
 
 
-async def preview_sleep_schedule(request: web.Request, farm: Farm) -> SleepPreview:
-    schedule = parse_sleep_schedule(await read_json(request))
+async def preview_sleep_schedule(request: web.Request, farm: Farm) -> wire.SleepPreview:
+    schedule = wire.parse_sleep_schedule(await read_json(request))
     description, now = await farm.manager.sleep_scheduler.preview(schedule, clock.now_ms())
-    return SleepPreview(words=description, now=now)
+    return wire.SleepPreview(words=description, now=now)
 
 
 def _worker_in_path(request: web.Request) -> WorkerId:
     return WorkerId(read_id(request.match_info["worker_id"], "worker", "the list"))
 
 
-# --- Handlers for worker tags.
-
-
-async def fetch_tags(farm: Farm) -> WorkerTagList:
+async def fetch_tags(farm: Farm) -> wire.WorkerTagList:
     """Ids begin with their time, so the oldest tag comes first."""
     tags = farm.manager.live_state.tags
-    return WorkerTagList(tags=[render_tag(tags[id_]) for id_ in sorted(tags)])
+    return wire.WorkerTagList(tags=[wire.render_tag(tags[id_]) for id_ in sorted(tags)])
 
 
-async def create_tag(request: web.Request, farm: Farm) -> WorkerTag:
+async def create_tag(request: web.Request, farm: Farm) -> wire.WorkerTag:
     """A retried request does not create a second tag."""
-    body = parse_tag(await read_json(request))
+    body = wire.parse_tag(await read_json(request))
     tag = Tag(
         id=body.chosen_id or TagId(request_id(request)),
         name=body.name,
         description=body.description or "",
     )
     await farm.manager.worker_administration.create_tag(tag, request_id(request))
-    return render_tag(tag)
+    return wire.render_tag(tag)
 
 
-async def fetch_tag(request: web.Request, farm: Farm) -> WorkerTag:
-    return render_tag(farm.manager.worker_administration.tag(_tag_in_path(request)))
+async def fetch_tag(request: web.Request, farm: Farm) -> wire.WorkerTag:
+    return wire.render_tag(farm.manager.worker_administration.tag(_tag_in_path(request)))
 
 
 async def update_tag(request: web.Request, farm: Farm) -> None:
-    body = parse_tag(await read_json(request))
+    body = wire.parse_tag(await read_json(request))
     await farm.manager.worker_administration.update_tag(
         _tag_in_path(request),
         body.name,

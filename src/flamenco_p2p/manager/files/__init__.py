@@ -1,1 +1,1 @@
-"""Where files, results, logs and pictures are, and copies of them on a second node."""
+"""The manager's files: uploads, lost results, and second copies of logs and pictures."""

@@ -1,6 +1,6 @@
 """Second copies of task logs and pictures, and fetching them for readers on any node.
 
-The manager replicates what it writes (`artifact_replication`), and a new manager collects what the
+The manager replicates what it writes (`ArtifactReplicator`), and a new manager collects what the
 other members have. Of two copies of a part the longer one is newer, so nodes need no agreement.
 """
 
@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass, field
 from itertools import islice
 from typing import Final, NamedTuple
 
@@ -23,17 +25,7 @@ from flamenco_p2p.files.artifacts.previews import Previews, Thumbnails
 from flamenco_p2p.files.artifacts.store import ArtifactStore
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.system.background import repeat
-from flamenco_p2p.wire.files.artifacts import (
-    CANNOT_STORE,
-    MAX_PIECES,
-    MAX_PIECES_BYTES,
-    ArtifactPart,
-    PartChunk,
-    StoredPart,
-    format_part_path,
-    manager_period_name,
-    parse_part_path,
-)
+from flamenco_p2p.wire.files import artifacts as wire
 
 log = logging.getLogger(__name__)
 
@@ -43,48 +35,38 @@ QUERY_TIMEOUT_S: Final = 2.0
 FETCH_TIMEOUT_S: Final = 10.0
 MAX_CONCURRENT_QUERIES: Final = 16
 
-FindRemovedJobs = Callable[[Sequence[JobId]], Awaitable[Sequence[JobId]]]
+
+SEND_DELAY_S: Final = 0.2
+MAX_IDLE_S: Final = 5.0
+COMPARE_RETRY_S: Final = 30.0
+MAX_PENDING: Final = 100_000
+MAX_PENDING_WHILE_COMPARING: Final = 5_000  # while all files are compared
+MAX_REQUESTS_IN_A_ROW: Final = 50  # before a comparison gets its turn
 
 
+@dataclass(eq=False, kw_only=True)
 class ArtifactSync:
-    """Runs on every node, by `run`.
+    node: NodeId
+    parts: ArtifactStore
+    logs: TaskLogs
+    previews: Previews
+    thumbnails: Thumbnails
+    members: Callable[[], Sequence[Member]]
+    removed: Callable[[Sequence[JobId]], Awaitable[Sequence[JobId]]]  # the permanently deleted ones
+    stamp: Callable[[], int]  # of the hybrid clock, later than all earlier decisions
 
-    `members`: those that are connected. `removed(jobs)`: which of the jobs are permanently deleted.
-    `stamp()`: of the hybrid clock, later than all earlier decisions.
-    """
-
-    def __init__(
-        self,
-        *,
-        node: NodeId,
-        parts: ArtifactStore,
-        logs: TaskLogs,
-        previews: Previews,
-        thumbnails: Thumbnails,
-        members: Callable[[], Sequence[Member]],
-        removed: FindRemovedJobs,
-        stamp: Callable[[], int],
-    ) -> None:
-        self._node = node
-        self._stamp = stamp
-        self.parts = parts
-        self._logs = logs
-        self._previews = previews
-        self._thumbnails = thumbnails
-        self._members = members
-        self._removed = removed
-        self._peers = PeerFiles(node)
-        self.replicator = ArtifactReplicator(parts, self._peers, members)
+    def __post_init__(self) -> None:
+        self._peers = PeerFiles(self.node)
+        self.replicator = ArtifactReplicator(self.parts, self._peers, self.members)
         self._collected_from: set[NodeId] = set()  # since this node became the manager
-        logs.listen(self.replicator.enqueue)
-        previews.listen(self.replicator.enqueue)
-        thumbnails.listen(self.replicator.enqueue)
+        for source in (self.logs, self.previews, self.thumbnails):
+            source.listen(self.replicator.enqueue)
 
     def start_managing(self) -> None:
         """Write into new parts from now on, and replicate all files."""
-        period = manager_period_name(self._stamp(), self._node)
-        self._logs.start_new_parts(period)
-        self._thumbnails.start_new_parts(period)
+        period = wire.manager_period_name(self.stamp(), self.node)
+        self.logs.start_new_parts(period)
+        self.thumbnails.start_new_parts(period)
         self._collected_from = set()
         self.replicator.start_managing()
 
@@ -93,7 +75,6 @@ class ArtifactSync:
         self.replicator.is_managing = False
 
     async def run(self) -> None:
-        """Replicate, collect and clean up until cancelled."""
         async with self._peers, asyncio.TaskGroup() as group:
             group.create_task(self.replicator.run())
             group.create_task(
@@ -101,13 +82,13 @@ class ArtifactSync:
             )
             group.create_task(repeat(self.sweep, SWEEP_INTERVAL_S, "deleting old logs"))
 
-    async def receive(self, pieces: Sequence[PartChunk]) -> list[int]:
+    async def receive(self, pieces: Sequence[wire.PartChunk]) -> list[int]:
         """Append pieces that another node sends; return the parts' sizes, or `CANNOT_STORE`."""
         sizes = await self.parts.append_pieces(pieces)
         for piece in pieces:
-            part = parse_part_path(piece.path)
+            part = wire.parse_part_path(piece.path)
             if part is not None and piece.data:
-                await self._previews.add_replicated(part)
+                await self.previews.add_replicated(part)
                 if self.replicator.is_managing:
                     self.replicator.enqueue(part)
         return sizes
@@ -119,7 +100,7 @@ class ArtifactSync:
         if not self.replicator.is_managing:
             return
         collected = self._collected_from
-        members = self._members()
+        members = self.members()
         collected &= {member.id for member in members}  # members that come back are asked again
         for member in members:
             if not self.replicator.is_managing or collected is not self._collected_from:
@@ -138,25 +119,26 @@ class ArtifactSync:
         is_removed: dict[JobId, bool] = {}
         async for page in self._peers.parts(member.url, {}):
             new_jobs = {stored.part.job for stored in page} - is_removed.keys()
-            removed = set(await self._removed(list(new_jobs)))
+            removed = set(await self.removed(list(new_jobs)))
             is_removed.update({job: job in removed for job in new_jobs})
             wanted = [
                 stored
                 for stored in page
-                if not is_removed[stored.part.job]
-                and self._thumbnails.should_replicate(stored.part)
+                if not is_removed[stored.part.job] and self.thumbnails.should_replicate(stored.part)
             ]
             for missing in await self.parts.missing_parts(wanted):
                 await self._fetch(member, missing)
 
-    async def _fetch(self, member: Member, missing: StoredPart) -> None:
+    async def _fetch(self, member: Member, missing: wire.StoredPart) -> None:
         part, at = missing
-        async for data in self._peers.read(member.url, part, at, MAX_PIECES_BYTES):
-            (size,) = await self.parts.append_pieces([PartChunk(format_part_path(part), at, data)])
+        async for data in self._peers.read(member.url, part, at, wire.MAX_PIECES_BYTES):
+            (size,) = await self.parts.append_pieces(
+                [wire.PartChunk(wire.format_part_path(part), at, data)]
+            )
             at += len(data)
             if size < at:
                 return  # the disk is full, or the part was deleted
-        await self._previews.add_replicated(part)
+        await self.previews.add_replicated(part)
         self.replicator.enqueue(part)
 
     # --- fetching for readers
@@ -166,15 +148,13 @@ class ArtifactSync:
         await self._fetch_newer({"task": format_task_id(task)})
 
     async def fetch_previews(self, job: JobId) -> None:
-        """Fetch a job's previews from connected members that have newer ones."""
         await self._fetch_newer({"job": format_id(job)})
 
     async def fetch_thumbnails(self, job: JobId) -> None:
-        """Fetch a job's thumbnails that connected members have and this node has not."""
         await self._fetch_newer({"stills": format_id(job)})
 
     async def _fetch_newer(self, query: Mapping[str, str]) -> None:
-        members = self._members()
+        members = self.members()
         if self.replicator.is_managing and all(
             member.id in self._collected_from for member in members
         ):
@@ -190,9 +170,9 @@ class ArtifactSync:
 
     async def _find_longest_copies(
         self, members: Sequence[Member], query: Mapping[str, str]
-    ) -> dict[ArtifactPart, tuple[StoredPart, Member]]:
+    ) -> dict[wire.ArtifactPart, tuple[wire.StoredPart, Member]]:
         """Return the longest copy of each part, and the member that has it."""
-        longest: dict[ArtifactPart, tuple[StoredPart, Member]] = {}
+        longest: dict[wire.ArtifactPart, tuple[wire.StoredPart, Member]] = {}
         limit = asyncio.Semaphore(MAX_CONCURRENT_QUERIES)
 
         async def ask(member: Member) -> None:
@@ -214,22 +194,9 @@ class ArtifactSync:
 
     async def sweep(self) -> None:
         """Delete the files of deleted jobs, and old thumbnails that exceed the budget."""
-        for job in await self._removed(await self.parts.jobs()):
-            await self._logs.delete_job(job)
-        await self._thumbnails.enforce_budget()
-
-
-# --- Copies the task logs and pictures that this node writes to one other member, the replica.
-# This happens in the background, with many files per request. Each request starts where the
-# replica's copy is believed to end; the answer says where it really ends. All files are compared
-# with a replica that is new, or that could not store something.
-
-BATCH_DELAY_S: Final = 0.2
-MAX_IDLE_S: Final = 5.0
-COMPARE_RETRY_S: Final = 30.0
-MAX_PENDING: Final = 100_000
-MAX_PENDING_WHILE_COMPARING: Final = 5_000  # while all files are compared
-MAX_BATCHES_IN_A_ROW: Final = 50  # requests before a comparison gets its turn
+        for job in await self.removed(await self.parts.jobs()):
+            await self.logs.delete_job(job)
+        await self.thumbnails.enforce_budget()
 
 
 class Member(NamedTuple):
@@ -242,7 +209,6 @@ class Member(NamedTuple):
 
 
 def connected_members(nodes: Iterable[NodeView]) -> list[Member]:
-    """Return those of these nodes that are connected and permanent."""
     return [
         Member(id=node.id, url=node.url, votes=node.role in ("voter", "standby", "leader"),
                manages=node.role == "leader")
@@ -251,21 +217,25 @@ def connected_members(nodes: Iterable[NodeView]) -> list[Member]:
     ]  # fmt: skip
 
 
+@dataclass(eq=False)
 class ArtifactReplicator:
-    """Keeps the replica up to date while `run` runs. `members`: those that are connected."""
+    """Copies the logs and pictures that this node writes to one other member, the replica.
 
-    def __init__(
-        self, parts: ArtifactStore, peers: PeerFiles, members: Callable[[], Sequence[Member]]
-    ) -> None:
-        self._parts = parts
-        self._peers = peers
-        self._members = members
-        self._wake = asyncio.Event()
-        self._pending: dict[ArtifactPart, None] = {}  # in order; they grew since they were sent
-        self._replica_sizes: dict[ArtifactPart, int] = {}  # how much of each the replica has
-        self._replica: NodeId | None = None
-        self._compare_at_s: float | None = None  # when to compare all files next
-        self.is_managing = False
+    Each request starts where the replica's copies are believed to end; the answer says where they
+    really do. All files are compared with a replica that is new, or could not store something.
+    """
+
+    _parts: ArtifactStore
+    _peers: PeerFiles
+    members: Callable[[], Sequence[Member]]
+    _wake: asyncio.Event = field(default_factory=asyncio.Event)
+    _pending: dict[wire.ArtifactPart, None] = field(
+        default_factory=dict
+    )  # grown since they were sent
+    _replica_sizes: dict[wire.ArtifactPart, int] = field(default_factory=dict)
+    _replica: NodeId | None = None
+    _compare_at_s: float = math.inf  # when to compare all files next
+    is_managing: bool = False
 
     def start_managing(self) -> None:
         """Choose a replica and bring it up to date."""
@@ -273,20 +243,19 @@ class ArtifactReplicator:
         self.is_managing = True
         self._wake.set()
 
-    def enqueue(self, part: ArtifactPart) -> None:
+    def enqueue(self, part: wire.ArtifactPart) -> None:
         """Replicate a part soon, because it has grown."""
         if len(self._pending) < MAX_PENDING:
             self._pending[part] = None
-        elif self._compare_at_s is None:
+        elif self._compare_at_s == math.inf:
             self._compare_at_s = clock.steady_s() + COMPARE_RETRY_S
         self._wake.set()
 
     async def run(self) -> None:
-        """Replicate until cancelled."""
         while True:
             if await clock.aligned_wait(self._wake, MAX_IDLE_S):
                 self._wake.clear()
-                await asyncio.sleep(BATCH_DELAY_S)  # collects more for one request
+                await asyncio.sleep(SEND_DELAY_S)  # collects more for one request
             try:
                 await self.replicate()
                 if self._pending and self.choose_replica() is not None:
@@ -298,17 +267,10 @@ class ArtifactReplicator:
 
     async def replicate(self) -> None:
         """Bring the replica up to date. Raises `FarmError` if it cannot be reached."""
-        if not (self._pending or self.is_managing):
+        if not (self._pending or self.is_managing) or (replica := self.choose_replica()) is None:
             return
-        replica = self.choose_replica()
-        if replica is None:
-            return
-        await self._send_batches(replica)
-        if (
-            self.is_managing
-            and self._compare_at_s is not None
-            and clock.steady_s() >= self._compare_at_s
-        ):
+        await self._send_pending(replica)
+        if self.is_managing and clock.steady_s() >= self._compare_at_s:
             await self._compare(replica)
 
     def choose_replica(self) -> Member | None:
@@ -317,7 +279,7 @@ class ArtifactReplicator:
         A node that no longer manages sends what it still receives to the manager.
         """
         chosen = min(
-            (member for member in self._members() if self.is_managing or member.manages),
+            (member for member in self.members() if self.is_managing or member.manages),
             key=lambda member: (not member.votes, member.id != self._replica, member.id),
             default=None,
         )
@@ -327,40 +289,40 @@ class ArtifactReplicator:
             self._compare_at_s = clock.steady_s()
         return chosen
 
-    async def _send_batches(self, replica: Member) -> None:
-        for _ in range(MAX_BATCHES_IN_A_ROW):
+    async def _send_pending(self, replica: Member) -> None:
+        for _ in range(MAX_REQUESTS_IN_A_ROW):
             if not self._pending or self.choose_replica() != replica:
                 return
-            await self._send_batch(replica)
+            await self._send_next(replica)
 
-    async def _send_batch(self, replica: Member) -> None:
+    async def _send_next(self, replica: Member) -> None:
         """Send the next parts, as many bytes as one request takes."""
-        batch = list(islice(self._pending, MAX_PIECES))
-        for part in batch:
+        parts = list(islice(self._pending, wire.MAX_PIECES))
+        for part in parts:
             del self._pending[part]  # before reading it: it may grow while it is sent
         try:
             pieces = await self._parts.read_pieces(
-                [StoredPart(p, self._replica_sizes.get(p, 0)) for p in batch]
+                [wire.StoredPart(p, self._replica_sizes.get(p, 0)) for p in parts]
             )
             sizes = await self._peers.give(replica.url, pieces) if pieces else []
         except BaseException:
-            self._pending.update(dict.fromkeys(batch))
+            self._pending.update(dict.fromkeys(parts))
             raise
-        if pieces and (last := parse_part_path(pieces[-1].path)) is not None:
-            full = sum(len(piece.data) for piece in pieces) >= MAX_PIECES_BYTES
-            left = batch[batch.index(last) + (not full) :]
+        if pieces and (last := wire.parse_part_path(pieces[-1].path)) is not None:
+            full = sum(len(piece.data) for piece in pieces) >= wire.MAX_PIECES_BYTES
+            left = parts[parts.index(last) + (not full) :]
             self._pending.update(dict.fromkeys(left))
         if len(self._replica_sizes) > MAX_PENDING:
             self._replica_sizes.clear()
         for piece, size in zip(pieces, sizes, strict=True):
             self._record_replica_size(piece, size)
 
-    def _record_replica_size(self, piece: PartChunk, size: int) -> None:
-        if (part := parse_part_path(piece.path)) is None:
+    def _record_replica_size(self, piece: wire.PartChunk, size: int) -> None:
+        if (part := wire.parse_part_path(piece.path)) is None:
             return
-        if size == CANNOT_STORE:
+        if size == wire.CANNOT_STORE:
             self._replica_sizes.pop(part, None)
-            if self._compare_at_s is None:
+            if self._compare_at_s == math.inf:
                 self._compare_at_s = clock.steady_s() + COMPARE_RETRY_S
             return
         self._replica_sizes[part] = size
@@ -369,7 +331,7 @@ class ArtifactReplicator:
 
     async def _compare(self, replica: Member) -> None:
         """Compare all files with the replica's, and queue those of which it has less."""
-        self._compare_at_s = None
+        self._compare_at_s = math.inf
         try:
             for job in await self._parts.jobs():
                 if self.choose_replica() != replica:
@@ -380,13 +342,13 @@ class ArtifactReplicator:
             self._compare_at_s = clock.steady_s()
             raise
 
-    async def _compare_page(self, replica: Member, page: Sequence[StoredPart]) -> None:
-        offers = [PartChunk(format_part_path(part), size, b"") for part, size in page]
+    async def _compare_page(self, replica: Member, page: Sequence[wire.StoredPart]) -> None:
+        offers = [wire.PartChunk(wire.format_part_path(part), size, b"") for part, size in page]
         sizes = await self._peers.give(replica.url, offers)
         for (part, size), theirs in zip(page, sizes, strict=True):
-            if CANNOT_STORE < theirs < size:
+            if wire.CANNOT_STORE < theirs < size:
                 self._replica_sizes[part] = theirs
                 self._pending[part] = None
-        await self._send_batches(replica)
+        await self._send_pending(replica)
         while len(self._pending) > MAX_PENDING_WHILE_COMPARING and self.choose_replica() == replica:
-            await self._send_batches(replica)
+            await self._send_pending(replica)

@@ -8,21 +8,17 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm import job_decisions
 from flamenco_p2p.farm.decisions import AnyDecision
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, RequestId, TaskKey
-from flamenco_p2p.farm.job_decisions import (
-    RequeueLostResults,
-    RequeueTasks,
-    RestoreLostResults,
-    UpdateFileLocations,
-)
 from flamenco_p2p.farm.statuses import TaskState
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.workers.availability import FileAvailability
 from flamenco_p2p.store.reads.files import UndeliveredResults
 
@@ -31,13 +27,10 @@ log = logging.getLogger(__name__)
 CHECK_INTERVAL_S: Final = 5.0
 
 
+@dataclass(eq=False)
 class OutputTracking(ManagerPart):
-    """Records where results are, and requeues the tasks of lost ones."""
-
-    def __init__(self, context: ManagerContext, file_availability: FileAvailability) -> None:
-        super().__init__(context)
-        self._file_availability = file_availability
-        self._next_check_s = 0.0
+    _availability: FileAvailability
+    _next_check_s: float = 0.0
 
     async def record_locations(
         self, node: NodeId, held: Sequence[FileLocation], request: RequestId
@@ -52,7 +45,7 @@ class OutputTracking(ManagerPart):
                 changes.append(location)
         if changes or not gone:
             await self._proposer.propose(
-                UpdateFileLocations(node=node, held=tuple(changes)), request=request
+                job_decisions.UpdateFileLocations(node=node, held=tuple(changes)), request=request
             )
         for job_id, locations in gone.items():
             await self._requeue_delivered(job_id, node, locations)
@@ -75,7 +68,7 @@ class OutputTracking(ManagerPart):
         tasks = tuple([one.task for one in gone if await self._is_lost_after_delivery(one)])
         if not tasks:
             return
-        decision = RequeueTasks(
+        decision = job_decisions.RequeueTasks(
             job=job_id, tasks=tasks, epoch=job.epoch + 1,
             activity="Its results are neither in the output folder nor on any machine",
         )  # fmt: skip
@@ -88,9 +81,9 @@ class OutputTracking(ManagerPart):
         if found is None or (found[0].state, found[0].epoch) != (TaskState.DONE, gone.epoch):
             return False
         holders = await self._files.locations(gone.job, gone.task)
-        off = [node for node in holders if not self._file_availability.any_up([node])]
+        off = [node for node in holders if not self._availability.any_up([node])]
         patience_s = self._settings.now.lost_after_ms / 1000 or float("inf")
-        return self._file_availability.all_down_for(off, patience_s, clock.steady_s())
+        return self._availability.all_down_for(off, patience_s, clock.steady_s())
 
     async def check(self, now_s: float) -> None:
         """Do one round if it is time. `now_s`: of the steady clock."""
@@ -105,9 +98,9 @@ class OutputTracking(ManagerPart):
 
     async def _reclaim(self) -> None:
         for lost in await self._files.lost_results():
-            if self._file_availability.any_up(lost.holders):
+            if self._availability.any_up(lost.holders):
                 await self._propose(
-                    RestoreLostResults(
+                    job_decisions.RestoreLostResults(
                         job=lost.task.job, task=lost.task.no, attempt=lost.attempt,
                         again=clock.fresh_attempt_id(), activity="Its results are available again",
                     )
@@ -131,25 +124,17 @@ class OutputTracking(ManagerPart):
         If their job has ended and they are only on machines that are off, they can wait while the
         artist's machine is off, too. Else a farm would render old jobs again every night.
         """
-        artist_node = results.checkout.submitting_node
-        can_wait = (
-            results.ended
-            and results.holders
-            and (
-                artist_node is None
-                or not self._file_availability.is_up_for(artist_node, patience_s, now_s)
-            )
-        )
-        return not can_wait and self._file_availability.all_down_for(
-            results.holders, patience_s, now_s
-        )
+        nodes, artist = self._availability, results.checkout.submitting_node
+        is_awaited = artist is not None and nodes.is_up_for(artist, patience_s, now_s)
+        can_wait = results.ended and results.holders and not is_awaited
+        return not can_wait and nodes.all_down_for(results.holders, patience_s, now_s)
 
     async def _requeue_lost(self, job_id: JobId, tasks: list[tuple[int, int]]) -> None:
         job = await self._reads.job(job_id)
         if job is None or job.is_deleted:
             return  # it is not rendered, so the results must stay known in case they reappear
         log.warning("results of %d tasks of “%s” are lost", len(tasks), job.spec.name)
-        decision = RequeueLostResults(
+        decision = job_decisions.RequeueLostResults(
             job=job_id, tasks=tuple(tasks), epoch=job.epoch + 1,
             activity="Its results were lost with the machines that stored them",
         )  # fmt: skip

@@ -48,24 +48,12 @@ MAX_BACKOFF_MS: Final = 600_000
 
 
 class ShamanDisabled(FarmError):
-    """Shaman is switched off."""
-
     status = 503
 
     def __init__(self) -> None:
         super().__init__(
             "This farm accepts no files: Shaman is switched off.",
             remedy="Put the files into a shared folder, or set `shaman.enabled`.",
-        )
-
-
-class StorageUnavailable(Conflict):
-    """The shared storage is not available; a `Conflict`, since a person can fix that."""
-
-    def __init__(self, path: str) -> None:
-        super().__init__(
-            f"The farm's storage “{path}” is not available.",
-            remedy="Mount it on the manager's machine, or set another one.",
         )
 
 
@@ -99,7 +87,6 @@ class ShamanStorage:
         self.is_managing = False
 
     async def close(self) -> None:
-        """Finish running work."""
         self._stop.set()
         await asyncio.to_thread(self._threads.shutdown)
 
@@ -120,20 +107,20 @@ class ShamanStorage:
 
         def act() -> T:
             with as_storage_errors(Path(storage.path)):
-                self._require_storage(storage.path)
+                # Else the disk below an empty mount point would fill up.
+                if self._settings.now.shared_storage_path and not Path(storage.path).is_dir():
+                    raise Conflict(  # since a person can fix it
+                        f"The farm's storage “{storage.path}” is not available.",
+                        remedy="Mount it on the manager's machine, or set another one.",
+                    )
                 return action(storage)
 
         return await asyncio.get_running_loop().run_in_executor(self._threads, act)
 
-    def _require_storage(self, path: str) -> None:
-        """Raise `StorageUnavailable` instead of filling the disk below an empty mount point."""
-        if self._settings.now.shared_storage_path and not Path(path).is_dir():
-            raise StorageUnavailable(path)
-
     # --- uploads
 
     async def require_available(self) -> None:
-        """Raise `ShamanDisabled` or `StorageUnavailable` unless files can be uploaded."""
+        """Raise `ShamanDisabled` or `Conflict` unless files can be uploaded."""
         await self._in_thread(lambda _: None)
 
     async def lacking(
@@ -153,7 +140,6 @@ class ShamanStorage:
         return await self._in_thread(lambda storage: list(find(storage.blobs)))
 
     async def status(self, blob: Blob) -> ShamanFileStatus:
-        """Return whether a file is stored, being uploaded or unknown."""
         if await self._in_thread(lambda storage: storage.blobs.has(blob)):
             return ShamanFileStatus.STORED
         return _unstored(self._storage().blobs, blob)
@@ -203,11 +189,9 @@ class ShamanStorage:
         return False
 
     def on_event(self, event: JobRemoved) -> None:
-        """Update from an event."""
         self._released.discard(event.job)
 
     async def _release_checkouts(self) -> None:
-        """Remove the checkouts of deleted jobs."""
         while True:
             await self._release_requested.wait()
             self._release_requested.clear()
@@ -223,8 +207,10 @@ class ShamanStorage:
         until_ms, pause_ms = self._backoffs.get(job.id, (0, FIRST_BACKOFF_MS // 2))
         if now_ms < until_ms:
             return
+        name = job.spec.shaman_checkout_id
         try:
-            await self._remove_checkout(job.spec.shaman_checkout_id)
+            if self._settings.now.shaman_enabled and not await self._reads.is_checkout_used(name):
+                await self._in_thread(lambda storage: storage.checkouts.remove(name))
         except Exception as error:  # the other jobs are not affected
             pause_ms = min(2 * pause_ms, MAX_BACKOFF_MS)
             self._backoffs[job.id] = (now_ms + pause_ms, pause_ms)
@@ -237,16 +223,9 @@ class ShamanStorage:
         self._to_release.pop(job.id, None)
         self._released.add(job.id)
 
-    async def _remove_checkout(self, checkout_id: str) -> None:
-        if self._settings.now.shaman_enabled and not await self._reads.is_checkout_used(
-            checkout_id
-        ):
-            await self._in_thread(lambda storage: storage.checkouts.remove(checkout_id))
-
     # --- maintenance
 
     def set_managing(self, *, managing: bool) -> None:
-        """Start or stop maintaining the storage."""
         self.is_managing = managing
         self._to_release.clear()
         self._released.clear()
@@ -258,7 +237,6 @@ class ShamanStorage:
             self._stop.set()
 
     async def run(self) -> None:
-        """Maintain the storage until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._maintain_periodically())
             group.create_task(self._release_checkouts())
@@ -322,5 +300,4 @@ def _unstored(blobs: BlobStore, blob: Blob) -> ShamanFileStatus:
 
 
 def blob_of(file: ShamanFileSpec) -> Blob:
-    """Return the content that a file must have."""
     return Blob(file.sha.lower(), file.size)

@@ -17,8 +17,6 @@ from flamenco_p2p.rules.settings.validation import shorten
 
 
 class ConditionChanges(ManagerPart):
-    """Carries out requests about conditions."""
-
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
         self._lock = asyncio.Lock()  # two links that are checked at once could make a circle
@@ -33,7 +31,7 @@ class ConditionChanges(ManagerPart):
                 await self._proposer.propose(decision, request=request)
 
     async def continue_anyway(self, job_id: JobId, request: RequestId) -> None:
-        """Let a job no longer wait for what holds it up; if nothing does, for anything."""
+        """Remove the dependencies that block a job; if none does, all that it waits for."""
         if await self._reads.knows_request(request):
             return
         job = await find_job(self._reads, job_id)

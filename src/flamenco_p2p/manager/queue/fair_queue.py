@@ -9,14 +9,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Iterator
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.events import (
-    AttemptsMerged,
-    JobChanged,
-    JobRemoved,
-    SettingsChanged,
-    TaskLeaseChanged,
-    WorkerChanged,
-)
+from flamenco_p2p.farm import events
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Reason
 from flamenco_p2p.farm.jobs import Job
@@ -57,7 +50,6 @@ class FairQueue(ManagerPart):
             self._begin(lease.worker, lease.task)
 
     async def check(self) -> None:
-        """Do one round."""
         if self._live_state.waiting_jobs.check_times():
             self._wake_ups.wake(WORK_AVAILABLE)
         if self._must_recount:
@@ -190,29 +182,28 @@ class FairQueue(ManagerPart):
 
     def on_event(
         self,
-        event: JobChanged
-        | JobRemoved
-        | TaskLeaseChanged
-        | WorkerChanged
-        | SettingsChanged
-        | AttemptsMerged,
+        event: events.JobChanged
+        | events.JobRemoved
+        | events.TaskLeaseChanged
+        | events.WorkerChanged
+        | events.SettingsChanged
+        | events.AttemptsMerged,
     ) -> None:
-        """Update from an event."""
         match event:
-            case JobChanged(job=job):
+            case events.JobChanged(job=job):
                 self._update_job(job)
-            case JobRemoved(job=job_id):
+            case events.JobRemoved(job=job_id):
                 self.order.remove(job_id)
-            case TaskLeaseChanged(worker=worker, task=task, attempt=None):
+            case events.TaskLeaseChanged(worker=worker, task=task, attempt=None):
                 self._end(worker, task)
-            case TaskLeaseChanged(worker=worker, task=task):
+            case events.TaskLeaseChanged(worker=worker, task=task):
                 self._leave(task, worker)
                 self._begin(worker, task)
-            case WorkerChanged(worker=changed) if changed.deleted_ms is not None:
+            case events.WorkerChanged(worker=changed) if changed.deleted_ms is not None:
                 self._open_file.pop(changed.id, None)
-            case SettingsChanged():
+            case events.SettingsChanged():
                 self._use_settings()
-            case AttemptsMerged():
+            case events.AttemptsMerged():
                 self._must_recount = True
             case _:
                 pass

@@ -30,14 +30,7 @@ from flamenco_p2p.rules.jobs.estimates import (
     remaining_work,
 )
 from flamenco_p2p.rules.jobs.scheduling import can_work_on, is_schedulable, opens_file
-from flamenco_p2p.rules.queue.forecast import (
-    NO_MACHINE,
-    Period,
-    Queue,
-    Remaining,
-    estimate_jobs,
-    priority_outlook,
-)
+from flamenco_p2p.rules.queue import forecast as rules
 
 MAX_HISTORY_LOOKUPS: Final = 20
 """For how many new jobs a forecast looks up a previous one: each look-up reads all jobs."""
@@ -62,7 +55,7 @@ class Forecast(ManagerPart):
     _scheduler: SleepScheduler
     _earlier_times: dict[JobId, list[TaskDuration]] = field(default_factory=dict)
     _paces: dict[JobId, tuple[int, Pace | None]] = field(default_factory=dict)
-    _last: tuple[float, Queue, dict[JobId, JobEstimate]] | None = None
+    _last: tuple[float, rules.Queue, dict[JobId, JobEstimate]] | None = None
     _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     async def forecast(self) -> FarmForecast | None:
@@ -72,7 +65,7 @@ class Forecast(ManagerPart):
             return None
         likely = [one for one in jobs.values() if one.likely_s is not None]
         if unknown := len(jobs) - len(likely):
-            is_stuck = all(one.why == NO_MACHINE for one in jobs.values())
+            is_stuck = all(one.why == rules.NO_MACHINE for one in jobs.values())
             why = "No machine is awake." if is_stuck else "It is too early to say."
             return FarmForecast(estimate=JobEstimate(why=why), unknown=unknown, jobs=jobs)
         last = JobEstimate(
@@ -92,7 +85,7 @@ class Forecast(ManagerPart):
         _, jobs = await self._estimates()
         return jobs.get(job.id, JobEstimate(why="It has only just come into the queue."))
 
-    async def remaining(self) -> list[Remaining]:
+    async def remaining(self) -> list[rules.Remaining]:
         """Return what is left of the jobs in the queue, except those that keep failing."""
         queue, estimates = await self._estimates()
         return [job for job in queue.jobs if not estimates[job.entry.id].is_failing]
@@ -101,20 +94,22 @@ class Forecast(ManagerPart):
         """Return what another priority would do."""
         queue, before = await self._estimates()
         if job.id in before and before[job.id].latest_s is not None:
-            after = await asyncio.to_thread(estimate_jobs, queue.with_priority(job.id, priority))
+            after = await asyncio.to_thread(
+                rules.estimate_jobs, queue.with_priority(job.id, priority)
+            )
         else:
             after = {job.id: await self.of_job(job)}
         now = local_time(job, clock.now_ms())
-        return priority_outlook(job, priority, self._live_state.jobs, before, after, now)
+        return rules.priority_outlook(job, priority, self._live_state.jobs, before, after, now)
 
-    async def _estimates(self) -> tuple[Queue, dict[JobId, JobEstimate]]:
+    async def _estimates(self) -> tuple[rules.Queue, dict[JobId, JobEstimate]]:
         async with self._lock:
             if self._last is None or self._last[0] <= clock.steady_s():
                 queue = await self._queue()
                 if self._settings.now.is_paused:
                     paused = JobEstimate(why="The farm is paused.")
                     return queue, {job.entry.id: paused for job in queue.jobs}
-                estimates = await asyncio.to_thread(estimate_jobs, queue)
+                estimates = await asyncio.to_thread(rules.estimate_jobs, queue)
                 estimates |= await self._failing()
                 kept_s = _KEPT_S_PER_JOB * (len(queue.jobs) - _FEW_JOBS)
                 self._last = clock.steady_s() + kept_s, queue, estimates
@@ -128,7 +123,7 @@ class Forecast(ManagerPart):
             if (estimate := failing_estimate(await self._history.failed_in_a_row(job))) is not None
         }
 
-    async def _queue(self) -> Queue:
+    async def _queue(self) -> rules.Queue:
         live_state = self._live_state
         queued = filter(is_schedulable, live_state.jobs.values())
         due = {job.id: live_state.with_current_steps(job) for job in queued}
@@ -139,7 +134,7 @@ class Forecast(ManagerPart):
         await self._measure(due, leases)
         pools, periods = await self._pools(due.values())
         jobs = [
-            Remaining(
+            rules.Remaining(
                 self._fair_queue.entry(job),
                 *remaining_work(job, [one.steps_total - one.steps_done for one in leases[job.id]]),
                 pace=self._paces[job.id][1],
@@ -153,7 +148,7 @@ class Forecast(ManagerPart):
             for job in due.values()
         ]
         self._fair_queue.order.charge(clock.steady_s())
-        return Queue.of(self._fair_queue.order, jobs, periods)
+        return rules.Queue.of(self._fair_queue.order, jobs, periods)
 
     async def _measure(self, due: Mapping[JobId, Job], leases: Mapping[JobId, list[Hold]]) -> None:
         earlier = self._earlier_times = {j: t for j, t in self._earlier_times.items() if j in due}
@@ -172,7 +167,7 @@ class Forecast(ManagerPart):
                 own += [TaskDuration(one.steps_ms / 1000, one.steps_done) for one in begun]
                 paces[job.id] = done, pace_of(tally, own, earlier.get(job.id, ()))
 
-    async def _pools(self, jobs: Iterable[Job]) -> tuple[dict[JobId, int], list[Period]]:
+    async def _pools(self, jobs: Iterable[Job]) -> tuple[dict[JobId, int], list[rules.Period]]:
         """Return the number of each job's pool, and how many machines the pools have over time.
 
         A pool is the machines that suit some jobs; the first one has all.
@@ -225,13 +220,13 @@ class Forecast(ManagerPart):
 
 def _periods(
     groups: Sequence[tuple[list[_Night], list[Worker]]], pools: Sequence[frozenset[WorkerId]]
-) -> list[Period]:
+) -> list[rules.Period]:
     """Return how many machines each pool has; after the planned time, as on average."""
     sizes = [[sum(one.id in pool for one in workers) for _, workers in groups] for pool in pools]
 
-    def period(start_s: float, awake: Sequence[float]) -> Period:
+    def period(start_s: float, awake: Sequence[float]) -> rules.Period:
         counts = (sum(n * part for n, part in zip(size, awake, strict=True)) for size in sizes)
-        return Period(start_s, dict(enumerate(counts)))
+        return rules.Period(start_s, dict(enumerate(counts)))
 
     changes = {0.0, *(at_s for nights, _ in groups for night in nights for at_s in night)}
     periods = [

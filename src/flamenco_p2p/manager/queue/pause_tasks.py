@@ -6,6 +6,8 @@ come first, by the task's dependencies. Frames re-rendered after the approval do
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
+
 import msgspec
 
 from flamenco_p2p.farm.activity import TEST_FRAMES_READY, Cause, failure_message
@@ -15,25 +17,22 @@ from flamenco_p2p.farm.job_decisions import FailJob, SetDesiredState, SetPriorit
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskState
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.rules.jobs.approval import PAUSE, holds_later_tasks
 from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 
 
+@dataclass(eq=False)
 class PauseTasks(ManagerPart):
     """Pauses jobs at such tasks, and resumes them if nobody reviews them in time."""
 
-    def __init__(self, context: ManagerContext) -> None:
-        super().__init__(context)
-        self._due: set[JobId] = set()  # jobs that may have reached such a task
+    _due: set[JobId] = field(default_factory=set)  # jobs that may have reached such a task
 
     def load(self) -> None:
-        """Start with all present jobs."""
         self._due = set(self._live_state.jobs)
 
     def on_event(self, event: TasksReady | JobChanged) -> None:
-        """Update from an event."""
         match event:
             case TasksReady(job=job, tasks=tasks) if any(task[0] == PAUSE for task in tasks):
                 self._due.add(job)
@@ -45,7 +44,6 @@ class PauseTasks(ManagerPart):
                 pass
 
     async def check(self, now_ms: int) -> None:
-        """Do one round."""
         while self._due:
             job_id = self._due.pop()
             try:

@@ -18,14 +18,7 @@ from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
-from flamenco_p2p.rules.queue.waiting import (
-    Unfinished,
-    links_reason,
-    must_wait,
-    open_links,
-    start_reason,
-    with_cause,
-)
+from flamenco_p2p.rules.queue import waiting
 from flamenco_p2p.rules.workers.sleep import find_zone
 
 
@@ -37,11 +30,11 @@ class WaitingJobs:
 
     def __init__(self) -> None:
         self.held: set[JobId] = set()
-        self.unfinished: dict[JobId, Unfinished] = {}
+        self.unfinished: dict[JobId, waiting.Unfinished] = {}
         self._jobs: dict[JobId, Job] = {}  # with links or a time, and not ended
         self._followers: dict[JobId, set[JobId]] = {}
 
-    def load(self, alive: Iterable[Job], ended: dict[JobId, Unfinished]) -> None:
+    def load(self, alive: Iterable[Job], ended: dict[JobId, waiting.Unfinished]) -> None:
         """Start over. `ended`: the failed and the canceled jobs."""
         self.held.clear()
         self._jobs.clear()
@@ -51,13 +44,11 @@ class WaitingJobs:
             self.update(job)
 
     def update(self, job: Job) -> bool:
-        """Note the present state of a job."""
         before, now = self.unfinished.get(job.id), None
         if job.status is JobStatus.COMPLETED:
             self.unfinished.pop(job.id, None)
         else:
-            is_deleted = job.is_deleted
-            now = Unfinished.of(job.spec.name, job.status, is_deleted=is_deleted)
+            now = waiting.Unfinished.of(job.spec.name, job.status, is_deleted=job.is_deleted)
             self.unfinished[job.id] = now
         self._forget_links(job.id)
         conditions = job.conditions
@@ -89,7 +80,9 @@ class WaitingJobs:
         has_freed = False
         for job_id in jobs:
             job = self._jobs.get(job_id)
-            if job is not None and must_wait(job.conditions, self.unfinished, clock.now_ms()):
+            if job is not None and waiting.must_wait(
+                job.conditions, self.unfinished, clock.now_ms()
+            ):
                 self.held.add(job_id)
             elif job_id in self.held:
                 self.held.remove(job_id)
@@ -104,7 +97,7 @@ class WaitingJobs:
 
     def open_links(self, job: Job) -> list[Link]:
         """Return a job's links to jobs that are not completed."""
-        return open_links(job.conditions, self.unfinished)
+        return waiting.open_links(job.conditions, self.unfinished)
 
     def stuck_links(self, job: Job) -> list[Link]:
         """Return the links that hold a job up until somebody does something."""
@@ -121,10 +114,10 @@ class WaitingJobs:
         if job.id not in self._jobs:
             return None
         links, now_ms = self.open_links(job), clock.now_ms()
-        found = links_reason(links, self.unfinished, self._circle(job)) if links else None
+        found = waiting.links_reason(links, self.unfinished, self._circle(job)) if links else None
         start_ms = job.conditions.not_before_ms
         if start_ms > now_ms and (found is None or found.code is not Code.HELD_UP):
-            start = start_reason(local_time(job, start_ms), local_time(job, now_ms))
+            start = waiting.start_reason(local_time(job, start_ms), local_time(job, now_ms))
             both = start.sentence if found is None else f"{found.sentence} {start.sentence}"
             return structs.replace(start, sentence=both)
         return found
@@ -135,7 +128,7 @@ class WaitingJobs:
         if reason is None or reason.code is Code.HELD_UP:
             return reason
         earlier = reachable(self._before(job.id), self._before)
-        return with_cause(reason, (self.unfinished[one] for one in earlier))
+        return waiting.with_cause(reason, (self.unfinished[one] for one in earlier))
 
     def _before(self, job_id: JobId) -> list[JobId]:
         job = self._jobs.get(job_id)

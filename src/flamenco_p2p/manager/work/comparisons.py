@@ -57,7 +57,6 @@ class _Measured:
     is_settled: bool = False
 
     def is_due(self, *, is_idle: bool) -> bool:
-        """Return whether an idle or a busy machine should compare."""
         if self.is_settled:
             return False
         if is_idle:
@@ -105,7 +104,6 @@ class Comparisons(ManagerPart):
         return any(_has_work(one) and job_sort_key(one) < job_sort_key(job) for one in jobs)
 
     async def begin(self, worker: Worker, *, is_idle: bool) -> Assignment | None:
-        """Begin a comparison with a worker, if one is due."""
         if (measured := self._find(worker, is_idle=is_idle)) is None:
             return None
         measured.is_settled = not is_idle
@@ -161,7 +159,6 @@ class Comparisons(ManagerPart):
         self._end_where(lambda one: not is_awake(one.worker) or now_ms > one.until_ms)
 
     def on_event(self, event: JobChanged | JobRemoved) -> None:
-        """Update from an event."""
         match event:
             case JobChanged(job=job) if self._measured:
                 if _has_work(job):

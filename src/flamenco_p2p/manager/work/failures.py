@@ -21,17 +21,11 @@ from flamenco_p2p.manager.context import ManagerPart, find_task
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.errors import normalize_message
+from flamenco_p2p.rules.jobs import retry_policy as policy
 from flamenco_p2p.rules.jobs.blender_needs import (
     blender_fits,
     common_device_need,
     join_device_needs,
-)
-from flamenco_p2p.rules.jobs.retry_policy import (
-    FailedTry,
-    FailureFacts,
-    FailureVerdict,
-    is_fault_of_scene,
-    judge_failure,
 )
 from flamenco_p2p.rules.jobs.scheduling import can_render
 
@@ -66,9 +60,9 @@ class Failures(ManagerPart):
             ):
                 return
             cause = normalize_message(activity)
-            now = FailedTry(task=key.no, worker=worker, cause=cause)
+            now = policy.FailedTry(task=key.no, worker=worker, cause=cause)
             tries = (*await self._failure_reads.tries(task), now)
-            facts = FailureFacts(
+            facts = policy.FailureFacts(
                 tries=tries,
                 untried=len(others - {*failed_by}),
                 others=len(others),
@@ -76,7 +70,7 @@ class Failures(ManagerPart):
                 may_repeat=await self._reads.level() >= FAIR_FAILURES,
                 done_by_others=await self._done_by_others(worker, task),
             )
-            verdict = judge_failure(facts, self._settings.now.thresholds)
+            verdict = policy.judge_failure(facts, self._settings.now.thresholds)
             why = await self._fault_of_scene(job, task, now, facts, activity)
             await self._proposer.propose(
                 FailTask(
@@ -103,7 +97,7 @@ class Failures(ManagerPart):
         return count if count > self._workers.probation.streak_of(worker).done_by_others else 0
 
     async def _fault_of_scene(
-        self, job: Job, task: Task, now: FailedTry, facts: FailureFacts, activity: str
+        self, job: Job, task: Task, now: policy.FailedTry, facts: policy.FailureFacts, activity: str
     ) -> str:
         """Return why the whole job fails, or ""."""
         earlier = await self._failure_reads.tries_if_none_succeeded(job, task.type)
@@ -115,7 +109,7 @@ class Failures(ManagerPart):
             tries_of = Counter(one.task for one in tries)
             unconfirmed = () if max(tries_of.values()) > 1 else frozenset(tries_of)
             queue.doubt(task.type, unconfirmed)
-        if not is_fault_of_scene(tries, facts.others, job.tally.total):
+        if not policy.is_fault_of_scene(tries, facts.others, job.tally.total):
             return ""
         workers = dict.fromkeys(one.worker for one in tries if one.cause == now.cause)
         known = [self._live_state.workers.get(one) for one in workers]
@@ -123,7 +117,7 @@ class Failures(ManagerPart):
         return scene_failure(names, activity)
 
     async def _to_retry(
-        self, worker: WorkerId, task: Task, verdict: FailureVerdict
+        self, worker: WorkerId, task: Task, verdict: policy.FailureVerdict
     ) -> tuple[int, ...]:
         """Return the tasks that a blocked worker had made fail for good: others try them now."""
         if not verdict.block:
@@ -132,7 +126,7 @@ class Failures(ManagerPart):
         return tuple(no for no, for_good in failed_here if for_good and no != task.key.no)
 
     def _doubtful(
-        self, tries: tuple[FailedTry, ...], others: set[WorkerId], job: Job, task_type: str
+        self, tries: tuple[policy.FailedTry, ...], others: set[WorkerId], job: Job, task_type: str
     ) -> frozenset[WorkerId]:
         """Return those who fail everything, if somebody does better or may do so."""
         workers = {*others, *(one.worker for one in tries)}
@@ -261,7 +255,9 @@ def can_store(need: DeviceNeed, level: int) -> bool:
     return level >= (FAIR_FAILURES if need.features or need.unfit else DEVICE_NEEDS)
 
 
-def _verdict_note(verdict: FailureVerdict, fault_of_scene: str, task: Task, stamp: str) -> str:
+def _verdict_note(
+    verdict: policy.FailureVerdict, fault_of_scene: str, task: Task, stamp: str
+) -> str:
     if fault_of_scene:
         note = "all tasks fail alike, so the job has failed"
     elif verdict.hard:

@@ -18,16 +18,10 @@ from msgspec import Struct, field
 from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.files.artifacts.previews import Thumbnail, Thumbnails, read_look
-from flamenco_p2p.rules.frames.frame_faults import (
-    FrameLook,
-    Neighbours,
-    find_fault,
-    is_black,
-    is_suddenly_black,
-)
+from flamenco_p2p.rules.frames import frame_faults as rules
 
 MAX_FRAMES: Final = 100_000
-"""So many frames are kept in memory; each takes 0.7 KB. The job used last is always kept."""
+"""How many frames are kept in memory; each takes 0.7 KB. The job used last is always kept."""
 
 _REACH: Final = 2  # neighbours may be so many steps away
 _FAR_REACH: Final = 4
@@ -42,7 +36,7 @@ class SeenFrame(Struct, frozen=True):
 
     task: int
     worker: WorkerId | None
-    look: FrameLook
+    look: rules.FrameLook
 
 
 class _JobFrames(Struct):
@@ -61,8 +55,6 @@ class _JobFrames(Struct):
 
 
 class FrameChecks:
-    """The looks of frames, and what is wrong with them."""
-
     def __init__(self, thumbnails: Thumbnails) -> None:
         self._thumbnails = thumbnails
         self._jobs: OrderedDict[JobId, _JobFrames] = OrderedDict()
@@ -121,23 +113,22 @@ class FrameChecks:
 
     def neighbours(
         self, job_id: JobId, frame: int, by: Collection[WorkerId], *, others: bool = False
-    ) -> Neighbours:
+    ) -> rules.Neighbours:
         """Return the neighbours that these workers, or all `others`, have rendered."""
         job = self._jobs.get(job_id)
         if job is None:
-            return Neighbours((), ())
+            return rules.Neighbours((), ())
 
-        def neighbours(side: Iterator[int]) -> Sequence[FrameLook]:
+        def neighbours(side: Iterator[int]) -> Sequence[rules.FrameLook]:
             seen = (job.frames[one] for one in side)
             return [one.look for one in islice(filter(fits, seen), 2)]
 
         def fits(seen: SeenFrame) -> bool:
             return (seen.worker in by) is not others
 
-        return Neighbours(*map(neighbours, _sides(job, frame)))
+        return rules.Neighbours(*map(neighbours, _sides(job, frame)))
 
     def on_event(self, event: JobRemoved) -> None:
-        """Update from an event."""
         self._jobs.pop(event.job, None)
 
     async def _load(self, job_id: JobId) -> _JobFrames:
@@ -185,7 +176,7 @@ def _check(job: _JobFrames, frame: int) -> None:
     if frame in job.accepted:
         return
     seen = job.frames[frame]
-    fault = find_fault(seen.look, *_nearest(job, frame)) or find_fault(
+    fault = rules.find_fault(seen.look, *_nearest(job, frame)) or rules.find_fault(
         seen.look, *_independent(job, frame), _TOLERANCE
     )
     if not fault and _has_black_end(job, frame):
@@ -203,13 +194,13 @@ def _has_black_end(job: _JobFrames, frame: int) -> bool:
     tells the two apart.
     """
     seen = job.frames[frame]
-    if seen.worker is None or not is_black(seen.look):
+    if seen.worker is None or not rules.is_black(seen.look):
         return False
 
     def is_alike(one: int) -> bool:
         other = job.frames[one]
         is_confirmed = one in job.accepted
-        return not is_confirmed and other.worker == seen.worker and is_black(other.look)
+        return not is_confirmed and other.worker == seen.worker and rules.is_black(other.look)
 
     for outer in (0, 1):
         sides = _sides(job, frame)
@@ -218,7 +209,7 @@ def _has_black_end(job: _JobFrames, frame: int) -> bool:
             others = dropwhile(is_alike, islice(sides[1 - outer], _LONGEST_END))
             near = [job.frames[one] for one in islice(others, 2)]
             is_elsewhere = bool(near) and near[0].worker != seen.worker
-            if is_elsewhere and is_suddenly_black(seen.look, [one.look for one in near]):
+            if is_elsewhere and rules.is_suddenly_black(seen.look, [one.look for one in near]):
                 return True
     return False
 
@@ -231,28 +222,28 @@ def _sides(job: _JobFrames, frame: int) -> tuple[Iterator[int], Iterator[int]]:
     return (order[n] for n in range(at - 1, -1, -1)), (order[n] for n in range(after, len(order)))
 
 
-def _nearest(job: _JobFrames, frame: int) -> Neighbours:
+def _nearest(job: _JobFrames, frame: int) -> rules.Neighbours:
     """Return the neighbours; those of a black frame come before and after all black ones."""
-    is_dark = is_black(job.frames[frame].look)
+    is_dark = rules.is_black(job.frames[frame].look)
 
-    def neighbours(side: Iterator[int]) -> Sequence[FrameLook]:
+    def neighbours(side: Iterator[int]) -> Sequence[rules.FrameLook]:
         if is_dark:
-            side = dropwhile(lambda one: is_black(job.frames[one].look), side)
+            side = dropwhile(lambda one: rules.is_black(job.frames[one].look), side)
         else:
             side = takewhile(lambda one: abs(one - frame) <= _REACH * job.step, side)
         return [job.frames[one].look for one in islice(side, 2)]
 
-    return Neighbours(*map(neighbours, _sides(job, frame)))
+    return rules.Neighbours(*map(neighbours, _sides(job, frame)))
 
 
-def _independent(job: _JobFrames, frame: int) -> Neighbours:
+def _independent(job: _JobFrames, frame: int) -> rules.Neighbours:
     """Return near neighbours of other tasks and machines: what spoils one may spoil others, too."""
     seen = job.frames[frame]
 
-    def near_ones(side: Iterator[int]) -> Iterator[FrameLook]:
+    def near_ones(side: Iterator[int]) -> Iterator[rules.FrameLook]:
         for one in takewhile(lambda one: abs(one - frame) <= _FAR_REACH * job.step, side):
             other = job.frames[one]
             if other.task != seen.task and other.worker != seen.worker:
                 yield other.look
 
-    return Neighbours(*(list(islice(near_ones(side), 2)) for side in _sides(job, frame)))
+    return rules.Neighbours(*(list(islice(near_ones(side), 2)) for side in _sides(job, frame)))

@@ -19,15 +19,7 @@ from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.work.holds import Range
 from flamenco_p2p.manager.workers.availability import CapableWorkers
-from flamenco_p2p.rules.frames.image_slices import (
-    IMAGE_JOB_TYPE,
-    Pace,
-    add_range,
-    count_faster,
-    frame_of_slice,
-    patience_s,
-    range_size,
-)
+from flamenco_p2p.rules.frames import image_slices as rules
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.store.reads.history import Timeline
 
@@ -40,7 +32,7 @@ _SPEEDS_KEPT_S: Final = 60.0
 
 @dataclass
 class _Image:
-    paces: dict[WorkerId, Pace] = field(default_factory=dict)
+    paces: dict[WorkerId, rules.Pace] = field(default_factory=dict)
     ended_s: float = 0.0  # when the last range has ended
     wake_up: asyncio.TimerHandle | None = None
 
@@ -65,7 +57,7 @@ class Images(ManagerPart):
             if isinstance(one, Range) and one.task.job == job.id and one.worker in paces
         )
         waiting = self._holds.count_waiting(job)
-        return range_size(paces.get(new.worker), others, waiting=waiting, begun=begun)
+        return rules.range_size(paces.get(new.worker), others, waiting=waiting, begun=begun)
 
     def would_save_time(self, worker: WorkerId, job: Job) -> bool:
         """Return whether a job is done sooner if this worker gets a task of it now."""
@@ -77,7 +69,7 @@ class Images(ManagerPart):
             for other, pace in image.paces.items()
             if other != worker and self._goes_on(other, job.id, is_recent=since_s < PATIENCE_S)
         ]
-        wait_s = patience_s(image.paces.get(worker), others, left=job.tally.ready)
+        wait_s = rules.patience_s(image.paces.get(worker), others, left=job.tally.ready)
         if since_s >= wait_s + PATIENCE_S or not wait_s:
             return True
         if image.wake_up is not None:
@@ -93,14 +85,13 @@ class Images(ManagerPart):
         return is_recent and self._live_state.is_awake(worker_id)
 
     def on_event(self, event: TaskChanged | JobChanged | JobRemoved) -> None:
-        """Update from an event."""
         match event:
             case TaskChanged(key=key, status=TaskStatus.COMPLETED) if key.job in self._images:
                 image, now_s = self._images[key.job], clock.steady_s()
                 ranges = [one for one in self._holds.at(key) if isinstance(one, Range)]
                 if ranges and (last := ranges[-1]).slices and last.confirmed_s <= now_s:
                     pace, took_s = image.paces.get(last.worker), now_s - last.confirmed_s
-                    image.paces[last.worker] = add_range(pace, last.slices, took_s)
+                    image.paces[last.worker] = rules.add_range(pace, last.slices, took_s)
                     image.ended_s, last.slices = now_s, 0
             case JobChanged(job=job) if job.status in ENDED_STATUSES:
                 self._images.pop(job.id, None)
@@ -113,17 +104,17 @@ class Images(ManagerPart):
 
     async def waits_for_faster(self, worker: WorkerId, job: Job, key: TaskKey) -> bool:
         """Return whether a worker should leave a task to others for now."""
-        if job.spec.type != IMAGE_JOB_TYPE:
+        if job.spec.type != rules.IMAGE_JOB_TYPE:
             return False
         if clock.steady_s() - self._waiting_since.get(key, math.inf) >= PATIENCE_S:
             return False
         found = await self._reads.task(key)
-        if found is None or frame_of_slice(found[0].commands) is not None:
+        if found is None or rules.frame_of_slice(found[0].commands) is not None:
             return False
         task, _, failed_by = found
         there = await self._workers.available(job, task.type, task.commands)
         idle = [one for one in there - {*failed_by} if not self._holds.leases_of(one)]
-        faster = count_faster(worker, idle, await self._recent_speeds())
+        faster = rules.count_faster(worker, idle, await self._recent_speeds())
         if faster < max(1, job.tally.ready):
             return False
         # Only Blender knows whether a scene can be divided: if not, its slices make nothing.

@@ -92,7 +92,6 @@ class OneBlender(ManagerPart):
         return {one for one in self._live_state.availability if not renders(one, job)}
 
     async def _choose(self, job: Job) -> None:
-        """Choose the Blender of a job, if that is necessary and possible."""
         choice = next_choice(job, self._all_workers(), self._in_use(job))
         if choice is None:
             return

@@ -13,14 +13,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.events import (
-    Event,
-    JobChanged,
-    JobRemoved,
-    SettingsChanged,
-    TaskChanged,
-    TasksReady,
-)
+from flamenco_p2p.farm import events
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import TaskStatus
@@ -40,7 +33,7 @@ from flamenco_p2p.store.reads.history import QueueReads
 
 WINDOW = 1000
 MOST_REPEATED = 10
-"""So many tasks that a worker has failed are looked at when it asks for one."""
+"""How many of the tasks that a worker has failed are considered for a retry."""
 
 Freed = tuple[JobId, Sequence[int] | None]
 """Tasks of a job that may be free now; None: any of them."""
@@ -192,30 +185,34 @@ class ReadyTasks(ManagerPart):
     # --- events
 
     def on_event(
-        self, event: JobChanged | JobRemoved | TaskChanged | TasksReady | SettingsChanged
+        self,
+        event: events.JobChanged
+        | events.JobRemoved
+        | events.TaskChanged
+        | events.TasksReady
+        | events.SettingsChanged,
     ) -> None:
-        """Update from an event."""
         self._open_gates(event)
         match event:
-            case JobChanged(job=job, refresh_tasks=refresh):
+            case events.JobChanged(job=job, refresh_tasks=refresh):
                 self._update_job(job)
                 if refresh and (queue := self._queues.get(job.id)) is not None:
                     queue.clear_exclusions()
-            case JobRemoved(job=job_id):
+            case events.JobRemoved(job=job_id):
                 self._queues.pop(job_id, None)
-            case TaskChanged(key=key, status=status):
+            case events.TaskChanged(key=key, status=status):
                 if (queue := self._queues.get(key.job)) is not None:
                     queue.update_task(key.no, status)
-            case TasksReady(job=job_id, tasks=tasks) if job_id in self._queues:
+            case events.TasksReady(job=job_id, tasks=tasks) if job_id in self._queues:
                 for task_type, priority, no in tasks:
                     self._queues[job_id].add_ready(task_type, (-priority, no))
-            case SettingsChanged():  # variables may have other values
+            case events.SettingsChanged():  # variables may have other values
                 for queue in self._queues.values():
                     queue.clear_exclusions()
             case _:
                 pass
 
-    def _open_gates(self, event: Event) -> None:
+    def _open_gates(self, event: events.Event) -> None:
         for waiting, numbers in self._gates.on_event(event):
             if (queue := self._queues.get(waiting)) is not None:
                 queue.try_gates_again(numbers)
@@ -245,11 +242,6 @@ class Window:
         self._arrived_during_refill: list[QueuePosition] | None = None
         self.is_complete = False
 
-    @property
-    def is_empty(self) -> bool:
-        """Whether no task is loaded."""
-        return not self._heap
-
     def reaches(self, position: QueuePosition) -> bool:
         """Return whether the tasks up to a position have been loaded."""
         return self.is_complete or (self._loaded_to is not None and position <= self._loaded_to)
@@ -263,13 +255,11 @@ class Window:
             self.add(position)
 
     def add(self, position: QueuePosition) -> None:
-        """Add a task."""
         if position[1] not in self._members:
             self._members.add(position[1])
             heapq.heappush(self._heap, position)
 
     def pop(self) -> QueuePosition | None:
-        """Remove and return the first task."""
         if not self._heap:
             return None
         position = heapq.heappop(self._heap)
@@ -288,8 +278,10 @@ class Window:
     def __iter__(self) -> Iterator[QueuePosition]:
         return iter(self._heap)
 
+    def __len__(self) -> int:
+        return len(self._heap)
+
     async def refill(self, reads: FarmReads, job: JobId, task_type: str) -> None:
-        """Load the next page of tasks."""
         last = self._loaded_to
         after = None if last is None else (-last[0], last[1])
         self._arrived_during_refill = []
@@ -342,7 +334,6 @@ class Queue:
             self._unfit.setdefault(worker, set()).add(task.position[1])
 
     def add_ready(self, task_type: str, position: QueuePosition) -> None:
-        """Note that a task is ready."""
         self.clear_exclusions(position[1])
         self._unfit_types = {one for one in self._unfit_types if one[0] != task_type}
         self.windows[task_type].push(position)
@@ -422,7 +413,6 @@ class Queue:
         self._doubted[task_type] = unconfirmed
 
     def update_task(self, no: int, status: TaskStatus) -> None:
-        """Note that a task has another status."""
         if status not in (TaskStatus.SOFT_FAILED, TaskStatus.ACTIVE):
             self.clear_exclusions(no)
         if status is TaskStatus.COMPLETED:
@@ -452,7 +442,7 @@ class Queue:
         if self._may_pause:  # a batch would hurry past the approval
             return []
         window, taken = self.windows[task_type], list[Candidate]()
-        if window.is_empty and not window.is_complete:
+        if not window and not window.is_complete:
             await window.refill(self._reads, self.job.id, task_type)
         while not self._doubted and len(taken) < most and (position := self._pop(task_type)):
             taken.append(Candidate(self.job.id, task_type, position))
@@ -485,15 +475,14 @@ class Queue:
 
 
 class FrameGates(ManagerPart):
-    """The gates, read when a worker first asks for a task of their job."""
+    """The gates of jobs that follow others frame by frame, read when a worker first needs them."""
 
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
         self._gates: dict[JobId, dict[JobId, FrameGate]] = {}  # by the awaited job, and the other
-        self._missed: list[Event] | None = None  # while a gate is read
+        self._missed: list[events.Event] | None = None  # while a gate is read
 
     def reset(self) -> None:
-        """Forget all gates."""
         self._gates.clear()
 
     async def gates(self, job: Job) -> list[FrameGate] | None:
@@ -515,7 +504,7 @@ class FrameGates(ManagerPart):
         for event in missed:
             self.on_event(event)
 
-    def on_event(self, event: Event) -> list[Freed]:
+    def on_event(self, event: events.Event) -> list[Freed]:
         """Update from an event; return which tasks it may have freed."""
         if self._missed is not None:
             self._missed.append(event)
@@ -523,13 +512,15 @@ class FrameGates(ManagerPart):
             return []
         freed: list[Freed] = []
         match event:
-            case TaskChanged(key=key, status=status) if key.job in self._gates:
+            case events.TaskChanged(key=key, status=status) if key.job in self._gates:
                 for job, gate in self._gates[key.job].items():
                     if tasks := gate.update(key.no, is_done=status is TaskStatus.COMPLETED):
                         freed.append((job, tasks))
-            case JobChanged(job=job) if event.refresh_tasks or job.tally.done == job.tally.total:
+            case events.JobChanged(job=job) if (
+                event.refresh_tasks or job.tally.done == job.tally.total
+            ):
                 freed = self._forget(job.id)
-            case JobRemoved(job=job_id):
+            case events.JobRemoved(job=job_id):
                 freed = self._forget(job_id)
             case _:
                 pass

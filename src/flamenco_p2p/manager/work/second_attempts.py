@@ -34,14 +34,8 @@ from flamenco_p2p.manager.work.frame_checks import FrameChecks, Picture
 from flamenco_p2p.manager.work.holds import Extra, Hold, Range
 from flamenco_p2p.manager.work.updates import assignment_note, completion_of, files_of, message_of
 from flamenco_p2p.manager.workers.availability import CapableWorkers
+from flamenco_p2p.rules.frames import frame_faults as rules
 from flamenco_p2p.rules.frames.batches import LONGEST_BATCH_S
-from flamenco_p2p.rules.frames.frame_faults import (
-    BAD_FRAMES,
-    FALSE_ALARMS,
-    FALSE_ALARMS_WHILE_IDLE,
-    Choice,
-    choose_picture,
-)
 from flamenco_p2p.rules.jobs.estimates import (
     MIN_SUSPICIOUS_MS,
     is_slow,
@@ -144,8 +138,8 @@ class SecondAttempts(ManagerPart):
         for key, frame, seen in self._frame_checks.doubtful():
             if seen.worker is None and key.job not in self._live_state.jobs:
                 continue  # somebody has only looked at an old job
-            is_bad = self._bad_frames[key.job, seen.worker] >= BAD_FRAMES
-            patience = FALSE_ALARMS_WHILE_IDLE if is_idle else FALSE_ALARMS
+            is_bad = self._bad_frames[key.job, seen.worker] >= rules.BAD_FRAMES
+            patience = rules.FALSE_ALARMS_WHILE_IDLE if is_idle else rules.FALSE_ALARMS
             is_worthwhile = is_bad or self._false_alarms[key.job] < patience
             if is_worthwhile and worker != seen.worker:
                 wanted[key] = (*wanted.get(key, ()), frame)
@@ -225,15 +219,15 @@ class SecondAttempts(ManagerPart):
         """
         job, key = second.task.job, (second.task.job, second.first)
         choices = {frame: self._choose(second, frame) for frame in second.frames}
-        unknown = [frame for frame, choice in choices.items() if choice is Choice.UNKNOWN]
-        if unknown and self._bad_frames[key] >= BAD_FRAMES:
-            choices |= dict.fromkeys(unknown, Choice.SECOND)
-        wrong = [frame for frame, choice in choices.items() if choice is Choice.SECOND]
+        unknown = [frame for frame, choice in choices.items() if choice is rules.Choice.UNKNOWN]
+        if unknown and self._bad_frames[key] >= rules.BAD_FRAMES:
+            choices |= dict.fromkeys(unknown, rules.Choice.SECOND)
+        wrong = [frame for frame, choice in choices.items() if choice is rules.Choice.SECOND]
         if wrong:
             faults = await self._frame_checks.faults(job)
             why = ". ".join(f"Frame {one} was {faults.get(one, 'wrong')}" for one in wrong)
             self._bad_frames[key] += len(wrong)
-            if self._bad_frames[key] >= BAD_FRAMES and second.first is not None:
+            if self._bad_frames[key] >= rules.BAD_FRAMES and second.first is not None:
                 self._frame_checks.distrust(job, second.first)
             await self._use(second, why)
             return True
@@ -251,14 +245,14 @@ class SecondAttempts(ManagerPart):
         names = [workers[one].name for one in (second.first, second.worker) if one in workers]
         return f"rendered differently by {' and '.join(names)}"
 
-    def _choose(self, second: SecondAttempt, frame: int) -> Choice:
+    def _choose(self, second: SecondAttempt, frame: int) -> rules.Choice:
         job, checks = second.task.job, self._frame_checks
         before = checks.frame(job, frame)
         look = read_look(second.pictures.get(frame, b""))
         if before is None or look is None:
-            return Choice.FIRST
+            return rules.Choice.FIRST
         first = () if second.first is None else (second.first,)
-        return choose_picture(
+        return rules.choose_picture(
             before.look, look,
             by_others=checks.neighbours(job, frame, (*first, second.worker), others=True),
             by_first=checks.neighbours(job, frame, first),
@@ -270,7 +264,7 @@ class SecondAttempts(ManagerPart):
         job = await self._reads.job(second.task.job)
         if job is None:
             return
-        is_bad = self._bad_frames[second.task.job, second.first] >= BAD_FRAMES
+        is_bad = self._bad_frames[second.task.job, second.first] >= rules.BAD_FRAMES
         try:
             await self._proposer.propose(
                 UseSecondAttempt(
@@ -339,7 +333,6 @@ class SecondAttempts(ManagerPart):
         return slow
 
     def on_event(self, event: TaskChanged | JobChanged | JobRemoved) -> None:
-        """Update from an event: end attempts of canceled jobs, and at tasks that have ended."""
         for second in self._running():
             match event:
                 case TaskChanged(key=key, status=status):

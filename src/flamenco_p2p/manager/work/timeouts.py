@@ -17,15 +17,7 @@ from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.work.failures import Failures
 from flamenco_p2p.manager.work.holds import Hold
 from flamenco_p2p.manager.workers.availability import CapableWorkers
-from flamenco_p2p.rules.jobs.estimates import (
-    MIN_STALLED_MS,
-    MIN_SUSPICIOUS_MS,
-    run_time_limit,
-    silence_timeout,
-    stalled_reason,
-    suspicious_reason,
-    usual_step_ms,
-)
+from flamenco_p2p.rules.jobs import estimates
 from flamenco_p2p.wire.machines import RunningTask
 
 log = logging.getLogger(__name__)
@@ -41,13 +33,12 @@ class TaskTimeouts(ManagerPart):
     _stalls_checked_ms: int = 0
 
     async def check(self, now_ms: int) -> None:
-        """Do one round."""
         limits = self._settings.now
         for lease in self._running_leases():
             silent_ms, ran_ms = now_ms - lease.last_report_ms, now_ms - lease.started_ms
             if why := (
-                silence_timeout(silent_ms=silent_ms, limit_ms=limits.task_timeout_ms)
-                or run_time_limit(ran_ms=ran_ms, limit_ms=limits.run_limit_ms)
+                estimates.silence_timeout(silent_ms=silent_ms, limit_ms=limits.task_timeout_ms)
+                or estimates.run_time_limit(ran_ms=ran_ms, limit_ms=limits.run_limit_ms)
             ):
                 await self._time_out(lease, why)
         if limits.freeze_factor and abs(now_ms - self._stalls_checked_ms) > STALL_CHECK_INTERVAL_MS:
@@ -63,11 +54,13 @@ class TaskTimeouts(ManagerPart):
         absent = self._live_state.absent
         leases = [one for one in self._running_leases() if one.worker not in absent]
         long_running = [
-            lease.task for lease in leases if now_ms - lease.started_ms >= MIN_SUSPICIOUS_MS
+            lease.task
+            for lease in leases
+            if now_ms - lease.started_ms >= estimates.MIN_SUSPICIOUS_MS
         ]
         types = await self._history.task_types(long_running)
         usual_ms = {
-            (job_id, type_): usual_step_ms(await self._history.task_durations(job, type_))
+            (job_id, type_): estimates.usual_step_ms(await self._history.task_durations(job, type_))
             for job_id, type_ in {(task.job, type_) for task, type_ in types.items()}
             if (job := self._live_state.jobs.get(job_id)) is not None
         }
@@ -94,20 +87,20 @@ class TaskTimeouts(ManagerPart):
             ran_s=ran_ms / 1000,
             silent_s=silent_ms / 1000,
             usual_s=usual_ms / 1000,
-            stuck=suspicious_reason(
+            stuck=estimates.suspicious_reason(
                 steps_done=lease.steps_done, ran_ms=ran_ms, silent_ms=silent_ms, usual_ms=usual_ms
             ),
         )
 
     async def _end_stalled(self, now_ms: int) -> None:
         for lease in self._running_leases():
-            if now_ms - lease.last_progress_ms < MIN_STALLED_MS:
+            if now_ms - lease.last_progress_ms < estimates.MIN_STALLED_MS:
                 continue  # it cannot have stalled yet
             found = await self._reads.task(lease.task)
             durations = (
                 [] if found is None else await self._history.task_durations(found[1], found[0].type)
             )
-            why = stalled_reason(
+            why = estimates.stalled_reason(
                 silent_ms=now_ms - lease.last_progress_ms,  # it may have progressed meanwhile
                 steps_done=lease.steps_done,
                 steps_total=lease.steps_total,

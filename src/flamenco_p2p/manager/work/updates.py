@@ -16,19 +16,13 @@ from typing import NamedTuple
 from msgspec import UNSET
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm import job_decisions
 from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.events import TaskChanged, TaskLeaseChanged
 from flamenco_p2p.farm.files import OutputFile, ReturnCause, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId, parse_id
-from flamenco_p2p.farm.job_decisions import (
-    AddDeviceNeed,
-    CompleteTask,
-    CompleteWithResults,
-    HandBackTasks,
-    RecordResults,
-)
 from flamenco_p2p.farm.jobs import Task
 from flamenco_p2p.farm.levels import BATCHES, DEVICE_NEEDS, TASK_TIMES
 from flamenco_p2p.farm.statuses import TaskStatus
@@ -156,14 +150,18 @@ class TaskUpdates(ManagerPart):
             await self._complete(attempt, skipped)
         else:
             activity = activity or "Handed back by its machine"
-            decision = HandBackTasks(worker=worker, attempt=attempt.id, activity=activity)
+            decision = job_decisions.HandBackTasks(
+                worker=worker, attempt=attempt.id, activity=activity
+            )
             await self._proposer.propose(decision, request=request)
 
     async def _record_results(self, attempt: _Attempt, update: TaskUpdate) -> None:
         worker, (job, no), id_, _ = attempt
         if update.files and id_ is not None:
             await self._proposer.propose(
-                RecordResults(job=job, task=no, worker=worker, attempt=id_, files=files_of(update))
+                job_decisions.RecordResults(
+                    job=job, task=no, worker=worker, attempt=id_, files=files_of(update)
+                )
             )
 
     async def _complete(self, attempt: _Attempt, update: TaskUpdate) -> None:
@@ -172,7 +170,7 @@ class TaskUpdates(ManagerPart):
         if (update.files or update.batch) and id_ is not None and level >= BATCHES:
             others = {one.task: _task_result(one) for one in update.batch if one.task != no}
             await self._proposer.propose(
-                CompleteWithResults(
+                job_decisions.CompleteWithResults(
                     job=job, task=no, worker=worker, attempt=id_, activity=message_of(update),
                     files=files_of(update), batch=tuple(others.values()),
                     completion=completion_of(update), reserved_epoch=epoch or UNSET,
@@ -183,7 +181,7 @@ class TaskUpdates(ManagerPart):
         # Older members find the memory only in messages without times.
         activity = message_of(update) if level >= TASK_TIMES else update.activity or ""
         await self._proposer.propose(
-            CompleteTask(
+            job_decisions.CompleteTask(
                 job=job, task=no, worker=worker, attempt=id_, activity=activity,
                 outputs=update.outputs, completion=completion_of(update),
             )
@@ -208,7 +206,7 @@ class TaskUpdates(ManagerPart):
             and (await find_task(self._reads, key))[0].type == BLENDER_TASK_TYPE
         ):
             need = DeviceNeed(memory_over_mib=too_small)
-            await self._proposer.propose(AddDeviceNeed(job=key.job, device=need))
+            await self._proposer.propose(job_decisions.AddDeviceNeed(job=key.job, device=need))
 
     async def _is_impossible_preview(self, worker: WorkerId, key: TaskKey) -> bool:
         """Return whether a job would wait forever for a video that nobody requested."""

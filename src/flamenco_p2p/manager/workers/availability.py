@@ -1,4 +1,4 @@
-"""Which workers can take tasks: by their machines' use, their failures and abilities."""
+"""Which workers can take tasks: by their abilities, machines' use, failures and access to files."""
 
 from __future__ import annotations
 
@@ -139,7 +139,6 @@ class WorkerAvailability(ManagerPart):
         self._submitters = set(map(submitter_name, await self._reads.submitters()))
 
     def on_event(self, event: JobChanged | WorkerChanged) -> None:
-        """Update from an event."""
         if isinstance(event, JobChanged):
             self._submitters.add(submitter_name(event.job.spec.submitter))
         else:
@@ -156,7 +155,7 @@ class WorkerAvailability(ManagerPart):
             self._live_state.availability[worker.id] = structs.replace(present, trouble="")
 
     def set_reason(self, worker: WorkerId, reason: str) -> None:
-        """Say something else about a worker than it did itself."""
+        """Replace the reason that a worker has reported."""
         before = self._live_state.availability_of(worker)
         self._update(worker, structs.replace(before, reason=reason), clock.now_ms())
 
@@ -224,7 +223,6 @@ class Probation(ManagerPart):
         self._checked_ms = 0
 
     def on_event(self, event: JobChanged | WorkerChanged) -> None:
-        """Update from an event."""
         match event:
             case JobChanged(refresh_tasks=True):
                 self._streaks.clear()  # a person may have requeued its tasks, or unblocked workers
@@ -257,12 +255,10 @@ class Probation(ManagerPart):
         self._availability.show(worker, trouble=streak.sentence)
 
     async def record_failure(self, worker: WorkerId) -> None:
-        """Note that a worker has failed a task."""
         self._restarted.discard(worker)
         await self.update(worker)
 
     def record_success(self, worker: WorkerId) -> None:
-        """Note that a worker has completed a task."""
         self._restarted.discard(worker)
         if self._streaks.get(worker) != NO_STREAK:
             self._streaks[worker] = NO_STREAK
@@ -310,7 +306,6 @@ class FileAvailability(ManagerPart):
             self._locations.setdefault(job, set()).update({node} if how else ())
 
     def on_event(self, event: FileLocationChanged | JobRemoved) -> None:
-        """Update from an event."""
         match event:
             case FileLocationChanged(job=job, node=node, how=ReplicaState.GONE):
                 self._locations.setdefault(job, set()).discard(node)
@@ -353,7 +348,6 @@ class FileAvailability(ManagerPart):
                 self._down_s.setdefault(node, now_s)
 
     def reset_timeouts(self) -> None:
-        """Restart all timeouts."""
         self._down_s.clear()
         self._up_s.clear()
         self._declined.clear()
@@ -376,7 +370,6 @@ class FileAvailability(ManagerPart):
     # --- queries
 
     def any_up(self, nodes: Collection[NodeId]) -> bool:
-        """Return whether one of these nodes is up."""
         return not self._up.isdisjoint(nodes)
 
     def all_down_for(self, nodes: Collection[NodeId], for_s: float, now_s: float) -> bool:
@@ -385,7 +378,6 @@ class FileAvailability(ManagerPart):
         return all(now_s - self._down_s.get(node, now_s) >= for_s for node in nodes)
 
     def is_up_for(self, node: NodeId, for_s: float, now_s: float) -> bool:
-        """Return whether a node has been up for so long."""
         return now_s - self._up_s.get(node, now_s) >= for_s
 
     def can_access_files(self, job: Job, worker: Worker) -> bool:

@@ -8,15 +8,8 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 
+from flamenco_p2p.farm import decisions
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.decisions import (
-    FORGOTTEN,
-    AdmitNode,
-    RemoveWorker,
-    SetSleepSchedule,
-    SetWorkerTags,
-    is_removed,
-)
 from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.ids import NodeId, RequestId, WorkerId, format_id
 from flamenco_p2p.farm.statuses import WorkerStatus
@@ -30,8 +23,6 @@ TEMPORARY_SILENCE_MS = 600_000  # until then it may only be cut off, and still b
 
 
 class Machines(ManagerPart):
-    """Forgets machines, and lets new ones take the place of old ones."""
-
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
         self._settled: dict[NodeId | None, NodeId] = {}  # removed nodes whose copies are on
@@ -86,7 +77,7 @@ class Machines(ManagerPart):
         return [
             NodeView(id=node, name=name)
             for node, name, key in known
-            if access.locks and not is_removed(key) and key not in keys
+            if access.locks and not decisions.is_removed(key) and key not in keys
         ]
 
     async def require_no_results(self, node: NodeId, *, has_successor: bool = False) -> None:
@@ -112,7 +103,7 @@ class Machines(ManagerPart):
         Its machine is forgotten, too, if that is off and nobody needs it.
         """
         worker = self._live_state.workers.get(worker_id)
-        await self._proposer.propose(RemoveWorker(worker=worker_id), request=request)
+        await self._proposer.propose(decisions.RemoveWorker(worker=worker_id), request=request)
         if worker is not None and worker.node is not None:
             with suppress(Conflict, Unknown):
                 await self.forget(worker.node)
@@ -120,8 +111,10 @@ class Machines(ManagerPart):
     async def _forget(self, node: NodeView) -> None:
         """Remove a machine. Its workers go first: if that is interrupted, the next try finds it."""
         for worker in self._workers_of(node.id):
-            await self._proposer.propose(RemoveWorker(worker=worker.id))
-        await self._proposer.propose(AdmitNode(node=node.id, name=node.name, public_key=FORGOTTEN))
+            await self._proposer.propose(decisions.RemoveWorker(worker=worker.id))
+        await self._proposer.propose(
+            decisions.AdmitNode(node=node.id, name=node.name, public_key=decisions.FORGOTTEN)
+        )
 
     def _workers_of(self, node: NodeId) -> list[Worker]:
         return [one for one in self._live_state.workers.values() if one.node == node]
@@ -140,7 +133,9 @@ class Machines(ManagerPart):
         ]
         if gone:
             connected = {one.id for one in self._nodes() if one.online}
-            removals = (RemoveWorker(worker=one.id) for one in gone if one.node not in connected)
+            removals = (
+                decisions.RemoveWorker(worker=one.id) for one in gone if one.node not in connected
+            )
             await asyncio.gather(*map(self._proposer.propose, removals))
 
     async def check(self) -> None:
@@ -169,7 +164,7 @@ class Machines(ManagerPart):
             one.id for one in workers if one.status is WorkerStatus.NEW and one.name in names
         }
         for worker in before & self._doubles:
-            await self._proposer.propose(RemoveWorker(worker=worker))
+            await self._proposer.propose(decisions.RemoveWorker(worker=worker))
 
     async def _name_successors(self) -> None:
         """Let a machine with a removed one's data folder take over its jobs and deliveries."""
@@ -180,9 +175,9 @@ class Machines(ManagerPart):
             return
         _, known, _ = await self._reads.identity()
         for node, name, key in known:
-            if key == FORGOTTEN and node in copies:
+            if key == decisions.FORGOTTEN and node in copies:
                 await self._proposer.propose(
-                    AdmitNode(node=node, name=name, public_key=copies[node])
+                    decisions.AdmitNode(node=node, name=name, public_key=copies[node])
                 )
         self._settled = copies
 
@@ -201,6 +196,8 @@ class Machines(ManagerPart):
         old, new = before[0], now[0]
         if old.tags and not new.tags:
             tags = tuple(sorted(old.tags))
-            await self._proposer.propose(SetWorkerTags(worker=new.id, tags=tags))
+            await self._proposer.propose(decisions.SetWorkerTags(worker=new.id, tags=tags))
         if old.sleep is not None and new.sleep is None:
-            await self._proposer.propose(SetSleepSchedule(worker=new.id, schedule=old.sleep))
+            await self._proposer.propose(
+                decisions.SetSleepSchedule(worker=new.id, schedule=old.sleep)
+            )

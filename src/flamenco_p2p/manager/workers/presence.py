@@ -12,19 +12,13 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm import events
 from flamenco_p2p.farm.cluster import Contact
-from flamenco_p2p.farm.events import (
-    AvailabilityChanged,
-    JobRemoved,
-    TaskLeaseChanged,
-    ThumbnailStored,
-    WorkerChanged,
-)
 from flamenco_p2p.farm.ids import NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import InactivePeriod
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Absence
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
 from flamenco_p2p.rules.workers.presence import absence_of
 
@@ -32,16 +26,16 @@ log = logging.getLogger(__name__)
 
 LOOK_INTERVAL_S: Final = 1.0
 
+MAX_ENTRIES: Final = 400  # in the history of each worker
+AWAY: Final = frozenset({WorkerStatus.OFFLINE, WorkerStatus.ERROR})
+
 
 class PresenceWatch(ManagerPart):
     """Runs on every node; only this part changes `LiveState.absent`."""
 
-    def __init__(self, context: ManagerContext) -> None:
-        super().__init__(context)
-        self._is_told = False
+    _is_told = False
 
     async def run(self) -> None:
-        """Look every second until cancelled."""
         while True:
             began_s = clock.steady_s()
             await clock.aligned_sleep(LOOK_INTERVAL_S)
@@ -77,7 +71,7 @@ class PresenceWatch(ManagerPart):
         if absent is not None:
             self._show(absent)
 
-    def on_event(self, event: WorkerChanged) -> None:
+    def on_event(self, event: events.WorkerChanged) -> None:
         """Count a worker that signs on as present at once."""
         state, worker = self._live_state, event.worker
         if worker.status is WorkerStatus.STARTING:
@@ -86,60 +80,51 @@ class PresenceWatch(ManagerPart):
     def _show(self, absent: Mapping[WorkerId, Absence]) -> None:
         before, self._live_state.absent = self._live_state.absent, absent
         if changed := [id_ for id_ in {*before, *absent} if before.get(id_) != absent.get(id_)]:
-            self._bus.publish([AvailabilityChanged(worker=id_) for id_ in changed])
+            self._bus.publish([events.AvailabilityChanged(worker=id_) for id_ in changed])
         if before.keys() != absent.keys():
             self._wake_ups.wake(WORK_AVAILABLE)
 
 
-# --- When workers slept or were away, and their newest pictures, since this node started.
-# For people to look at; no table stores it and no decision depends on it.
-
-MAX_ENTRIES: Final = 400
-"""Per worker."""
-
-AWAY: Final = frozenset({WorkerStatus.OFFLINE, WorkerStatus.ERROR})
-
-
 class StatusEntry(NamedTuple):
-    """A worker's status, and since when it has had it."""
-
     since_ms: int
     status: WorkerStatus
 
 
 class WorkerHistory:
-    """Records the statuses of workers. `pictures`: the newest of each."""
+    """The statuses and the newest picture of each worker since this node started; for display."""
 
     def __init__(self, live_state: LiveState) -> None:
         self._live_state = live_state
         self._entries: dict[WorkerId, deque[StatusEntry]] = {}
         self._last_tasks: dict[WorkerId, TaskKey] = {}
-        self.pictures: dict[WorkerId, ThumbnailStored] = {}
+        self.pictures: dict[WorkerId, events.ThumbnailStored] = {}
 
     def load(self) -> None:
-        """Record the present status of all workers."""
         for worker in self._live_state.workers.values():
             self._add_entry(worker.id, worker.status)
         for lease in self._live_state.holds.leases.values():
             self._last_tasks[lease.worker] = lease.task
 
     def on_event(
-        self, event: WorkerChanged | TaskLeaseChanged | ThumbnailStored | JobRemoved
+        self,
+        event: events.WorkerChanged
+        | events.TaskLeaseChanged
+        | events.ThumbnailStored
+        | events.JobRemoved,
     ) -> None:
-        """Update from an event."""
         match event:
-            case WorkerChanged(worker=worker) if worker.deleted_ms is not None:
+            case events.WorkerChanged(worker=worker) if worker.deleted_ms is not None:
                 for records in (self._entries, self._last_tasks, self.pictures):
                     records.pop(worker.id, None)
-            case WorkerChanged(worker=worker):
+            case events.WorkerChanged(worker=worker):
                 self._add_entry(worker.id, worker.status)
-            case TaskLeaseChanged(worker=worker_id, task=task, attempt=attempt) if attempt:
+            case events.TaskLeaseChanged(worker=worker_id, task=task, attempt=attempt) if attempt:
                 self._last_tasks[worker_id] = task  # also after its end: pictures may come late
-            case ThumbnailStored(key=task):
+            case events.ThumbnailStored(key=task):
                 for worker_id, last in self._last_tasks.items():
                     if last == task:
                         self.pictures[worker_id] = event
-            case JobRemoved(job=job):
+            case events.JobRemoved(job=job):
                 self.pictures = {
                     id_: picture for id_, picture in self.pictures.items() if picture.key.job != job
                 }

@@ -1,4 +1,4 @@
-"""Workers register, sign on, report their status, and sign off or fall silent."""
+"""Workers register, sign on and off, or fall silent; people set their status, tags and schedule."""
 
 from __future__ import annotations
 
@@ -6,19 +6,10 @@ import hashlib
 import hmac
 import logging
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.decisions import (
-    RegisterWorker,
-    RemoveTag,
-    RequestWorkerStatus,
-    SaveTag,
-    SetSleepSchedule,
-    SetWorkerStatus,
-    SetWorkerTags,
-    SignOffWorker,
-    SignOnWorker,
-)
+from flamenco_p2p.farm import decisions
 from flamenco_p2p.farm.errors import Conflict, NotAllowed, Outdated, Unfitting, Unknown
 from flamenco_p2p.farm.ids import RequestId, TagId, WorkerId, parse_id
 from flamenco_p2p.farm.statuses import WorkerStatus
@@ -26,7 +17,10 @@ from flamenco_p2p.farm.workers import SleepSchedule, StatusRequest, Tag, Worker
 from flamenco_p2p.features.migration.manager import ImportedWorkers
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.request_ids import derive_request_id
-from flamenco_p2p.manager.workers.sleep_scheduler import SHUTDOWN_STATUSES, SleepScheduler
+from flamenco_p2p.manager.workers.sleep_scheduler import (
+    SleepScheduler,
+    is_shutting_down,
+)
 from flamenco_p2p.rules.workers.worker_status import can_be_requested, status_at_sign_on
 
 log = logging.getLogger(__name__)
@@ -53,31 +47,23 @@ class WorkerSessions(ManagerPart):
 
     async def fail_silent_workers(self, now_ms: int) -> None:
         """Take their tasks from workers that have not reported for too long."""
-        if self._settings.now.worker_timeout_ms == 0:
+        if not (timeout_ms := self._settings.now.worker_timeout_ms):
             return
         for worker in list(self._live_state.workers.values()):
-            seen_ms = self._live_state.seen_ms.get(worker.id, now_ms)
-            if (
-                worker.status in TIMEOUT_EXEMPT_STATUSES
-                or now_ms - seen_ms < self._settings.now.worker_timeout_ms
-            ):
+            silent_ms = now_ms - self._live_state.seen_ms.get(worker.id, now_ms)
+            if worker.status in TIMEOUT_EXEMPT_STATUSES or silent_ms < timeout_ms:
                 continue
             log.warning("worker %s has not reported for too long", worker.name)
             await self._proposer.propose(
-                SetWorkerStatus(
+                decisions.SetWorkerStatus(
                     worker=worker.id,
                     status=WorkerStatus.ERROR,
                     activity="Its machine stopped reporting",  # shown with the task that it loses
                 )
             )
             # Members of version 0.1.0 have dropped the status that was requested of the worker.
-            requested, worker_now = worker.requested, self._live_state.workers.get(worker.id)
-            if (
-                requested is not None
-                and requested.status not in SHUTDOWN_STATUSES
-                and worker_now is not None
-                and not worker_now.requested
-            ):
+            requested, after = worker.requested, self._live_state.workers.get(worker.id)
+            if requested and not is_shutting_down(worker) and after and not after.requested:
                 await self._sleep_scheduler.request_status(worker.id, requested)
 
     def authenticate(self, name: str, password: str) -> WorkerId:
@@ -106,7 +92,7 @@ class WorkerSessions(ManagerPart):
         """Register a worker. Its id is that of the request, so a repeated one adds no second."""
         worker = WorkerId(request)
         await self._proposer.propose(
-            RegisterWorker(
+            decisions.RegisterWorker(
                 worker=worker, name=name, secret_digest=secret_digest(worker, secret),
                 platform=platform, address=address, task_types=task_types,
             ),
@@ -115,7 +101,7 @@ class WorkerSessions(ManagerPart):
         self._live_state.mark_seen(worker, clock.now_ms())
         return self._live_state.worker(worker)
 
-    async def sign_on(self, decision: SignOnWorker, request: RequestId) -> WorkerStatus:
+    async def sign_on(self, decision: decisions.SignOnWorker, request: RequestId) -> WorkerStatus:
         """Sign a worker on; return the status that it must take.
 
         Raises `NotAllowed` if its folder was copied from a machine that is in the farm, too.
@@ -141,17 +127,19 @@ class WorkerSessions(ManagerPart):
     async def record_status(
         self, worker: WorkerId, status: WorkerStatus, request: RequestId
     ) -> None:
-        """Record the status that a worker reports."""
         activity = f"Its machine changed to “{status}”"
         await self._record(
-            SetWorkerStatus(worker=worker, status=status, activity=activity), request
+            decisions.SetWorkerStatus(worker=worker, status=status, activity=activity), request
         )
 
     async def sign_off(self, worker: WorkerId, request: RequestId) -> None:
-        """Sign a worker off."""
-        await self._record(SignOffWorker(worker=worker, activity="Its machine signed off"), request)
+        await self._record(
+            decisions.SignOffWorker(worker=worker, activity="Its machine signed off"), request
+        )
 
-    async def _record(self, report: SetWorkerStatus | SignOffWorker, request: RequestId) -> None:
+    async def _record(
+        self, report: decisions.SetWorkerStatus | decisions.SignOffWorker, request: RequestId
+    ) -> None:
         worker, now_ms = report.worker, clock.now_ms()
         self._live_state.mark_seen(worker, now_ms)
         missed = await self._sleep_scheduler.missed_request(self._live_state.worker(worker), now_ms)
@@ -175,21 +163,17 @@ class WorkerSessions(ManagerPart):
                 if known.status is WorkerStatus.ERROR:
                     # It was marked as silent, but it is here; nothing else would ever wake it.
                     await self._proposer.propose(
-                        SetWorkerStatus(worker=worker, status=WorkerStatus.ASLEEP)
+                        decisions.SetWorkerStatus(worker=worker, status=WorkerStatus.ASLEEP)
                     )
                 if not await waiter.wait_until(deadline):
                     return None
 
 
-# --- What people can do with workers: request a status, set tags and sleep schedules, delete them.
-
-
+@dataclass(eq=False)
 class WorkerAdministration(ManagerPart):
-    """Carries out requests about workers and tags."""
+    """Handles people's requests about workers and tags."""
 
-    def __init__(self, context: ManagerContext, sleep_scheduler: SleepScheduler) -> None:
-        super().__init__(context)
-        self._sleep_scheduler = sleep_scheduler
+    _sleep_scheduler: SleepScheduler
 
     def worker(self, worker_id: WorkerId) -> Worker:
         """Return a worker. Raises `Unknown`."""
@@ -198,20 +182,20 @@ class WorkerAdministration(ManagerPart):
         return worker
 
     async def request_status(
-        self, worker_id: WorkerId, status_request: StatusRequest, request: RequestId
+        self, worker_id: WorkerId, wanted: StatusRequest, request: RequestId
     ) -> None:
         """Request a status of a worker.
 
         Raises `Unknown`, `Outdated` if it cannot restart, and `Unfitting` if no worker can be that.
         """
         worker = self.worker(worker_id)
-        if not can_be_requested(worker.status, status_request.status):
+        if not can_be_requested(worker.status, wanted.status):
             raise Unfitting(
-                f"A machine cannot be set to “{status_request.status}”.",
+                f"A machine cannot be set to “{wanted.status}”.",
                 remedy="Choose awake, asleep, offline or restart.",
             )
-        decision = RequestWorkerStatus(
-            worker=worker_id, status=status_request.status, is_lazy=status_request.is_lazy
+        decision = decisions.RequestWorkerStatus(
+            worker=worker_id, status=wanted.status, is_lazy=wanted.is_lazy
         )
         try:
             await self._proposer.propose(decision, request=request)
@@ -223,7 +207,7 @@ class WorkerAdministration(ManagerPart):
     ) -> None:
         """Replace the tags of a worker. Raises `Unknown`."""
         await self._proposer.propose(
-            SetWorkerTags(worker=worker_id, tags=tuple(tags)), request=request
+            decisions.SetWorkerTags(worker=worker_id, tags=tuple(tags)), request=request
         )
 
     async def set_schedule(
@@ -234,18 +218,19 @@ class WorkerAdministration(ManagerPart):
         Switching a schedule off wakes the worker that sleeps by it; nothing else would.
         """
         worker = self.worker(worker_id)
-        if schedule.time_zone:
-            await self._sleep_scheduler.find_zone(schedule.time_zone)
+        await self._sleep_scheduler.find_zone(schedule.time_zone)
         if not schedule.is_active and await self._sleep_scheduler.is_kept_asleep(
             worker, clock.now_ms()
         ):
             # First, so that a retry still finds the schedule active.
             await self._proposer.propose(
-                RequestWorkerStatus(worker=worker_id, status=WorkerStatus.AWAKE, is_lazy=False),
+                decisions.RequestWorkerStatus(
+                    worker=worker_id, status=WorkerStatus.AWAKE, is_lazy=False
+                ),
                 request=derive_request_id(request),
             )
         await self._proposer.propose(
-            SetSleepSchedule(worker=worker_id, schedule=schedule), request=request
+            decisions.SetSleepSchedule(worker=worker_id, schedule=schedule), request=request
         )
         await self._sleep_scheduler.apply_schedule(worker_id, clock.now_ms())
 
@@ -276,9 +261,10 @@ class WorkerAdministration(ManagerPart):
 
     async def _save_tag(self, tag: Tag, request: RequestId) -> None:
         await self._proposer.propose(
-            SaveTag(tag=tag.id, name=tag.name, description=tag.description), request=request
+            decisions.SaveTag(tag=tag.id, name=tag.name, description=tag.description),
+            request=request,
         )
 
     async def remove_tag(self, tag_id: TagId, request: RequestId) -> None:
         """Delete a tag. Raises `Unknown`."""
-        await self._proposer.propose(RemoveTag(tag=tag_id), request=request)
+        await self._proposer.propose(decisions.RemoveTag(tag=tag_id), request=request)

@@ -32,18 +32,7 @@ from flamenco_p2p.manager.workers.availability import (
     CapableWorkers,
 )
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, job_sort_key
-from flamenco_p2p.rules.workers.sleep import (
-    REST_S,
-    ReadyWork,
-    SchedulePeriod,
-    WakeCalls,
-    describe_current_period,
-    describe_schedule,
-    find_zone,
-    may_be_woken,
-    period_at,
-    workers_to_wake,
-)
+from flamenco_p2p.rules.workers import sleep as rules
 
 log = logging.getLogger(__name__)
 
@@ -64,7 +53,7 @@ class SleepScheduler(ManagerPart):
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
         self._zones: dict[str, tzinfo] = {}
-        self._periods: dict[WorkerId, tuple[SleepSchedule, SchedulePeriod]] = {}
+        self._periods: dict[WorkerId, tuple[SleepSchedule, rules.SchedulePeriod]] = {}
 
     async def scheduled_status(self, worker: Worker, now_ms: int) -> WorkerStatus:
         """Return the status of a worker by its schedule, if people request nothing else."""
@@ -93,7 +82,6 @@ class SleepScheduler(ManagerPart):
         return None if done else StatusRequest(status=wanted, is_lazy=is_lazy)
 
     async def apply_all_schedules(self, now_ms: int) -> None:
-        """Request what the schedules of all workers want now."""
         for worker_id in list(self._live_state.workers):
             try:
                 await self.apply_schedule(worker_id, now_ms)
@@ -103,7 +91,7 @@ class SleepScheduler(ManagerPart):
     async def apply_schedule(self, worker_id: WorkerId, now_ms: int) -> None:
         """Request what the schedule of a worker wants now."""
         worker = self._live_state.workers.get(worker_id)
-        if worker is None or worker.status is WorkerStatus.ERROR or _is_shutting_down(worker):
+        if worker is None or worker.status is WorkerStatus.ERROR or is_shutting_down(worker):
             return  # it gets the request when it is back
         missed = await self.missed_request(worker, now_ms)
         if missed is None or (worker.requested is not None and worker.status is missed.status):
@@ -111,28 +99,19 @@ class SleepScheduler(ManagerPart):
         await self.request_status(worker.id, missed)
 
     async def repeat_missed_request(
-        self, worker_id: WorkerId, status_request: StatusRequest | None
+        self, worker_id: WorkerId, wanted: StatusRequest | None
     ) -> None:
         """Request what the schedule had missed before a worker reported or signed off.
 
         The report marks an earlier request as fulfilled now, which would hide the boundary.
         """
         worker = self._live_state.workers.get(worker_id)
-        if (
-            status_request is None
-            or worker is None
-            or worker.status is status_request.status
-            or _is_shutting_down(worker)
-        ):
-            return
-        await self.request_status(worker_id, status_request)
+        if wanted and worker and worker.status != wanted.status and not is_shutting_down(worker):
+            await self.request_status(worker_id, wanted)
 
-    async def request_status(self, worker_id: WorkerId, status_request: StatusRequest) -> None:
-        """Request a status of a worker."""
+    async def request_status(self, worker_id: WorkerId, wanted: StatusRequest) -> None:
         await self._proposer.propose(
-            RequestWorkerStatus(
-                worker=worker_id, status=status_request.status, is_lazy=status_request.is_lazy
-            )
+            RequestWorkerStatus(worker=worker_id, status=wanted.status, is_lazy=wanted.is_lazy)
         )
 
     async def wake_times(self, workers: Iterable[Worker], now_ms: int) -> dict[WorkerId, int]:
@@ -167,18 +146,17 @@ class SleepScheduler(ManagerPart):
                     nights.append(night)
                 begin_ms = end_ms
                 zone = await self._zone(worker.sleep.time_zone)
-                period = period_at(worker.sleep, zone, period.until)
+                period = rules.period_at(worker.sleep, zone, period.until)
         return nights
 
     async def preview(self, schedule: SleepSchedule, now_ms: int) -> tuple[str, str]:
         """Return texts: what a schedule means, and what it wants now. Raises `Refused`."""
-        name = schedule.time_zone
-        zone = await self.find_zone(name) if name else clock.LOCAL_ZONE
-        return describe_schedule(schedule), describe_current_period(
+        zone = await self.find_zone(schedule.time_zone)
+        return rules.describe_schedule(schedule), rules.describe_current_period(
             schedule, zone, clock.utc_datetime(now_ms)
         )
 
-    async def _current_period(self, worker: Worker, now_ms: int) -> SchedulePeriod | None:
+    async def _current_period(self, worker: Worker, now_ms: int) -> rules.SchedulePeriod | None:
         """Return the present period of an active schedule, from a cache if possible."""
         schedule = worker.sleep
         if schedule is None or not schedule.is_active:
@@ -186,25 +164,27 @@ class SleepScheduler(ManagerPart):
         instant = clock.utc_datetime(now_ms)
         known, period = self._periods.get(worker.id, (None, None))
         if known != schedule or period is None or not period.since <= instant < period.until:
-            period = period_at(schedule, await self._zone(schedule.time_zone), instant)
+            period = rules.period_at(schedule, await self._zone(schedule.time_zone), instant)
             self._periods[worker.id] = schedule, period
         return period
 
     async def _zone(self, name: str) -> tzinfo:
         try:
-            return await self.find_zone(name) if name else clock.LOCAL_ZONE
+            return await self.find_zone(name)
         except Refused:
             log.warning("this machine does not know the time zone %s and uses its own", name)
             return clock.LOCAL_ZONE
 
     async def find_zone(self, name: str) -> tzinfo:
         """Return a time zone; it is read from disk once. Raises `Refused` if there is none."""
+        if not name:
+            return clock.LOCAL_ZONE
         if name not in self._zones:
-            self._zones[name] = await asyncio.to_thread(find_zone, name)
+            self._zones[name] = await asyncio.to_thread(rules.find_zone, name)
         return self._zones[name]
 
 
-def _is_shutting_down(worker: Worker) -> bool:
+def is_shutting_down(worker: Worker) -> bool:
     """Return whether the worker is asked to go offline or to restart."""
     return worker.requested is not None and worker.requested.status in SHUTDOWN_STATUSES
 
@@ -226,11 +206,10 @@ class MachineWaker(ManagerPart):
     _cards_of: Callable[[NodeId], tuple[NetworkCard, ...]]
     _call: Callable[[tuple[NetworkCard, ...]], None]
     _reasons: dict[WorkerId, str] = field(default_factory=dict)  # from before their sleep
-    _calls: dict[WorkerId, WakeCalls] = field(default_factory=dict)
+    _calls: dict[WorkerId, rules.WakeCalls] = field(default_factory=dict)
     _were_asleep: set[WorkerId] = field(default_factory=set)
 
     async def run(self) -> None:
-        """Look for waiting tasks every few seconds until cancelled."""
         while True:
             await clock.aligned_sleep(ROUND_INTERVAL_S)
             if self.is_managing:
@@ -261,14 +240,12 @@ class MachineWaker(ManagerPart):
             worker_id
             for worker_id, worker in asleep.items()
             if worker.node is not None
-            and self._workers.files.all_down_for((worker.node,), REST_S, now_s)
+            and self._workers.files.all_down_for((worker.node,), rules.REST_S, now_s)
         }
-        needed = workers_to_wake(waiting, rested)
-        for worker_id in [one for one, calls in self._calls.items() if not calls.sent]:
-            if worker_id not in needed:
-                del self._calls[worker_id]
+        needed = rules.workers_to_wake(waiting, rested)
+        self._calls = {id_: one for id_, one in self._calls.items() if one.sent or id_ in needed}
         for worker_id in needed:
-            calls = self._calls.setdefault(worker_id, WakeCalls(now_s))
+            calls = self._calls.setdefault(worker_id, rules.WakeCalls(now_s))
             if calls.is_due(now_s):
                 log.info("waking the machine of %s", asleep[worker_id].name)
                 self._call(self._cards(asleep[worker_id]))
@@ -285,22 +262,17 @@ class MachineWaker(ManagerPart):
                 self._reasons[worker_id] = self._live_state.availability_of(worker_id).reason
                 self._workers.use.set_reason(worker_id, WAKES_WHEN_NEEDED)
 
-    async def _ready_work(self, job: Job, workers: Iterable[Worker]) -> ReadyWork:
+    async def _ready_work(self, job: Job, workers: Iterable[Worker]) -> rules.ReadyWork:
         """Return how many tasks of a job wait, and which of these workers can do some."""
         types = {*await self._history.ready_types(job.id)}
         blocked = {*await self._reads.blocked_workers(job.id)}
-        return ReadyWork(
-            job.tally.ready,
-            frozenset(
-                worker.id
-                for worker in workers
-                if self._workers.files.can_access_files(job, worker)
-                and any(
-                    (worker.id, one) not in blocked
-                    for one in types.intersection(allowed_task_types(job, worker))
-                )
-            ),
+        able = frozenset(
+            worker.id
+            for worker in workers
+            for one in types.intersection(allowed_task_types(job, worker))
+            if (worker.id, one) not in blocked and self._workers.files.can_access_files(job, worker)
         )
+        return rules.ReadyWork(job.tally.ready, able)
 
     async def _sleeping(self, workers: Iterable[Worker], now_s: float) -> dict[WorkerId, Worker]:
         """Return the workers whose machines sleep and can be woken."""
@@ -314,7 +286,7 @@ class MachineWaker(ManagerPart):
                 and self._cards(worker)
                 and self._live_state.availability_of(worker.id).takes is not Takes.NOTHING
                 and not (calls is not None and calls.have_failed(now_s))
-                and may_be_woken(
+                and rules.may_be_woken(
                     worker,
                     await self._sleep_scheduler.scheduled_status(worker, now_ms),
                     was_asleep=worker.id in self._were_asleep,

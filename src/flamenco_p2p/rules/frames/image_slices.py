@@ -58,7 +58,6 @@ class Pace(NamedTuple):
 
     @property
     def slices_per_s(self) -> float:
-        """Its speed."""
         return self.slices / max(self.seconds, 0.001)
 
     def left_of(self, slices: int, after_s: float) -> float:

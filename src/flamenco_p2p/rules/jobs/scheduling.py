@@ -20,6 +20,9 @@ from flamenco_p2p.rules.jobs.status import SCHEDULABLE
 
 BLENDER_TASK_TYPE = "blender"
 
+_DIGEST_BYTES: Final = 6
+_LAST_FOR_EACH: Final = 2
+
 
 def job_sort_key(job: Job) -> tuple[int, int, JobId]:
     """Return the sort key of jobs: most urgent first, then oldest."""
@@ -27,7 +30,6 @@ def job_sort_key(job: Job) -> tuple[int, int, JobId]:
 
 
 def is_schedulable(job: Job) -> bool:
-    """Return whether tasks of this job can be assigned at all."""
     return job.status in SCHEDULABLE and job.delete_requested_ms is None
 
 
@@ -56,7 +58,6 @@ def obstacle(job: Job, worker: Worker, task_type: str) -> WorkerCode | None:
 
 
 def allowed_task_types(job: Job, worker: Worker) -> tuple[str, ...]:
-    """Return the types of this job's tasks that the worker may get."""
     return tuple([one for one in worker.task_types if obstacle(job, worker, one) is None])
 
 
@@ -70,14 +71,6 @@ def can_work_on(job: Job, worker: Worker) -> bool:
     return can_render(job, worker) if opens_file(job) else bool(allowed_task_types(job, worker))
 
 
-# --- Decide when a task is reserved, and recognize such an attempt without a record of it.
-# Its id ends with a digest of what was reserved. So any manager can take the frames that a worker
-# has rendered in advance, and none takes frames with outdated settings.
-
-_DIGEST_BYTES: Final = 6
-_LAST_FOR_EACH: Final = 2
-
-
 def are_last_tasks(*, left: int, others: int) -> bool:
     """Return whether a job's `left` tasks should wait for the machines that are free first.
 
@@ -89,7 +82,11 @@ def are_last_tasks(*, left: int, others: int) -> bool:
 def reserved_attempt(
     attempt: AttemptId, worker: WorkerId, task: TaskKey, epoch: int, job: Job
 ) -> AttemptId:
-    """Return a new id with the digest of a reservation. One that has it already stays the same."""
+    """Return an id that ends with a digest of what is reserved; applying it twice changes nothing.
+
+    So any manager can accept frames that a worker has rendered in advance, and none accepts frames
+    with outdated settings.
+    """
     own = attempt[:-_DIGEST_BYTES]
     facts = own, worker, task, epoch, job.spec.overrides, job.spec.blender_of_frames
     digest = hashlib.sha256(msgspec.json.encode(facts, order="deterministic")).digest()

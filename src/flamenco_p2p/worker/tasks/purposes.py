@@ -105,7 +105,7 @@ class Batch(Purpose, CommandContext):
             await self.log(f"note: this frame ends its batch, and begins anew. {error}".strip())
         finally:
             self._is_rendering = False
-            self._reports.log_into(None)
+            self._reports.log_of = None
         if self.is_ending and not self._finished:
             raise TaskReassigned
         return None if self._finished else await super().execute()
@@ -156,7 +156,7 @@ class Batch(Purpose, CommandContext):
     def _begin_frame(self, task: BatchTask | None) -> None:
         self._present = _Frame(task)
         self.stopwatch = self._present.stopwatch
-        self._reports.log_into(task)
+        self._reports.log_of = task
 
     def _finish_frame(self, paths: Sequence[str]) -> None:
         """Keep the present frame. Raises `CommandFailed`."""
@@ -174,12 +174,10 @@ class Batch(Purpose, CommandContext):
     # --- for the command
 
     async def log(self, line: str) -> None:
-        """Add a line to the log of the present frame."""
         if len(self._finished) <= len(self._task.batch):  # else there is none
             await self._reports.log(real_names(line))
 
     async def remark(self, sentence: str) -> None:
-        """Tell people what is missing in the present frame."""
         sentence = with_artists_paths(sentence, self.folders)
         self._present.remarks.append(sentence)
         await self.log(f"note: {sentence}")
@@ -190,7 +188,6 @@ class Batch(Purpose, CommandContext):
             self._reports.frame_progress(progress)
 
     async def saved(self, path: str) -> None:
-        """Remember a file of the present frame."""
         self._present.saved.append(path)
 
     async def preview(self, path: str, frame: str) -> None:
@@ -289,7 +286,6 @@ class Comparison(Purpose, CommandContext):
     # --- for the command
 
     async def step(self) -> None:
-        """Remember how long the frame took."""
         self._frames_s.append(self.stopwatch.last_frame_s)
 
     async def log(self, line: str) -> None:

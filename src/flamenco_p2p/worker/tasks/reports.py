@@ -1,4 +1,4 @@
-"""Collect a run's log lines and progress, and send them to the farm in order and in batches.
+"""Collect a run's log lines and progress, and send them to the farm in order, many at a time.
 
 Writing a line does not wait for the farm, unless a million characters are waiting. Then the program
 is slowed down, so that the memory does not fill up. If the farm cannot be reached, the outbox takes
@@ -16,11 +16,11 @@ import math
 import sqlite3
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from enum import Enum
 from itertools import groupby
 from operator import itemgetter
 from pathlib import Path
-from types import TracebackType
 from typing import Any, Final, Self, TypeVar
 
 import msgspec
@@ -53,37 +53,39 @@ _SAMPLE: Final = 8 * 1024
 
 _SAMPLE_EVERY_S: Final = 60.0
 
+_FIRST_PAUSE_S: Final = 0.5
+_MAX_PAUSE_S: Final = 10.0
+_MAX_SERVER_ERRORS: Final = 5
+"""After so many errors of the farm (500) for one report, the next reports no longer wait for it."""
+
+_MAX_KEPT: Final = 10_000
+"""With more reports than this on disk, log lines are dropped, so that the disk does not fill up."""
+
+T = TypeVar("T")
+
 
 class TaskReassigned(Exception):
     """The farm does not accept this run's reports: another worker has the task."""
 
 
+@dataclass(eq=False)
 class TaskReports:
     """The reports of one run. `send_pending` must run beside the calls, and ends after `close`."""
 
-    def __init__(
-        self,
-        task: str,
-        attempt: str | None,
-        send: Callable[[Update], Awaitable[DeliveryResult]],
-        send_or_drop: Callable[[Update], Awaitable[None]],
-    ) -> None:
-        """`send_or_drop`: for reports that are worthless later."""
-        self._task = task
-        self._attempt = attempt
-        self._send = send
-        self._send_or_drop = send_or_drop
+    _task: str
+    _attempt: str | None
+    _send: Callable[[Update], Awaitable[DeliveryResult]]
+    _send_or_drop: Callable[[Update], Awaitable[None]]  # for reports that are worthless later
+    log_of: BatchTask | None = None  # whose log the next lines belong to; None: this task's
+
+    def __post_init__(self) -> None:
         self._files: Sequence[OutputFile] = ()
-        self._lines: list[tuple[BatchTask | None, str]] = []  # None: of this task
-        self._log_of: BatchTask | None = None
+        self._lines: list[tuple[BatchTask | None, str]] = []
         self._begun_logs: set[int] = set()
-        self._size = 0  # of the lines, in characters
-        self._size_sent = 0
+        self._size = self._size_sent = 0  # of the lines, in characters
         self._left_out = 0  # lines since the last one that was sent
-        self._lines_due = 0.0
-        self._steps = 0
-        self._steps_sent = 0
-        self._steps_due = 0.0
+        self._steps = self._steps_sent = 0
+        self._lines_due = self._steps_due = 0.0
         self._frame: FrameProgress | None = None
         self._frame_due = steady_s() + _FRAME_DELAY_S
         self._closed = False
@@ -145,17 +147,12 @@ class TaskReports:
             body["needs"] = needs
         await self._report_end(body)
 
-    def log_into(self, task: BatchTask | None) -> None:
-        """Let the following lines belong to another task of the batch; None: to this one."""
-        self._log_of = task
-
     async def log(self, line: str) -> None:
-        """Add a line to the task's log."""
         await self._has_room.wait()
         if not self._lines:
             self._lines_due = steady_s() + (_SAMPLE_EVERY_S if self._is_long else _LOG_DELAY_S)
             self._changed.set()
-        self._lines.append((self._log_of, line))
+        self._lines.append((self.log_of, line))
         self._size += len(line) + 1
         if self._is_long:
             if self._size > 2 * _LONG_LOG_END:
@@ -188,7 +185,6 @@ class TaskReports:
         self._changed.set()
 
     def frame_progress(self, progress: FrameProgress) -> None:
-        """Note how far the present frame is."""
         self._frame = progress
         if steady_s() >= self._frame_due:
             self._changed.set()
@@ -316,27 +312,7 @@ def _replace_surrogates(value: Any) -> Any:
             return value
 
 
-# --- Deliver the worker's reports to the farm, in order and without losing important ones.
-# A report is sent at once. If the farm does not answer, or fails itself, the report is kept on disk
-# and sent again later, and newer ones wait behind it. The farm's answer 409 means that the task is
-# no longer this worker's.
-# The end of a run is on disk before it is first sent, and stays there until the farm has accepted
-# or refused it.
-
-_FIRST_PAUSE_S: Final = 0.5
-_MAX_PAUSE_S: Final = 10.0
-_MAX_SERVER_ERRORS: Final = 5
-"""After so many errors of the farm (500) for one report, the next reports no longer wait for it."""
-
-_MAX_KEPT: Final = 10_000
-"""With more reports than this on disk, log lines are dropped, so that the disk does not fill up."""
-
-T = TypeVar("T")
-
-
 class DeliveryResult(Enum):
-    """The result of sending a report."""
-
     DELIVERED = "delivered"
     KEPT = "kept"  # on disk, to be sent later
     REASSIGNED = "reassigned"  # the task is no longer this worker's
@@ -350,7 +326,12 @@ class _RetryReason(Enum):
 
 
 class Outbox:
-    """Delivers reports in the background, inside `async with`."""
+    """Delivers reports in order, inside `async with`, without losing important ones.
+
+    A report is sent at once. If the farm does not answer, or fails itself, the report is kept on
+    disk and sent again later, and newer ones wait behind it. The end of a run is on disk before it
+    is first sent, and stays there until the farm has accepted or refused it.
+    """
 
     def __init__(self, path: Path, post: Callable[[str, bytes], Awaitable[None]]) -> None:
         """`post` sends one report (task, JSON body) and raises what a `WorkerClient` raises."""
@@ -378,16 +359,11 @@ class Outbox:
         _ = self._run(self._delivery_loop())
         return self
 
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
+    async def __aexit__(self, *error: Any) -> None:
         try:
             for task in self._running:
                 task.cancel()
-            await self._tasks.__aexit__(kind, error, trace)
+            await self._tasks.__aexit__(*error)
         finally:
             await self._store.close()
 
@@ -442,7 +418,7 @@ class Outbox:
 
     async def _send_or_keep(self, update: Update) -> DeliveryResult:
         if self._waiting:
-            return DeliveryResult.LOST if await self._keep(update) is None else self._kept()
+            return self._queued(await self._keep(update))
         # Store the end of a run before sending it; if the disk is full, only send it.
         kept_id = await self._keep(update, may_have_arrived=True) if update.final else None
         try:
@@ -458,7 +434,7 @@ class Outbox:
             return outcome
         if kept_id is None:
             kept_id = await self._keep(update, may_have_arrived=True)
-        return DeliveryResult.LOST if kept_id is None else self._kept()
+        return self._queued(kept_id)
 
     async def _keep(self, update: Update, *, may_have_arrived: bool = False) -> int | None:
         if self._waiting >= _MAX_KEPT and not update.final:
@@ -470,7 +446,9 @@ class Outbox:
             log.error("a report about task %s cannot be stored: %s", update.task, error)
             return None
 
-    def _kept(self) -> DeliveryResult:
+    def _queued(self, kept_id: int | None) -> DeliveryResult:
+        if kept_id is None:
+            return DeliveryResult.LOST
         self._add_waiting(1)
         return DeliveryResult.KEPT
 
@@ -492,7 +470,10 @@ class Outbox:
             except sqlite3.Error as error:
                 log.error("%s cannot be read at present: %s", self._path, error)
                 delivered = False
-            if delivered or await self._wait_for_flush(pause_s):
+            if delivered:
+                pause_s = _FIRST_PAUSE_S
+            elif await wait_for(self._flush_requested, pause_s):
+                self._flush_requested.clear()
                 pause_s = _FIRST_PAUSE_S
             else:
                 pause_s = min(pause_s * 2, _MAX_PAUSE_S)
@@ -530,11 +511,6 @@ class Outbox:
     async def _forget(self, kept: StoredUpdate) -> None:
         await self._store.remove(kept.id)
         self._add_waiting(-1)
-
-    async def _wait_for_flush(self, seconds: float) -> bool:
-        requested = await wait_for(self._flush_requested, seconds)
-        self._flush_requested.clear()
-        return requested
 
     async def _try(self, update: Update, *, again: bool) -> DeliveryResult | _RetryReason:
         body = _mark_redelivered(update.body) if again else update.body

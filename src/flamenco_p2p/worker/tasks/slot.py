@@ -1,4 +1,4 @@
-"""A place for one of the tasks that a worker runs at the same time."""
+"""A place for one of the tasks that a worker runs at the same time, and a task's stopwatch."""
 
 from __future__ import annotations
 
@@ -14,6 +14,8 @@ from flamenco_p2p.farm.job_reports import Preparation
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
 from flamenco_p2p.worker.process import ProcessRegistry
+
+Phase = Literal["rendering", "starting", "reopening", "copying", "saving"]
 
 
 class Slot:
@@ -31,7 +33,6 @@ class Slot:
         self.resident_blender = ResidentBlender(self.add, self.remove)
 
     def add(self, pid: int) -> None:
-        """Add a running program."""
         self._pids.add(pid)
         self._registry.add(pid)
         if self._is_gentle:
@@ -40,7 +41,6 @@ class Slot:
             process.suspend(pid)
 
     def remove(self, pid: int) -> None:
-        """Remove a program that has ended."""
         self._pids.discard(pid)
         self._registry.remove(pid)
 
@@ -62,7 +62,6 @@ class Slot:
             process.suspend(pid)
 
     def resume(self) -> None:
-        """Let the programs continue."""
         self.is_suspended = False
         for pid in self._pids:
             process.resume(pid)
@@ -70,11 +69,6 @@ class Slot:
     def busy_pids(self) -> tuple[int, ...]:
         """Return the ids of the programs that work for the task."""
         return tuple(self._pids - self.resident_blender.waiting_pids())
-
-
-# --- Measure how a task's time is used, as far as Blender and the worker can tell.
-
-Phase = Literal["rendering", "starting", "reopening", "copying", "saving"]
 
 
 class TaskStopwatch:

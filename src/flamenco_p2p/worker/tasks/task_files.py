@@ -1,6 +1,6 @@
-"""The files of a task whose job's files the farm copies: download them, and save the results.
+"""A task's files: download its inputs, save its results, and upload their previews.
 
-The worker's node does the work, in `transfers/local_task_files`.
+The worker's node copies the files, as its `TaskFileProvider`.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import re
 import sys
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -85,13 +86,11 @@ def _as_unavailable() -> Iterator[None]:
         raise FilesUnavailable(str(error)) from error
 
 
+@dataclass(eq=False)
 class TaskFiles:
-    """The files of one attempt."""
-
-    def __init__(self, request: TaskFilesRequest, file_provider: TaskFileProvider) -> None:
-        self.request = request
-        self._file_provider = file_provider
-        self.folders: TaskFolders | None = None  # after `prepare`
+    request: TaskFilesRequest
+    _file_provider: TaskFileProvider
+    folders: TaskFolders | None = None  # after `prepare`
 
     @classmethod
     def for_task(
@@ -111,7 +110,6 @@ class TaskFiles:
         return cls(request, file_provider)
 
     def for_batch(self) -> TaskFiles:
-        """Return the files of this task's batch."""
         name = self.request.attempt + BATCH_SUFFIX
         return TaskFiles(msgspec.structs.replace(self.request, attempt=name), self._file_provider)
 
@@ -143,7 +141,6 @@ class TaskFiles:
             await self._file_provider.require_free_disk()
 
     async def release(self, *, is_interrupted: bool = False) -> None:
-        """Release the task's folders."""
         with suppress(FarmError, OSError):
             await self._file_provider.close(self.request, is_interrupted=is_interrupted)
 
@@ -236,7 +233,10 @@ class FramePicture(NamedTuple):
 
 
 class PreviewUploader:
-    """Uploads previews. `enqueue` returns at once; `run` does the work."""
+    """Uploads a thumbnail of each frame, and a large picture of the newest one, while `run` runs.
+
+    A task never waits for a preview, and never fails because of one.
+    """
 
     def __init__(
         self,
@@ -257,7 +257,6 @@ class PreviewUploader:
         self._has_read.set()
 
     def enqueue(self, picture: FramePicture) -> None:
-        """Add a file that a task has saved."""
         self._offered.append(picture)
         while len(self._offered) > _MAX_WAITING:
             self._offered.pop(0).discard()
@@ -278,7 +277,6 @@ class PreviewUploader:
         await self._has_read.wait()
 
     async def run(self) -> None:
-        """Upload previews until cancelled."""
         async with asyncio.TaskGroup() as group:
             for part in (self._read, self._keep_thumbnails, self._show_newest):
                 group.create_task(part())
@@ -385,7 +383,6 @@ def encode_image(image: Image.Image, quality: int, comment: bytes = b"") -> byte
 
 
 def _on_black(image: Image.Image) -> Image.Image:
-    """Return the image on a black background."""
     if image.mode.startswith("I"):  # 16 bits of grey
         return image.convert("I").point(lambda grey: grey / 256).convert("L")
     if image.has_transparency_data:

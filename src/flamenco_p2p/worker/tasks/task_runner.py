@@ -59,9 +59,8 @@ class TaskRunner:
         self._children = ProcessRegistry(options.folder)
         self._keep_awake = KeepAwake()
         self.giving_way = GivingWay(
-            farm, self._children, self._keep_awake, options.sensor, person=options.person,
-            started_by_hand=options.started_by_hand, close_idle=self._close_idle,
-        )  # fmt: skip
+            farm, self._children, self._keep_awake, options, self._close_idle
+        )
         self.slot = Slot(self._children)
         self.frames_at_once = FramesAtOnce(psutil.cpu_count() or 1)
         self._runs: dict[TaskRun, asyncio.Task[bool]] = {}
@@ -95,7 +94,6 @@ class TaskRunner:
 
     @property
     def is_rendering(self) -> bool:
-        """Whether the programs of the present task have not ended yet."""
         return self._present is not None and not self._present.programs_have_ended
 
     def _new_run(self, kind: type[_Run], task: AssignedTask, slot: Slot) -> _Run:

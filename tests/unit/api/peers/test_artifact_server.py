@@ -439,7 +439,7 @@ async def test_a_chunk_that_does_not_continue_the_part_is_ignored(
 async def test_a_new_replica_catches_up_while_logs_grow(
     farm: list[Node], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("flamenco_p2p.manager.files.artifact_sync.MAX_BATCHES_IN_A_ROW", 2)
+    monkeypatch.setattr("flamenco_p2p.manager.files.artifact_sync.MAX_REQUESTS_IN_A_ROW", 2)
     anna, berta, carl = farm
     await anna.logs.append(TASK, "long ago")
     await anna.replication.replicator.replicate()

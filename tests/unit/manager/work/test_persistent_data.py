@@ -140,7 +140,7 @@ async def test_members_and_jobs_of_the_same_scene_learn_the_gain(
     given = await next_comparison(farm, anna)
     assert given is not None
     await report(farm, anna, given, task_status=TaskStatus.QUEUED, gain=3.0)
-    batch = decode_ephemeral_state(farm.manager.ephemeral_state.next_batch() or b"")
+    batch = decode_ephemeral_state(farm.manager.ephemeral_state.next_message() or b"")
     assert batch is not None
     assert list(batch.gains.values()) == [3.0]
     used = await offer(farm, await job_of(farm, 2, overrides={OVERRIDE: True}))

@@ -74,7 +74,7 @@ async def test_a_member_believes_the_manager_unless_that_is_too_old_to_tell(tmp_
     async with small_farm(tmp_path) as farm:
         box, shared = await farm.worker("box", node=BOX), farm.manager.ephemeral_state
         said(farm, box, Contact.SILENT)
-        batch = shared.next_batch()
+        batch = shared.next_message()
         assert said(farm, box, Contact.RESPONDS) == "ready"
         await farm.manager.stop_managing()
         shared.receive(batch)
