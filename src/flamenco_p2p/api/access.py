@@ -62,10 +62,6 @@ _ALLOWED_HEADERS: Final = (
     "Content-Length,Content-Type,Idempotency-Key,Origin,Prefer,X-CSRF-Token,X-Requested-With"
 )
 _DEFAULT_PORTS: Final = {"http": ":80", "https": ":443"}
-_SEC_FETCH_SITE: Final = "Sec-Fetch-Site"
-_SEC_FETCH_MODE: Final = "Sec-Fetch-Mode"
-_SEC_FETCH_DEST: Final = "Sec-Fetch-Dest"
-_RESOURCE_POLICY: Final = "Cross-Origin-Resource-Policy"
 
 WRITE_OPERATIONS: Final = frozenset(
     op.operation_id
@@ -238,7 +234,7 @@ class CrossOriginPolicy:
         headers = request.headers
         if self._is_dev_server(headers.get(hdrs.ORIGIN) or headers.get(hdrs.REFERER, "")):
             return False
-        origin, site = headers.get(hdrs.ORIGIN), headers.get(_SEC_FETCH_SITE, "none")
+        origin, site = headers.get(hdrs.ORIGIN), headers.get("Sec-Fetch-Site", "none")
         if site in ("none", "same-origin"):
             return origin is not None and not (
                 _is_same_host(origin, request.host)
@@ -247,10 +243,8 @@ class CrossOriginPolicy:
             )
         if origin is not None or request.method not in SAFE_METHODS:
             return True
-        is_followed = (headers.get(_SEC_FETCH_MODE), headers.get(_SEC_FETCH_DEST)) == (
-            "navigate",
-            "document",
-        )
+        purpose = headers.get("Sec-Fetch-Mode"), headers.get("Sec-Fetch-Dest")
+        is_followed = purpose == ("navigate", "document")
         return not is_followed and request.match_info.route.name not in CROSS_ORIGIN_ROUTES
 
     async def add_cors_headers(self, request: web.Request, response: web.StreamResponse) -> None:
@@ -266,7 +260,7 @@ class CrossOriginPolicy:
         elif request.match_info.route.name not in CROSS_ORIGIN_ROUTES and not self._is_dev_server(
             request.headers.get(hdrs.REFERER, "")
         ):
-            headers[_RESOURCE_POLICY] = "same-origin"
+            headers["Cross-Origin-Resource-Policy"] = "same-origin"
 
     def _is_dev_server(self, page: str) -> bool:
         """Return whether a page is from port 8081 of this machine."""

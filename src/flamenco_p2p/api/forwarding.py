@@ -270,7 +270,9 @@ class ManagerClient:
         url = URL(manager.url.rstrip("/") + request.rel_url.raw_path_qs, encoded=True)
         headers = self._request_headers(request) | {ADDRESSEE_HEADER: format_id(manager.id)}
         body: bytes | AsyncIterator[bytes] | None = None
-        if _has_streamed_body(request):
+        is_upload = routing_of(request.match_info.route.name) is Routing.MANAGER_UPLOAD
+        is_long = request.content_length is None or request.content_length > MAX_JSON_BYTES
+        if request.body_exists and is_upload and is_long:
             body = iter_body(request)
             if (length := request.headers.get(hdrs.CONTENT_LENGTH)) is not None:
                 headers[hdrs.CONTENT_LENGTH] = length
@@ -381,16 +383,6 @@ async def relayed_body(
         and (lacks_route(status, body) or numbers(one.version) < numbers(__version__))
     }
     return with_advice(status, body, update_advice(older))
-
-
-def _has_streamed_body(request: web.Request) -> bool:
-    """Return whether a request has a long body, which is streamed instead of kept."""
-    if (
-        routing_of(request.match_info.route.name) is not Routing.MANAGER_UPLOAD
-        or not request.body_exists
-    ):
-        return False
-    return request.content_length is None or request.content_length > MAX_JSON_BYTES
 
 
 def response_headers(answer: aiohttp.ClientResponse) -> dict[str, str]:

@@ -191,16 +191,13 @@ async def requester_middleware(request: web.Request, handler: Handler) -> web.St
     """
     if routing_of(request.match_info.route.name) is not Routing.MANAGER_WRITE:
         return await handler(request)
-    token = CURRENT_REQUESTER.set(Requester(_requester_name(request), _requester_machine(request)))
+    name = "".join(filter(str.isprintable, unquote(request.headers.get(hdrs.FROM, ""))))
+    requester = Requester(name[:MAX_NAME_LENGTH].strip(), _requester_machine(request))
+    token = CURRENT_REQUESTER.set(requester)
     try:
         return await handler(request)
     finally:
         CURRENT_REQUESTER.reset(token)  # further requests of this connection share the context
-
-
-def _requester_name(request: web.Request) -> str:
-    name = unquote(request.headers.get(hdrs.FROM, ""))
-    return "".join(char for char in name if char.isprintable())[:MAX_NAME_LENGTH].strip()
 
 
 def _requester_machine(request: web.Request) -> str:

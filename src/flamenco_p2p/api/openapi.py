@@ -56,7 +56,6 @@ _LINKED_IDS: Final = {
     "createWorkerTag": ("tag_id", "id"),
     "submit": ("submission_id", "id"),
 }
-_SCHEMA_REF: Final = "#/components/schemas/{name}"
 
 Schema = dict[str, Any]
 
@@ -99,9 +98,7 @@ def openapi_document(version: str) -> bytes:
     """Return the document in OpenAPI 3.1, as JSON; `version` is the program's."""
     paths: dict[str, dict[str, Any]] = {}
     for operation in ROUTES:
-        paths.setdefault(operation.path, {})[operation.method.lower()] = _describe_operation(
-            operation
-        )
+        paths.setdefault(operation.path, {})[operation.method.lower()] = _describe(operation)
     return encode(
         {
             "openapi": "3.1.0",
@@ -116,7 +113,7 @@ def openapi_document(version: str) -> bytes:
     )
 
 
-def _describe_operation(operation: Route[Any, Any]) -> dict[str, Any]:
+def _describe(operation: Route[Any, Any]) -> dict[str, Any]:
     described: dict[str, Any] = {
         "operationId": operation.operation_id,
         "tags": [_tag(operation)],
@@ -129,7 +126,14 @@ def _describe_operation(operation: Route[Any, Any]) -> dict[str, Any]:
             "default": {"description": "The request failed.", **_content(Error)},
         },
     }
-    if parameters := [*_path_parameters(operation), *_query_parameters(operation)]:
+    parameters = [
+        {"name": name, "in": "path", "required": True, "schema": {"type": "string"}}
+        for name in re.findall(r"\{(\w+)\}", operation.path)
+    ] + [
+        {"name": name, "in": "query", "description": description, "schema": {"type": "string"}}
+        for name, description in operation.query.items()
+    ]
+    if parameters:
         described["parameters"] = parameters
     if operation.body is not None:
         described["requestBody"] = {"required": True, **_content(operation.body)}
@@ -172,27 +176,13 @@ def _links(parameter: str, field: str) -> dict[str, Any]:
     }
 
 
-def _path_parameters(operation: Route[Any, Any]) -> list[dict[str, Any]]:
-    return [
-        {"name": name, "in": "path", "required": True, "schema": {"type": "string"}}
-        for name in re.findall(r"\{(\w+)\}", operation.path)
-    ]
-
-
-def _query_parameters(operation: Route[Any, Any]) -> list[dict[str, Any]]:
-    return [
-        {"name": name, "in": "query", "description": description, "schema": {"type": "string"}}
-        for name, description in operation.query.items()
-    ]
-
-
 def _content(body: Any) -> dict[str, Any]:
     if body is None:
         return {}
     if isinstance(note := annotation_of(body), Media):
         return {"content": {kind: {} for kind in note.types}}
     name = note.name if note else body.__name__
-    schema = {"$ref": _SCHEMA_REF.format(name=name)}
+    schema = {"$ref": _SCHEMAS + name}
     return {"content": {"application/json": {"schema": schema}}}
 
 
@@ -203,7 +193,7 @@ def _schemas() -> dict[str, Any]:
     records = {body for body in bodies if isinstance(body, type)}
     types = sorted({*records, *_EXTRA_SCHEMAS}, key=lambda record: record.__name__)
     references, schemas = msgspec.json.schema_components(
-        [*named.values(), *types], ref_template=_SCHEMA_REF
+        [*named.values(), *types], ref_template=_SCHEMAS + "{name}"
     )
     for body, schema in zip(named, references, strict=False):
         schemas[body.name] = {**schema, "description": body.description}

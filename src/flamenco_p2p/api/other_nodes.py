@@ -131,20 +131,17 @@ class LoadHistory:
     def history(self, machine_hardware: Hardware) -> MachinePast:
         """Return the load of the last minutes, and measure the GPU for a while."""
         self._sample_gpu_until_s = clock.steady_s() + GPU_SAMPLING_S
-        return MachinePast(
-            pace_s=SAMPLE_INTERVAL_S,
-            busy=[_render_sample(load, machine_hardware) for load in self._loads],
-        )
-
-
-def _render_sample(load: Load, machine_hardware: Hardware) -> Busy:
-    return Busy(
-        round(load.processor),
-        round(100 - 100 * load.memory_free_bytes / machine_hardware.memory_bytes),
-        round(100 - 100 * load.disk_free_bytes / machine_hardware.disk_bytes),
-        -1 if load.graphics is None else round(load.graphics),
-        -1 if load.graphics_memory is None else round(load.graphics_memory),
-    )
+        busy = [
+            Busy(
+                round(load.processor),
+                round(100 - 100 * load.memory_free_bytes / machine_hardware.memory_bytes),
+                round(100 - 100 * load.disk_free_bytes / machine_hardware.disk_bytes),
+                -1 if load.graphics is None else round(load.graphics),
+                -1 if load.graphics_memory is None else round(load.graphics_memory),
+            )
+            for load in self._loads
+        ]
+        return MachinePast(pace_s=SAMPLE_INTERVAL_S, busy=busy)
 
 
 LOAD_HISTORY: Final = web.AppKey("load_history", LoadHistory)

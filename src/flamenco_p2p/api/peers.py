@@ -65,7 +65,7 @@ async def connect_peer(request: web.Request, farm: Farm) -> web.StreamResponse:
     return websocket
 
 
-async def relay_line(request: web.Request) -> web.StreamResponse:
+async def relay_connection(request: web.Request) -> web.StreamResponse:
     relay, node = _relay(request), NodeId(parse_id(request.match_info["node_id"]) or b"")
     websocket = await _open_websocket(request)
     await relay.serve(node, websocket)

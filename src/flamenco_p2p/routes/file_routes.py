@@ -139,10 +139,10 @@ CONNECT_PEER = Route[None, None](
     "GET", "/api/p2p/v1/peer", "peers.connect_peer",
     "Connect as a node, over a WebSocket.",
     Role.NODE, statuses=(101,), released_as="peer")
-RELAY_LINE = Route[None, None](
-    "GET", "/api/p2p/v1/peer/relay/{node_id}", "peers.relay_line",
+RELAY_CONNECTION = Route[None, None](
+    "GET", "/api/p2p/v1/peer/relay/{node_id}", "peers.relay_connection",
     "Connect with another node through this one; only for the nodes of a locked farm.",
-    Role.NODE, statuses=(101,))
+    Role.NODE, statuses=(101,), released_as="relayLine")
 TAKE_CALL = Route[None, None](
     "GET", "/api/p2p/v1/peer/call-back/{call}", "peers.take_call",
     "Call this node back; only for the nodes of a locked farm.",

@@ -108,17 +108,15 @@ def add_routes(router: web.UrlDispatcher) -> None:
     router.add_get("/flamenco-addon.zip", redirect_to_archive)
     router.add_get("/flamenco3-addon.zip", _moved_to("/flamenco-addon.zip"))
     router.add_get(REFERENCE_PATH, _moved_to(f"{REFERENCE_PATH}/"))
-    for name, kind in _ICONS.items():
-        router.add_get(f"/{name}", _icon_handler(name, kind))
+    for name in _ICONS:
+        router.add_get(f"/{name}", serve_icon)
     router.add_get(ssdp.DESCRIPTION_PATH, device_description)
     router.add_route("*", "/socket.io/", reject_socket_io)
 
 
-def _icon_handler(name: str, kind: str) -> Handler:
-    async def icon(_: web.Request) -> web.StreamResponse:
-        return web.FileResponse(ICONS / name, headers={"Content-Type": kind})
-
-    return icon
+async def serve_icon(request: web.Request) -> web.StreamResponse:
+    name = request.rel_url.name
+    return web.FileResponse(ICONS / name, headers={"Content-Type": _ICONS[name]})
 
 
 def _moved_to(target: str) -> Handler:

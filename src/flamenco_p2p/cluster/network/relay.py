@@ -119,7 +119,9 @@ class Relay:
             if self._is_direct(node):
                 await self._call(node, end)
             elif (relay := self.relay_to(node)) is not None:
-                async with self._connect(relay, routes.RELAY_LINE.url(format_id(node))) as far:
+                async with self._connect(
+                    relay, routes.RELAY_CONNECTION.url(format_id(node))
+                ) as far:
                     await _pipe(end, far)
 
     async def serve(self, node: NodeId, websocket: WebSocket) -> None:

@@ -175,7 +175,7 @@ class FileListReader(Generic[T]):
                     depth += 1
                 case 4 if depth == 0:  # the list itself ends
                     end = token.start()
-                    files = self._decode(bytes(pending[:end]), last=True)
+                    files = self._decode(bytes(pending[:end]))
                     self._envelope += pending[end:]
                     self._list = None
                     self._check_size(self._envelope)
@@ -185,20 +185,18 @@ class FileListReader(Generic[T]):
                     end = token.end() if depth == 0 else end
                 case _:
                     pass  # a string
-        files = self._decode(bytes(pending[:end]), last=False) if end else []
+        files = self._decode(bytes(pending[:end])) if end else []
         del pending[:end]
         self._check_size(pending)
         return files
 
-    def _decode(self, text: bytes, *, last: bool) -> list[ShamanFileSpec]:
+    def _decode(self, text: bytes) -> list[ShamanFileSpec]:
         text = text.strip()
         if self._count and text:
             rest = text.removeprefix(b",")
             if rest == text or not rest.strip():
                 raise BadBody(f"The {self._what} is not valid JSON.")
             text = rest
-        elif not text and not last:
-            return []
         files = decode(b'{"files":[%s]}' % text, _Part, self._what, is_part=True).files
         self._count += len(files)
         if self._count > MAX_FILES:
