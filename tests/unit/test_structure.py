@@ -6,12 +6,12 @@ import grimp
 import pytest
 
 LAYERS = (
-    "farm rules wire raft records",
+    "farm rules wire raft records routes",
     "bundled_files clock system config data_folder distribution event_bus presence autostart "
     "store compiler files client _version executables updates",
     "manager cluster worker submit transfers state applicant",
     "api integrations library",
-    "node cli commands plan supervisor",
+    "node cli commands plan supervisor hand_over",
 )
 """Folders, and the modules of features by their names. Their other modules are beside `api`."""
 

@@ -24,7 +24,7 @@ def main(prog_name: str | None = None) -> None:
             from flamenco_p2p.system.tools import give_home
 
             give_home()
-            from flamenco_p2p.cli.hand_over import run_current_version
+            from flamenco_p2p.features.software.hand_over import run_current_version
 
             run_current_version(sys.argv[1:])
             from flamenco_p2p.cli.program import program

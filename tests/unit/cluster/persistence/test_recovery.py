@@ -588,7 +588,9 @@ def test_damaged_tables_are_dropped_if_other_voters_have_the_data(node: StoppedN
 
 
 def test_an_unreadable_row_that_recovery_needs_is_noticed_at_once(node: StoppedNode) -> None:
-    insert = "INSERT INTO nodes (id, mod, name, public_key, stamp) VALUES (x'01', 1, ?, x'', x'')"
+    insert = (
+        "INSERT INTO nodes (node_id, mod, name, public_key, stamp) VALUES (x'01', 1, ?, x'', x'')"
+    )
     execute(node.folder / "farm.db", insert, "anna")
     sql = "UPDATE nodes SET name = CAST(x'ff' AS TEXT)"
     execute(node.folder / "farm.db", sql)
