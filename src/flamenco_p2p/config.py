@@ -80,21 +80,21 @@ TEMPLATE = """\
 # host = "0.0.0.0"              # the address to serve on; "127.0.0.1": this machine only
 # names = ["farm.studio.lan"]   # further host names for this machine
 # port = 8080                   # if it is in use, the node takes the next free one
-# join = ["10.0.0.7", "anna:8081"]   # nodes to join that are not found by themselves
-# code = ""                     # a code or link with which it joins a locked farm by itself
+# join = ["10.0.0.7", "anna:8081"]   # nodes to join that are not found automatically
+# code = ""                     # an invitation code or access link for joining a locked farm
 # solo = false                  # true: create a farm at once, without searching for others
 # discovery = true              # false: only find other nodes by `join`
 # worker = true                 # whether this machine renders
 # use = "auto"                  # "idle": it renders for others while nobody uses it; "always";
                                 # "never"; "auto": as "idle", but at once when you start it
-# away_after = "5m"             # for how long nobody has to touch it
+# away_after = "5m"             # time without input until it counts as idle
 # render_on_battery = false     # true: also while it is not plugged in
 # task_types = ["blender", "ffmpeg", "file-management", "misc"]   # the tasks that it takes
-# blenders = ["/opt/blender-4.5/blender"]   # Blenders that are not found by themselves
+# blenders = ["/opt/blender-4.5/blender"]   # Blenders that are not found automatically
 # once = false                  # true: stop after one task, or if there is none
 # temporary = false             # true: never vote, and leave the farm when there is nothing to do
-# leave_after = "3m"            # for how long a temporary node has nothing to do before it leaves
-# warning_url = ""              # where a provider announces the end of a temporary machine
+# leave_after = "3m"            # a temporary node leaves after this long without work
+# warning_url = ""              # where the provider announces a temporary machine's shutdown
 # restart_exit_code = 0         # 0: a worker restarts within its node; other numbers: the node
                                 # ends with this status, and a supervisor starts it again
 # oom_score_adjust = -1         # Linux, 0 to 1000: how likely the system ends a task's programs

@@ -28,13 +28,7 @@ from flamenco_p2p.client.base_client import AnyJson, CallOptions, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, parse_task_id
 from flamenco_p2p.farm.text import normalize_name
-from flamenco_p2p.library.lookup import (
-    NoMatch,
-    connected_node,
-    find_job,
-    find_tag_id,
-    match_one,
-)
+from flamenco_p2p.library.lookup import NoMatch, connected_node, find_job, find_tag_id, match_one
 from flamenco_p2p.wire.configuration import ShownSetting, ShownVariable
 from flamenco_p2p.wire.farm_info import ClusterNode
 from flamenco_p2p.wire.job_types import AvailableJobType
@@ -128,29 +122,32 @@ async def find_task(farm: FarmClient, text: str) -> tuple[TaskSummary, Job]:
         number = int(task_text) if len(task_text) < _ID_LENGTH else 0
         if not (tasks := await _task_with_number(farm, job.id, number)):
             raise NoMatch("task", task_text)
-        return as_record(tasks[0], TaskSummary), job
-    tasks = await _task_candidates(farm, job.id, task_text)
-    return match_one(task_text, "task", as_record(tasks, list[TaskSummary])), job
+        return tasks[0], job
+    return match_one(task_text, "task", await _task_candidates(farm, job.id, task_text)), job
 
 
-async def _task_candidates(farm: FarmClient, job: str, text: str) -> list[AnyJson]:
+async def _task_candidates(farm: FarmClient, job: str, text: str) -> list[TaskSummary]:
     """Return the tasks that a name, an id or its beginning may mean."""
     if (key := parse_task_id(text)) is not None:
         return await _task_with_number(farm, job, key.no)
     found = []
     for spelling in filter(None, {text, normalize_name(text)}):
-        tasks = await farm.job_tasks(job, {"search": spelling})
-        found += [task for task in tasks if as_record(task, TaskSummary).name == spelling]
+        tasks = await job_tasks(farm, job, search=spelling)
+        found += [task for task in tasks if task.name == spelling]
     if text and not found and job.startswith(text.lower()[:_JOB_PART_LENGTH]):
-        return await farm.job_tasks(job)
+        return await job_tasks(farm, job)
     return found
 
 
-async def _task_with_number(farm: FarmClient, job: str, number: int) -> list[AnyJson]:
+async def _task_with_number(farm: FarmClient, job: str, number: int) -> list[TaskSummary]:
     if not 0 < number <= MAX_TASK_NUMBER:
         return []
-    tasks = await farm.job_tasks(job, {"after": task_id(job, number - 1), "limit": 1})
-    return select(tasks, TaskSummary, lambda task: task.index_in_job == number)
+    tasks = await job_tasks(farm, job, after=task_id(job, number - 1), limit=1)
+    return [task for task in tasks if task.index_in_job == number]
+
+
+async def job_tasks(farm: FarmClient, job: str, **query: str | int) -> list[TaskSummary]:
+    return as_record(await farm.job_tasks(job, query), list[TaskSummary])
 
 
 def task_id(job: str, number: int) -> str:
@@ -164,8 +161,8 @@ async def task_names(farm: FarmClient, job: str, ids: Iterable[str]) -> dict[str
     for id_ in sorted(ids):
         if id_ not in names:
             before = task_id(job, int(id_[_JOB_PART_LENGTH:], 16) - 1)
-            page = await farm.job_tasks(job, {"after": before, "limit": _NAMES_AT_ONCE})
-            names |= {task.id: task.name for task in as_record(page, list[TaskSummary])}
+            page = await job_tasks(farm, job, after=before, limit=_NAMES_AT_ONCE)
+            names |= {task.id: task.name for task in page}
     return names
 
 

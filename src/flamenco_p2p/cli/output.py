@@ -121,9 +121,9 @@ def exit_if_json(answer: Any) -> None:
         click.get_current_context().exit()
 
 
-def print_result(answer: Any, text: str, *, as_json: bool = False) -> None:
+def print_result(answer: Any, text: str) -> None:
     """Print the result of a command: as JSON, or as text for people."""
-    if as_json or wants_json():
+    if wants_json():
         print_json(answer)
     elif text:
         print_line(text)

@@ -89,8 +89,8 @@ class _OutputFolder(click.Path):
 @click.option(
     "--output",
     type=_OutputFolder(file_okay=False),
-    help='Output folder for the frames. Default: "render" beside FILE. "scene": the names in the '
-    "folder that Blender's Render Animation would write.",
+    help='Output folder for the frames. Default: "render" beside FILE. "scene": the folder and '
+    "names that Blender's Render Animation would use.",
 )
 @click.option(
     "--wait",
@@ -131,14 +131,14 @@ class _OutputFolder(click.Path):
     "assignments",
     multiple=True,
     metavar="KEY=VALUE",
-    help="Set a setting of the job type.",
+    help="Set a job type's setting.",
 )
 @click.option(
     "--priority",
     type=click.IntRange(0, 100),
     default=50,
     show_default=True,
-    help="Priority of the job; a higher one goes first.",
+    help="Priority of the job; higher goes first.",
 )
 @click.option("--paused", is_flag=True, help="Submit the job paused; `resume` starts it.")
 @condition_options
@@ -146,7 +146,9 @@ class _OutputFolder(click.Path):
     "--tag", default="", metavar="TAG", help="Run the job only on machines with this tag."
 )
 @click.option(
-    "--same-blender-only", is_flag=True, help="Render only with the Blender series that saved FILE."
+    "--same-blender-only",
+    is_flag=True,
+    help="Render only with the Blender version that saved FILE.",
 )
 @click.option(
     "--allow-cpu",

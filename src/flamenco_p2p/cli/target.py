@@ -55,7 +55,7 @@ def json_option(command: Command) -> Command:
         "--json",
         "as_json",
         is_flag=True,
-        expose_value="as_json" in command.__annotations__,
+        expose_value=False,
         callback=_store_option,
         help="Print JSON, as the API returns it.",
     )(command)
@@ -73,8 +73,7 @@ def target_node_in(context: click.Context) -> TargetNode:
     return TargetNode(folder or default_folder(), manager, is_named=folder is not None)
 
 
-def _store_option(context: click.Context, parameter: click.Parameter, value: Any) -> Any:
+def _store_option(context: click.Context, parameter: click.Parameter, value: Any) -> None:
     if value is not None:
         stored = value.absolute() if isinstance(value, Path) else value
         context.meta[f"{_CONTEXT_KEY_PREFIX}{parameter.name}"] = stored
-    return value

@@ -32,6 +32,8 @@ BATCH_SUFFIX: Final = "-batch"
 
 ReportProgress = Callable[[str], Awaitable[None]]
 
+FETCH_REMEDY: Final = "They arrive when it is back. To get them here: `flamenco-p2p fetch JOB`."
+
 
 class Blob(NamedTuple):
     """The content of a file.

@@ -28,9 +28,9 @@ from flamenco_p2p.library.members import FINAL_STATUSES, Members, follow_job
 from flamenco_p2p.library.results import fetch_job, job_files, read_log, wait_for_results
 from flamenco_p2p.library.script_submission import Frames, frames_text
 from flamenco_p2p.library.target import local_node_token
-from flamenco_p2p.rules.files.placement import delivery_trouble
 from flamenco_p2p.rules.files.transfer_mode import local_path
 from flamenco_p2p.rules.queue.waiting import follows_failure
+from flamenco_p2p.wire.files.transferred_files import JobFiles
 from flamenco_p2p.wire.job_reports import WaitingReason
 from flamenco_p2p.wire.jobs import Job
 
@@ -303,7 +303,8 @@ class AsyncJob(JobFields):
         reasons = await self._reasons()
         files = await self._members.call(lambda farm: farm.job_files(self.id))
         said = [f"{one.sentence} {one.remedy or ''}".rstrip() for one in reasons]
-        return [*filter(None, (*said, delivery_trouble(files, is_done=self.is_finished)))]
+        trouble = as_record(files, JobFiles).delivery_trouble(is_done=self.is_finished)
+        return [*filter(None, (*said, trouble))]
 
     # Steering it
 

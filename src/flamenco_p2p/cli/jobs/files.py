@@ -37,7 +37,6 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library import lookup
 from flamenco_p2p.library.results import FetchCount, fetch_job
 from flamenco_p2p.rules.files.file_names import safe_checkout_path
-from flamenco_p2p.rules.files.placement import delivery_trouble
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.wire.files.transferred_files import JobFiles, MadeFile, NodeFiles
 
@@ -63,7 +62,7 @@ def files(*, job: str | None) -> None:
     job_files = as_result(answer | {"results": results}, JobFiles)
     print_lines(f"{label(found)}, {state_text(found)}.", *_location_lines(job_files))
     if job_files.outputs:
-        print_lines(delivery_trouble(answer))
+        print_lines(job_files.delivery_trouble())
         nodes = {node.id: node.name for node in call(routes.GET_CLUSTER).nodes}
         rows = [
             (one.saved_as or one.path, size_text(one.size), _status_text(one),

@@ -53,7 +53,6 @@ from flamenco_p2p.farm.ids import MAX_TASK_NUMBER
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.library.lookup import find_job_type
-from flamenco_p2p.rules.files.placement import delivery_trouble
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUTS_REFERENCE,
@@ -136,14 +135,14 @@ def jobs(*, job: str | None, tag: str | None, deleted: bool, **filters: str | in
 async def _collect_report(farm: FarmClient, text: str, token: str) -> AnyJson:
     details = await farm.job_details((await find_job(farm, text)).id)
     job = as_record(details, JobDetails)
-    plain_files = await farm.job_files(job.id, token)
-    files, settings = as_record(plain_files, JobFiles), as_record(job.settings, AnyJson)
+    files = as_record(await farm.job_files(job.id, token), JobFiles)
+    settings = as_record(job.settings, AnyJson)
     path = str(settings.get("video_folder") or settings.get(OUTPUT_PATH_SETTING) or "")
     path = files.scripted_folder or local_path(path, files.folder or "")
     has_errors = job.summary.failures or (job.eta and job.eta.is_failing)
     return details | {
         "output": "" if path.startswith(OUTPUTS_REFERENCE) else path,
-        "delivery_trouble": delivery_trouble(plain_files, is_done=job.status == "completed"),
+        "delivery_trouble": files.delivery_trouble(is_done=job.status == "completed"),
         "errors": (await farm.job_errors(job.id))["errors"] if has_errors else [],
         "machine_time": await farm.machine_time(job.id),
         "doubtful_frames": await farm.doubtful_frames(job.id),

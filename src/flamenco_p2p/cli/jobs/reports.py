@@ -21,11 +21,12 @@ from flamenco_p2p.cli.farm_requests import (
 from flamenco_p2p.cli.output import ago, duration, print_line, print_lines, short_id
 from flamenco_p2p.cli.summary import label, reason_text, state_phrase
 from flamenco_p2p.cli.tables import coloured, print_table
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.text import is_or_has
 from flamenco_p2p.library.lookup import NoMatch
-from flamenco_p2p.rules.files.placement import delivery_trouble
+from flamenco_p2p.wire.files.transferred_files import JobFiles
 from flamenco_p2p.wire.job_reports import WaitingReason
 from flamenco_p2p.wire.jobs import Job
 
@@ -70,7 +71,7 @@ def why(*, what: str) -> None:
 def _further_causes(job: Job, reasons: list[WaitingReason]) -> list[str]:
     """Return why results are not delivered, or why machines lack a program."""
     if job.status == "completed":
-        return [delivery_trouble(call_farm(FarmClient.job_files, job.id))]
+        return [as_record(call_farm(FarmClient.job_files, job.id), JobFiles).delivery_trouble()]
     if any(one.code in _LACKS_PROGRAM for one in reasons):
         with suppress(FarmError):  # an older node
             machines = call(routes.FETCH_UPDATE).machines

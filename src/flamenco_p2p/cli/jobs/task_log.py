@@ -19,6 +19,7 @@ from flamenco_p2p.cli.farm_requests import (
     farm_options,
     find_job,
     find_task,
+    job_tasks,
     task_names,
 )
 from flamenco_p2p.cli.output import LogOutput, exit_if_json, print_note, wants_json
@@ -116,10 +117,10 @@ async def _find_task_to_show(farm: FarmClient, text: str, *, follow: bool) -> Ta
         return (await find_task(farm, text))[0]
     for status in _STATUS_PREFERENCE:
         # An older node does not know `newest`, and sends all.
-        if matches := await farm.job_tasks(job.id, {"status": status, "newest": 1}):
-            return max(as_record(matches, list[TaskSummary]), key=lambda task: task.updated)
-    if follow and (tasks := await farm.job_tasks(job.id, {"limit": 1})):
-        return as_record(tasks[0], TaskSummary)
+        if matches := await job_tasks(farm, job.id, status=status, newest=1):
+            return max(matches, key=lambda task: task.updated)
+    if follow and (tasks := await job_tasks(farm, job.id, limit=1)):
+        return tasks[0]
     raise Refused(f"No task of {job.name} has started.", remedy="Wait until a machine takes one.")
 
 

@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options, find_node
-from flamenco_p2p.cli.output import print_json, print_line, print_result
+from flamenco_p2p.cli.output import exit_if_json, print_line, print_result
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import TargetNode, local_node_token, node_options, target_node
 from flamenco_p2p.client.base_client import as_record
@@ -37,17 +37,15 @@ header_option = click.option(
 @click.group(invoke_without_command=True)
 @farm_options
 @click.pass_context
-def hooks(context: click.Context, /, *, as_json: bool) -> None:
-    """List, add or delete hooks: commands or addresses for events.
+def hooks(context: click.Context, /) -> None:
+    """List, add or delete hooks, which run a command or call a URL on events.
 
     A hook gets each event as JSON, and is retried until it succeeds.
     """
     if context.invoked_subcommand is not None:
         return
     listed = call_farm(FarmClient.hooks)
-    if as_json:
-        print_json({"hooks": listed})
-        return
+    exit_if_json({"hooks": listed})
     shown = as_record(listed, list[ShownHook])
     rows = [
         (one.name, one.host or "a command", one.machine or "the manager",
@@ -85,7 +83,6 @@ def add(
     machine: str | None,
     headers: tuple[str, ...],
     timeout: str | None,
-    as_json: bool,
 ) -> None:
     """Send events to ADDRESS, or run COMMAND for them on this machine.
 
@@ -100,7 +97,7 @@ def add(
     saved = next((one for one in listed if as_record(one, ShownHook).name == name), {})
     place = as_record(saved, ShownHook).machine or "whichever machine is the manager"
     text = f"The hook “{name}” gets {', '.join(hook.events)}, on {place}."
-    print_result(saved, text, as_json=as_json)
+    print_result(saved, text)
 
 
 def hook_for(

@@ -39,9 +39,9 @@ Named = TypeVar("Named", bound=_Machine | wire.ShownLink)
 @yes_option
 @node_options
 def lock(*, yes: bool) -> None:
-    """Lock the farm: only its machines, and people with a link, can use it.
+    """Lock the farm: only its machines and people with an access link can use it.
 
-    It first lists the machines that stay in. New ones are let in with `admit` or `invite`.
+    This first lists the machines that keep their access. Add new ones with `admit` or `invite`.
     """
     state = _access()
     if state.locked:
@@ -75,7 +75,7 @@ def unlock(*, yes: bool) -> None:
 @click.command()
 @farm_options
 def access() -> None:
-    """Show whether the farm is locked, who is let in, and who asks to be."""
+    """Show whether the farm is locked, who has access, and who is asking for it."""
     state = call_for_result(routes.FETCH_ACCESS)
     if not state.locked:
         print_line("The farm is open to everybody on its network. Lock it: flamenco-p2p lock")
@@ -95,9 +95,9 @@ def access() -> None:
 @yes_option
 @node_options
 def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
-    """Let in MACHINE, which asks to join the locked farm.
+    """Approve MACHINE's request to join the locked farm.
 
-    MACHINE is its name or fingerprint. It can be left out if only one asks.
+    MACHINE is its name or fingerprint. It can be left out if there is only one request.
     """
     state = _locked_access()
     while state.more_requests and not _matches(machine, state.requests):
@@ -127,11 +127,11 @@ def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
 
 @click.command()
 @click.option(
-    "--outside", is_flag=True, help="The machine is far away, as in a VPN: it never votes."
+    "--outside", is_flag=True, help="For a remote machine, as over a VPN; it never votes."
 )
 @farm_options
 def invite(*, outside: bool) -> None:
-    """Make a code with which one machine can join the locked farm."""
+    """Create an invitation code with which one machine can join the locked farm."""
     code = call_for_result(routes.CREATE_CODE, body=wire.CodeWanted(outside=outside))
     print_line(f"The code {code.code} lets one machine in, within {code.valid_s // 60} minutes.")
     print_line("Start flamenco-p2p there, and enter the code on its page, or run:")
@@ -150,9 +150,10 @@ def invite(*, outside: bool) -> None:
 @click.argument("address", metavar="[HOST[:PORT]]", default="")
 @node_options
 def join(*, code: str, address: str) -> None:
-    """Let this machine join a locked farm with CODE, from `invite`.
+    """Join a locked farm with a CODE from `invite`.
 
-    Its node must be running. HOST is any machine of the farm; on its network, it can be left out.
+    This machine's node must be running. HOST is any machine of the farm; it is only needed from
+    another network.
     """
     name, until_s = _send_code(code, address), clock.steady_s() + _JOIN_WAIT_S
     while clock.steady_s() < until_s:
@@ -201,7 +202,7 @@ def _has_joined() -> bool:
 @yes_option
 @node_options
 def remove(*, machine: str, yes: bool) -> None:
-    """Remove MACHINE from the locked farm, at once and for good.
+    """Remove MACHINE from the locked farm, at once and permanently.
 
     MACHINE is its name or fingerprint, or one of Flamenco's workers. Its frames are requeued.
     """
@@ -222,7 +223,7 @@ def remove(*, machine: str, yes: bool) -> None:
 @farm_options
 @click.pass_context
 def links(context: click.Context) -> None:
-    """List, add or revoke the links of the locked farm."""
+    """List, add or revoke access links to the locked farm."""
     if context.invoked_subcommand is None:
         state = _locked_access()
         if output.wants_json():
@@ -238,9 +239,9 @@ def links(context: click.Context) -> None:
 )  # fmt: skip
 @farm_options
 def add(*, name: str, role: LinkRole) -> None:
-    """Make a link for the person or program NAME.
+    """Create an access link for the person or program NAME.
 
-    It is the farm's address for a browser, for --manager, for scripts and for Blender's add-ons.
+    Use it as the farm's address in a browser, with --manager, in scripts and in Blender's add-ons.
     """
     before = call(routes.FETCH_ACCESS).links
     link = call_for_result(routes.ADD_LINK, body=wire.LinkWanted(name=name, role=role))
@@ -258,7 +259,7 @@ def add(*, name: str, role: LinkRole) -> None:
 @click.argument("name", metavar="NAME")
 @node_options
 def revoke(*, name: str) -> None:
-    """Revoke the link with this NAME or id, at once."""
+    """Revoke the access link with this NAME or id, at once."""
     link = _find(name, _locked_access().links, "link", lambda one: f"“{one.name}”")
     call_farm(FarmClient.revoke_link, link.id)
     print_line(f"The link “{link.name}” is revoked.")

@@ -41,11 +41,11 @@ _RUNNING: Final = (JobStatus.QUEUED, JobStatus.ACTIVE, JobStatus.REQUEUEING)
 @yes_option
 @click.option("--check", "only_check", is_flag=True, help="Only show what would be imported.")
 @farm_options
-def import_(*, folder: Path, yes: bool, only_check: bool, as_json: bool) -> None:
+def import_(*, folder: Path, yes: bool, only_check: bool) -> None:
     """Import settings, tags and jobs from the FOLDER of Flamenco's manager.
 
-    FOLDER has the file flamenco-manager.yaml, and is not changed. What the farm has already stays,
-    so the command can be repeated. Exit status 1: something is damaged; the rest is imported.
+    FOLDER contains flamenco-manager.yaml, and is not changed. Existing items are kept, so the
+    command can be repeated. If some data is damaged, the rest is imported and the exit status is 1.
     """
     folder = (folder if folder.is_dir() else folder.parent).absolute()
     configuration, target = manager_folder.read_configuration(folder), target_node()
@@ -53,19 +53,17 @@ def import_(*, folder: Path, yes: bool, only_check: bool, as_json: bool) -> None
     with opened_copy(manager_folder.database_path(folder, configuration)) as database:
         planner = Planner(folder, configuration, database, manager_folder.own_job_types(target))
         plan = asyncio.run(members.call(planner.plan))
-        if not as_json:
+        if not output.wants_json():
             for line in _plan_lines(plan):
                 output.print_line(line)
         refused: list[str] = []
         if is_imported := not plan.is_empty and not only_check:
-            if not yes and as_json and not output.can_ask(quiet=False):
-                raise Refused(
-                    "Nobody can output.confirm the import.", remedy="Add --yes, or --check."
-                )
+            if not yes and output.wants_json() and not output.can_ask(quiet=False):
+                raise Refused("Nobody can confirm the import.", remedy="Add --yes, or --check.")
             output.confirm("Import this?", yes=yes)
             _copy_scripts(plan)
             refused = asyncio.run(_Import(members, database).run(plan))
-    if as_json:
+    if output.wants_json():
         output.print_json(_as_json(plan, refused) | {"imported": is_imported})
     elif is_imported:
         for line in refused:
@@ -188,8 +186,8 @@ class _Import:
 @click.command()
 @click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
 @farm_options
-def export(*, folder: Path, as_json: bool) -> None:
-    """Write settings, tags and jobs to a new FOLDER for Flamenco's manager.
+def export(*, folder: Path) -> None:
+    """Export settings, tags and jobs to a new FOLDER for Flamenco's manager.
 
     The farm is not changed. To keep it from rendering the same jobs, use `pause --farm` first.
     """
@@ -217,7 +215,7 @@ def export(*, folder: Path, as_json: bool) -> None:
         raise Refused(
             f"{folder} cannot be written: {error.strerror}.", remedy="Choose another folder."
         ) from None
-    if as_json:
+    if output.wants_json():
         counts = {f"{noun.replace(' ', '_')}s": number for noun, number in written.counts.items()}
         output.print_json({"folder": str(folder), **counts, "left": written.left})
         return

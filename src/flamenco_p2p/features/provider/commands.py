@@ -29,7 +29,7 @@ from flamenco_p2p.rules.settings.validation import MAX_COUNT
 @farm_options
 @click.pass_context
 def provider(context: click.Context, /) -> None:
-    """Show or set who starts more machines when tasks wait.
+    """Show or set how the farm starts extra machines when work is waiting.
 
     The machines run `flamenco-p2p --temporary`, and leave by themselves. The settings that begin
     with “provider.” limit the requests.
@@ -83,7 +83,7 @@ def _own_command(status: ProviderStatus) -> HookCommand | None:
     "most",
     type=click.IntRange(0, MAX_COUNT),
     metavar="N",
-    help="Run at most N temporary machines at once. Default: as before, at first 10.",
+    help="Run at most N temporary machines at once. Default: unchanged, initially 10.",
 )
 @click.option(
     "--hours-per-day",
@@ -91,7 +91,7 @@ def _own_command(status: ProviderStatus) -> HookCommand | None:
     type=click.IntRange(0, MAX_COUNT),
     metavar="N",
     help="Limit all of them together to N machine hours a day; 0: no limit. "
-    f"Default: as before, at first {DEFAULT_HOURS}.",
+    f"Default: unchanged, at first {DEFAULT_HOURS}.",
 )
 @click.option(
     "--on", "machine", metavar="MACHINE", help="Call ADDRESS from this machine. Default: this one."
@@ -136,7 +136,7 @@ def set_(
 @provider.command()
 @node_options
 def off() -> None:
-    """Ask for no more machines; those that run leave when they are idle."""
+    """Stop requesting machines; running ones leave when idle."""
     call_farm(FarmClient.delete_provider)
     print_line("No more machines are requested. Those that run leave when they are idle.")
 
@@ -144,9 +144,10 @@ def off() -> None:
 @provider.command()
 @farm_options
 def resume() -> None:
-    """Go on after failed requests. Silent or missing machines no longer count.
+    """Resume requests after failures.
 
-    First make sure that none of these machines runs.
+    The farm forgets the machines that are missing or not responding, so first make sure that none
+    of them is still running.
     """
     call_farm(FarmClient.resume_provider)
     _show()

@@ -30,7 +30,7 @@ def versions() -> None:
 
 
 @click.command()
-@click.option("--from", "source", metavar="MACHINE", help="Take the version of this machine.")
+@click.option("--from", "source", metavar="MACHINE", help="Use the version that MACHINE has.")
 @click.option("--wait", is_flag=True, help="Show the progress until all machines are done.")
 @click.option("--cancel", is_flag=True, help="Stop the update before the next machine.")
 @farm_options

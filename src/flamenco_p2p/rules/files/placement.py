@@ -7,12 +7,13 @@ the first one takes a replica. If nodes disagree about who is online, there may 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Collection, Mapping, Sequence
-from typing import Any, Final, NamedTuple
+from collections.abc import Collection, Sequence
+from typing import Final, NamedTuple
 
 from msgspec import Struct
 
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
+from flamenco_p2p.farm.files import FETCH_REMEDY
 from flamenco_p2p.farm.ids import NodeId, TagId
 from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.farm.statuses import WorkerStatus
@@ -31,8 +32,6 @@ DISK_FULL_BYTES: Final = 1024**3
 
 MIN_BYTES: Final = 16 * 1024 * 1024  # smaller projects are stored before a download could begin
 MOST_EARLY_BLENDERS: Final = 16  # the frames are not known yet; there may be only one
-
-_REMEDY: Final = "They arrive when it is back. To get them here: `flamenco-p2p fetch JOB`."
 
 
 def replica_rank(
@@ -121,20 +120,9 @@ def would_render(job: ExpectedJob, worker: Worker, availability: Availability) -
     )
 
 
-def delivery_trouble(job_files: Mapping[str, Any], *, is_done: bool = True) -> str:
-    """Return why results of a job are not where they belong; "" if they are, or on their way."""
-    if "home" not in job_files or "trouble" in job_files or not is_done:
-        return str(job_files.get("trouble", ""))
-    home, outputs = job_files["home"], job_files["outputs"]
-    if not (waiting := outputs["files"] - outputs["delivered"]):
-        return ""
-    text = f"{waiting} of its {outputs['files']} results are not delivered yet"
-    if home["online"]:
-        return f"{text}. If that lasts, `flamenco-p2p status` on {home['name']} says why."
-    return f"{text}, as {home['name'] or 'their machine'} cannot be reached. {_REMEDY}"
-
-
 def awaited_machine_note(machine: str, jobs: Sequence[str]) -> str:
     """Return that the results of jobs with these names wait for a machine."""
     names = list_some([f"“{name}”" for name in dict.fromkeys(jobs)])
-    return f"Results of {names} are not delivered yet, as {machine} cannot be reached. {_REMEDY}"
+    return (
+        f"Results of {names} are not delivered yet, as {machine} cannot be reached. {FETCH_REMEDY}"
+    )

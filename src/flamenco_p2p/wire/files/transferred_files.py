@@ -7,7 +7,7 @@ from typing import Annotated, Final, Literal, cast
 from msgspec import UNSET, Meta, Struct, UnsetType
 
 from flamenco_p2p.farm import files as farm_files
-from flamenco_p2p.farm.files import MAX_BLOB_BYTES, Blob
+from flamenco_p2p.farm.files import FETCH_REMEDY, MAX_BLOB_BYTES, Blob
 from flamenco_p2p.farm.ids import (
     NodeId,
     TaskKey,
@@ -128,6 +128,18 @@ class JobFiles(Struct, frozen=True, kw_only=True):
     inputs: JobInputs | UnsetType = UNSET
     outputs: JobOutputs | UnsetType = UNSET
     trouble: str | UnsetType = UNSET
+
+    def delivery_trouble(self, *, is_done: bool = True) -> str:
+        """Return why results are not where they belong; "" if they are, or are on their way."""
+        home, outputs = self.home, self.outputs
+        if self.trouble or not (is_done and home and outputs):
+            return self.trouble or ""
+        if not (waiting := outputs.files - outputs.delivered):
+            return ""
+        text = f"{waiting} of its {outputs.files} results are not delivered yet"
+        if home.online:
+            return f"{text}. If that lasts, `flamenco-p2p status` on {home.name} says why."
+        return f"{text}, as {home.name or 'their machine'} cannot be reached. {FETCH_REMEDY}"
 
 
 class MadeFile(Struct, kw_only=True):

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
-from flamenco_p2p.rules.files.placement import delivery_trouble
+from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.wire.files.transferred_files import JobFiles
 
 
 def files(delivered: int, *, online: bool, **more: str) -> dict:
     home = {"id": "0123", "name": "desk", "online": online}
     return {"home": home, "outputs": {"files": 9, "delivered": delivered}} | more
+
+
+def delivery_trouble(answer: dict, *, is_done: bool = True) -> str:
+    return as_record(answer, JobFiles).delivery_trouble(is_done=is_done)
 
 
 def test_results_that_wait_name_their_machine_and_the_remedy() -> None:
