@@ -12,6 +12,7 @@ import asyncio
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import aclosing, asynccontextmanager, suppress
+from dataclasses import dataclass, field
 from itertools import islice
 from typing import Final
 
@@ -38,23 +39,16 @@ HEARTBEAT_S: Final = 0.5  # how soon a download ends that is no longer wanted
 WouldBegin = Callable[[NodeId, ExpectedJob], bool]
 
 
+@dataclass(eq=False)
 class HeadStart:
-    """Offers blobs to other nodes, and accepts their offers. `members`: who is connected now."""
+    """Offers blobs to other nodes, and accepts their offers."""
 
-    def __init__(
-        self,
-        blobs: BlobStore,
-        downloader: Downloader,
-        disk_cache: DiskCache,
-        peers: PeerBlobs,
-        members: Callable[[], Sequence[Peer]],
-    ) -> None:
-        self._blobs = blobs
-        self._downloader = downloader
-        self._disk_cache = disk_cache
-        self._peers = peers
-        self._members = members
-        self._announcements = asyncio.Queue[tuple[Peer, ExpectedScene]]()
+    _blobs: BlobStore
+    _downloader: Downloader
+    _disk_cache: DiskCache
+    _peers: PeerBlobs
+    _members: Callable[[], Sequence[Peer]]  # connected now
+    _announcements: asyncio.Queue[tuple[Peer, ExpectedScene]] = field(default_factory=asyncio.Queue)
 
     def announce(self, would_begin: WouldBegin, version: tuple[int, int], need: DeviceNeed) -> None:
         """Let idle machines start Blender for a scene. `run` sends this, so nobody waits."""

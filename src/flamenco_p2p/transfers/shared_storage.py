@@ -13,6 +13,7 @@ import secrets
 import tempfile
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -73,26 +74,14 @@ class _Compared(NamedTuple):
     until_s: float
 
 
+@dataclass(eq=False)
 class SharedStorage:
-    """`folders` returns the shared folders by name, as paths here; `peers` the connected nodes.
-
-    `memory`: the folder in which proven marks are remembered.
-    """
-
-    def __init__(
-        self,
-        node: NodeId,
-        folders: Callable[[], Mapping[str, str]],
-        peers: Callable[[], Sequence[Peer]],
-        session: PeerSession,
-        memory: Path,
-    ) -> None:
-        self._node = node
-        self._folders = folders
-        self._peers = peers
-        self._session = session
-        self._memory = memory / PROVEN_FILE
-        self._compared: dict[str, _Compared] = {}  # by folder
+    _node: NodeId
+    _folders: Callable[[], Mapping[str, str]]  # the shared ones by name, as paths here
+    _peers: Callable[[], Sequence[Peer]]  # connected now
+    _session: PeerSession
+    _data_dir: Path
+    _compared: dict[str, _Compared] = field(default_factory=dict)  # by folder
 
     async def view(self, name: str, asking: NodeId) -> FolderView | None:
         """Return what this machine sees in a shared folder; None if it does not have it."""
@@ -124,7 +113,8 @@ class SharedStorage:
         views = [view for view in answers if view is not None]
         if own is None:
             return not views  # else programs would create it on this machine's own disk
-        proven = await asyncio.to_thread(read_json, self._memory, dict[str, str]) or {}
+        file = self._data_dir / PROVEN_FILE
+        proven = await asyncio.to_thread(read_json, file, dict[str, str]) or {}
         mark = own.marks.get(self._node, "")
         if not views:
             return proven.get(folder, mark) == mark
@@ -135,7 +125,7 @@ class SharedStorage:
             if proven.get(folder) != mark:
                 content = msgspec.json.encode({**proven, folder: mark})
                 with suppress(OSError):
-                    await asyncio.to_thread(write_atomically, self._memory, content, private=True)
+                    await asyncio.to_thread(write_atomically, file, content, private=True)
         return True
 
     async def _view_of(self, peer: Peer, name: str) -> FolderView | None:

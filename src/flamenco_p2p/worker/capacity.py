@@ -14,6 +14,7 @@ from typing import Final, NamedTuple
 
 import psutil
 
+from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.rules.errors import is_out_of_memory
 from flamenco_p2p.rules.frames.batches import wanted_size
@@ -125,6 +126,22 @@ class FramesAtOnce:
         free_cores = min(self._cores - used_cores, idle_cores)
         more = free_cores / used_cores
         return 1 + max(round(more), int(more >= _LEAST_ROOM))
+
+
+class IdleCores:
+    """Measures how many cores no program has used from one call to the next."""
+
+    def __init__(self) -> None:
+        self._before: tuple[float, float] | None = None
+
+    def measure(self) -> float:
+        """Return the idle cores since the last call; infinite at the first one. Blocks briefly."""
+        times = psutil.cpu_times()
+        now_s, idle_s = steady_s(), times.idle + getattr(times, "iowait", 0.0)  # only on Linux
+        before, self._before = self._before, (now_s, idle_s)
+        if before is None or now_s <= before[0]:
+            return math.inf
+        return max(0.0, (idle_s - before[1]) / (now_s - before[0]))
 
 
 class MemoryMonitor:

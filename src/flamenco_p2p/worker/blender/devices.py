@@ -73,9 +73,8 @@ class _Line(msgspec.Struct, frozen=True):
 def known_devices(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevices | None:
     """Return what a Blender can render with; None if it must be asked. Blocks briefly."""
     try:
-        answer = msgspec.json.decode(
-            _cache_file(blender, drivers).read_bytes(), type=_RememberedAnswer
-        )
+        content = _cache_file(blender, drivers).read_bytes()
+        answer = msgspec.json.decode(content, type=_RememberedAnswer)
     except (OSError, msgspec.DecodeError):
         return None
     # A new start of the machine may have repaired a driver.

@@ -11,18 +11,17 @@ import math
 import os
 import secrets
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-import psutil
-
 from flamenco_p2p import clock
-from flamenco_p2p.clock import steady_s
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.capacity import (
     FrameCost,
     FrameMemory,
+    IdleCores,
     free_memory_share,
     memory_bytes,
     room_for_more,
@@ -30,6 +29,34 @@ from flamenco_p2p.worker.capacity import (
 
 IDLE_LIMIT_S: Final = 180.0
 """After this time without a frame, Blender is closed: people may need the memory."""
+
+STUCK_S: Final = 60.0
+"""A Blender that has rendered a frame, and now uses neither processor nor disk, is stuck."""
+
+OnLine = Callable[[str], Awaitable[None]]
+OnProcess = Callable[[int], None]
+
+UNUSED_LIMIT_S: Final = 180.0
+"""After this time without a job, Blender is closed: people may need the memory."""
+
+SPARE_AFTER_S: Final = 1.0
+"""A worker without a task for so long has probably finished its job."""
+
+ENOUGH_MEMORY: Final = 0.25  # of the machine's memory, as a submission reads the scene meanwhile
+
+
+class Setup(NamedTuple):
+    """What a Blender was started with: with equal setups, Blenders render equal frames.
+
+    `argv` starts a Blender that waits for requests. `file` tells versions of the .blend apart.
+    `without_file`: starts a Blender that opens the file with its first request; empty: none can.
+    `variables`: additional environment variables.
+    """
+
+    argv: tuple[str, ...]
+    file: tuple[int, ...] = ()
+    without_file: tuple[str, ...] = ()
+    variables: tuple[tuple[str, str], ...] = ()
 
 
 class ResidentBlender:
@@ -151,38 +178,13 @@ def _measure_memory(pid: int) -> tuple[int, float, int]:
     return used_bytes, free_memory_share(), room_for_more(used_bytes)
 
 
-# --- One running Blender that renders frames on request (`scripts/frame_server`).
-
-STUCK_S: Final = 60.0
-"""A Blender that has rendered a frame, and now uses neither processor nor disk, is stuck."""
-
-OnLine = Callable[[str], Awaitable[None]]
-OnProcess = Callable[[int], None]
-
-
-class Setup(NamedTuple):
-    """What a Blender was started with: with equal setups, Blenders render equal frames.
-
-    `argv` starts a Blender that waits for requests. `file` tells versions of the .blend apart.
-    `without_file`: starts a Blender that opens the file with its first request; empty: none can.
-    `variables`: additional environment variables.
-    """
-
-    argv: tuple[str, ...]
-    file: tuple[int, ...] = ()
-    without_file: tuple[str, ...] = ()
-    variables: tuple[tuple[str, str], ...] = ()
-
-
 class OpenBlender:
-    """A Blender that renders on request.
+    """A Blender that renders on request (`scripts/frame_server`).
 
-    `pid`: its process id, 0 before the start. `cost`: of the last frame; None if it was the first,
-    which takes longer than the others.
+    `pid`: 0 before the start. `cost`: of the last frame; None for the first, which takes longer.
     """
 
     def __init__(self, setup: Setup, on_start: OnProcess, on_end: OnProcess) -> None:
-        """`on_start` and `on_end` get the process id."""
         self.setup = setup
         self.pid = 0
         self.cost: FrameCost | None = None
@@ -203,7 +205,6 @@ class OpenBlender:
 
     @property
     def is_running(self) -> bool:
-        """Whether Blender can take another request."""
         return self._process is not None and not self._process.done()
 
     def start(self, *, is_awaited: bool = False) -> None:
@@ -236,14 +237,12 @@ class OpenBlender:
         began_s = clock.steady_s()
         self.start()
         assert self._process is not None  # noqa: S101 -- just started
-        if self._has_rendered:
-            limit_s = max(STUCK_S, 3 * self._slowest_s)
-            async with idle_timeout(
-                limit_s, is_suspended=lambda: process.is_suspended(self.pid)
-            ) as watch:
+        async with AsyncExitStack() as stack:
+            if self._has_rendered:  # else it may have to wait for the file
+                limit_s = max(STUCK_S, 3 * self._slowest_s)
+                timeout = idle_timeout(limit_s, is_suspended=lambda: process.is_suspended(self.pid))
+                watch = await stack.enter_async_context(timeout)
                 watch(self.pid)
-                await asyncio.wait((self._process, answer), return_when=asyncio.FIRST_COMPLETED)
-        else:  # it may have to wait for the file
             await asyncio.wait((self._process, answer), return_when=asyncio.FIRST_COMPLETED)
         self._on_line = _ignore_line
         if not answer.done():
@@ -277,7 +276,6 @@ class OpenBlender:
         await self._call_ended.wait()
 
     async def close(self) -> None:
-        """End Blender."""
         if self._process is not None:
             self._process.cancel()
             await asyncio.gather(self._process, return_exceptions=True)
@@ -337,24 +335,14 @@ async def _ignore_line(_: str) -> None:
     """Ignore output that belongs to no frame."""
 
 
-# --- A Blender that starts before its job exists, and then opens the job's file.
-# It starts while a job is being submitted, and again after that job: people who look at their
-# frames often send the next version soon.
-
-UNUSED_LIMIT_S: Final = 180.0
-"""After this time without a job, Blender is closed: people may need the memory."""
-
-SPARE_AFTER_S: Final = 1.0
-"""A worker without a task for so long has probably finished its job."""
-
-ENOUGH_MEMORY: Final = 0.25  # of the machine's memory, as a submission reads the scene meanwhile
-
-
 class EarlyBlender:
-    """At most one Blender that has no file yet."""
+    """At most one Blender that has no file yet.
+
+    It starts while a job is being submitted, and again after that job: people who look at their
+    frames often send the next version soon.
+    """
 
     def __init__(self, on_start: OnProcess, on_end: OnProcess) -> None:
-        """`on_start` and `on_end` get the id of each Blender's process."""
         self._on_start = on_start
         self._on_end = on_end
         self._blender: OpenBlender | None = None
@@ -382,13 +370,9 @@ class EarlyBlender:
         return blender if "\0".join([*program, ""]) in "\0".join(blender.setup.argv) else None
 
     def _has(self, setup: Setup) -> bool:
-        blender = self._blender
-        return (
-            blender is not None
-            and blender.is_running
-            and blender.setup.argv == setup.without_file
-            and not setup.variables
-        )
+        if (blender := self._blender) is None or not blender.is_running:
+            return False
+        return blender.setup.argv == setup.without_file and not setup.variables
 
     async def start(self, argv: Sequence[str], *, is_awaited: bool = True) -> None:
         """Start a Blender with `Setup.without_file`; keep one that was started in the same way."""
@@ -441,22 +425,3 @@ class EarlyBlender:
         await asyncio.sleep(UNUSED_LIMIT_S)
         self._closing, self._spare = None, ()
         await self.close()
-
-
-# --- Measure how many processor cores nothing uses, whoever uses the others.
-
-
-class IdleCores:
-    """Measures from one call to the next."""
-
-    def __init__(self) -> None:
-        self._before: tuple[float, float] | None = None
-
-    def measure(self) -> float:
-        """Return the idle cores since the last call; infinite at the first one. Blocks briefly."""
-        times = psutil.cpu_times()
-        now_s, idle_s = steady_s(), times.idle + getattr(times, "iowait", 0.0)  # only on Linux
-        before, self._before = self._before, (now_s, idle_s)
-        if before is None or now_s <= before[0]:
-            return math.inf
-        return max(0.0, (idle_s - before[1]) / (now_s - before[0]))

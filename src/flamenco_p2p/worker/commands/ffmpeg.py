@@ -10,7 +10,6 @@ import shutil
 from collections import Counter
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
-from functools import partial
 from glob import glob
 from itertools import groupby
 from pathlib import Path
@@ -67,6 +66,50 @@ _BLENDER_COLOUR_TAGS: Final = (
     ":matrix_coefficients=6"
 )
 _MIN_RUN_S: Final = 0.5
+
+
+class Frame(NamedTuple):
+    """A file, and the number of the frame that it shows; None: unknown."""
+
+    path: str
+    number: int | None
+
+
+class VideoFrames(NamedTuple):
+    """The frames of a video, and the missing ones, such as "3,7-9"."""
+
+    found: list[Frame]
+    missing: str = ""
+
+
+class RenderSource(NamedTuple):
+    """How the frames were rendered: Blender, its own arguments, the file and the scene."""
+
+    program: str = "blender"
+    program_args: str = "-b"
+    blendfile: str = ""
+    scene: str = ""
+
+
+class VideoRequest(Struct, frozen=True, kw_only=True):
+    """The files that Blender should make. Paths are absolute; an empty one: no such file.
+
+    `pictures`: the folder for pictures made of `frames`, named 00000001.png and so on. `sound`: the
+    file for the sound of `runs`, each with a first frame and a number of frames. `video`: the file
+    for the whole video, or `SCENE_SETTINGS` for a file in `folder`, whose name may contain the
+    numbers in `named_for`. `overrides`: the job's, as a script.
+    """
+
+    scene: str
+    frames: list[str]
+    runs: list[tuple[int, int]]
+    named_for: tuple[int, int]
+    per_second: float
+    pictures: str = ""
+    sound: str = ""
+    video: str = ""
+    folder: str = ""
+    overrides: str = ""
 
 
 async def frames_to_video(values: Mapping[str, Any], context: CommandContext) -> None:
@@ -127,7 +170,9 @@ class _Video:
             ]  # fmt: skip
             await self._run(argv)
 
-    def _video_request(self, frames: Sequence[Frame], folder: Path) -> VideoRequest:
+    def _video_request(
+        self, frames: Sequence[Frame], folder: Path, video: str = "", *, pictures: bool
+    ) -> VideoRequest:
         numbers = [frame.number for frame in frames if frame.number is not None]
         known = len(numbers) == len(frames)
         return VideoRequest(
@@ -138,15 +183,13 @@ class _Video:
             named_for=(min(numbers), max(numbers)) if known else (1, len(frames)),
             per_second=float(self._rate),
             sound=str(folder / "sound.wav") if known and self._wants_sound else "",
-        )
-
-    async def _make_with_blender(self, frames: Sequence[Frame], video: str, folder: Path) -> None:
-        request = msgspec.structs.replace(
-            self._video_request(frames, folder),
-            pictures=str(folder) if _needs_blender(frames) else "",
+            pictures=str(folder) if pictures else "",
             video=video,
             folder=str(Path(self._output).parent),
         )
+
+    async def _make_with_blender(self, frames: Sequence[Frame], video: str, folder: Path) -> None:
+        request = self._video_request(frames, folder, video, pictures=_needs_blender(frames))
         for path in await run_in_blender(request, self._source, folder, self._context):
             if (ffmpeg := self._context.programs.ffmpeg) is not None:
                 await tag_colours(path, ffmpeg.path, folder, self._context)
@@ -161,9 +204,7 @@ class _Video:
         pictures = _needs_blender(frames) and self._source.blendfile != ""
         if not pictures and not self._wants_sound:
             return frames, ""
-        request = self._video_request(frames, folder)
-        if pictures:
-            request = msgspec.structs.replace(request, pictures=str(folder))
+        request = self._video_request(frames, folder, pictures=pictures)
         try:
             await run_in_blender(request, self._source, folder, self._context)
         except CommandFailed as error:
@@ -283,20 +324,6 @@ def _write_list(path: Path, frames: Sequence[Frame], folder: Path) -> None:
         quoted = file.as_posix().replace("'", r"'\''")
         lines.append(f"file '{quoted}'\n")
     path.write_text("".join(lines), encoding="utf-8", errors="surrogateescape")
-
-
-class Frame(NamedTuple):
-    """A file, and the number of the frame that it shows; None: unknown."""
-
-    path: str
-    number: int | None
-
-
-class VideoFrames(NamedTuple):
-    """The frames of a video, and the missing ones, such as "3,7-9"."""
-
-    found: list[Frame]
-    missing: str = ""
 
 
 def find_frames(pattern: str, rendered: Sequence[tuple[str, str]] = ()) -> VideoFrames:
@@ -437,36 +464,6 @@ def _number(name: str) -> int | None:
     return int(number) if number.isdecimal() else None
 
 
-class RenderSource(NamedTuple):
-    """How the frames were rendered: Blender, its own arguments, the file and the scene."""
-
-    program: str = "blender"
-    program_args: str = "-b"
-    blendfile: str = ""
-    scene: str = ""
-
-
-class VideoRequest(Struct, frozen=True, kw_only=True):
-    """The files that Blender should make. Paths are absolute; an empty one: no such file.
-
-    `pictures`: the folder for pictures made of `frames`, named 00000001.png and so on. `sound`: the
-    file for the sound of `runs`, each with a first frame and a number of frames. `video`: the file
-    for the whole video, or `SCENE_SETTINGS` for a file in `folder`, whose name may contain the
-    numbers in `named_for`. `overrides`: the job's, as a script.
-    """
-
-    scene: str
-    frames: list[str]
-    runs: list[tuple[int, int]]
-    named_for: tuple[int, int]
-    per_second: float
-    pictures: str = ""
-    sound: str = ""
-    video: str = ""
-    folder: str = ""
-    overrides: str = ""
-
-
 def sound_runs(frames: Sequence[int], per_second: float) -> list[tuple[int, int]]:
     """Return the runs of frames whose sound the video gets, as pairs of first frame and length.
 
@@ -492,35 +489,32 @@ async def run_in_blender(
     request_file = temp / "request.json"
     await asyncio.to_thread(request_file.write_bytes, msgspec.json.encode(request))
     need = DeviceNeed(features=(VIDEOS,) if request.video else ())
-    run = partial(_run_request, source, request_file, context)
+
+    async def run(program: Sequence[str]) -> list[str]:
+        argv = [
+            *program, *shell_words.split(source.program_args), "--python-exit-code", "1",
+            *([source.blendfile] if source.blendfile else []),
+            *script_call_arguments(_SCRIPT, "run_video_request", str(request_file)),
+        ]  # fmt: skip
+        output = BlenderOutput()
+        made: list[str] = []
+
+        async def parse_output(line: str) -> None:
+            output.parse_line(line)
+            if line.startswith(_VIDEO_PREFIX):
+                made.append(line.removeprefix(_VIDEO_PREFIX))
+            elif line.startswith(_REMARK_PREFIX):
+                await context.remark(line.removeprefix(_REMARK_PREFIX))
+
+        status = await run_logged(argv, context, on_output=parse_output)
+        if status != 0:
+            why = output.explanation()
+            raise CommandFailed(f"Blender ended with an error. {why} ({exit_status_text(status)})")
+        return made
+
     return await run_best_blender(
         source.program, source.blendfile, need, context, run, renders=False
     )
-
-
-async def _run_request(
-    source: RenderSource, request_file: Path, context: CommandContext, program: Sequence[str]
-) -> list[str]:
-    argv = [
-        *program, *shell_words.split(source.program_args), "--python-exit-code", "1",
-        *([source.blendfile] if source.blendfile else []),
-        *script_call_arguments(_SCRIPT, "run_video_request", str(request_file)),
-    ]  # fmt: skip
-    output = BlenderOutput()
-    made: list[str] = []
-
-    async def parse_output(line: str) -> None:
-        output.parse_line(line)
-        if line.startswith(_VIDEO_PREFIX):
-            made.append(line.removeprefix(_VIDEO_PREFIX))
-        elif line.startswith(_REMARK_PREFIX):
-            await context.remark(line.removeprefix(_REMARK_PREFIX))
-
-    status = await run_logged(argv, context, on_output=parse_output)
-    if status != 0:
-        why = output.explanation()
-        raise CommandFailed(f"Blender ended with an error. {why} ({exit_status_text(status)})")
-    return made
 
 
 async def tag_colours(video: str, ffmpeg: str, temp: Path, context: CommandContext) -> None:

@@ -112,20 +112,17 @@ def _as_in_an_animation() -> Iterator[None]:
     Within an animation it does not do so, and scripts may count frames or fail in the next one.
     """
     handlers = bpy.app.handlers
-    changes, ends = [], (handlers.render_complete, handlers.render_cancel)
+    changes, complete, cancel = [], handlers.render_complete, handlers.render_cancel
 
     def ignore_changes(*_: Any) -> None:
         for functions in (handlers.frame_change_pre, handlers.frame_change_post):
             changes.append((functions, list(functions)))
             functions.clear()
 
-    for functions in ends:
-        functions.append(ignore_changes)
     try:
-        yield
+        with _handling(complete, ignore_changes), _handling(cancel, ignore_changes):
+            yield
     finally:
-        for functions in ends:
-            functions.remove(ignore_changes)
         for functions, before in changes:
             functions.extend(before)
 

@@ -38,9 +38,8 @@ _OUTPUTS = "\0"  # in a remembered path: the output folder, which differs from t
 
 
 _settings = types.ModuleType("script")  # unlike `runpy`, a loader keeps the compiled code
-SourceFileLoader("script", str(Path(__file__).with_name("scene_settings.py"))).exec_module(
-    _settings
-)
+_settings.__file__ = str(Path(__file__).with_name("scene_settings.py"))
+SourceFileLoader("script", _settings.__file__).exec_module(_settings)
 _escape: Callable[[str], str] = _settings.escape_braces
 
 
