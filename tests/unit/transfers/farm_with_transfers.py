@@ -232,7 +232,7 @@ def _app_of(member: Member) -> web.Application:
         Farm,
         SimpleNamespace(
             node_id=member.id,
-            node_name=member.name,
+            config=SimpleNamespace(name=member.name),
             transfers=member.transfers,
             blobs=member.blobs,
             manager=member.farm.manager,
