@@ -18,6 +18,7 @@ from flamenco_p2p.api.access import READ_ONLY_VISITORS, ReadOnlyVisitors
 from flamenco_p2p.api.app import load_handler
 from flamenco_p2p.api.middleware import error_middleware
 from flamenco_p2p.api.request_context import FARM, Farm
+from flamenco_p2p.config import Config
 from flamenco_p2p.farm.cluster import ClusterView, ForeignFarmView, NodeView
 from flamenco_p2p.farm.ids import FarmId, JobId, NodeId, RequestId, format_id
 from flamenco_p2p.features.lock.records import Access
@@ -110,15 +111,15 @@ async def node() -> AsyncIterator[Node]:
             cluster=SimpleNamespace(view=lambda: VIEW, is_member_address=lambda _: False),
             node_id=ANNA,
             applicant=SimpleNamespace(require_open=lambda *_: asyncio.sleep(0)),
-            lock=SimpleNamespace(lines=SimpleNamespace(locked=False), access=Access()),
+            lock=SimpleNamespace(connector=SimpleNamespace(locked=False), access=Access()),
             manager=SimpleNamespace(
                 job_control=node.job_control,
                 settings=SimpleNamespace(has_provider=False, now=FarmSettings()),
                 machines=Machines(Mock(reads=Mock(job=node.job), files=node, nodes=list)),
             ),
             token=TOKEN,
-            host="0.0.0.0",  # noqa: S104 -- as nodes do by default
-            leave=node.leave,
+            config=Config(host="0.0.0.0"),  # noqa: S104 -- as nodes do by default
+            departure=SimpleNamespace(leave_farm=node.leave),
             why_disconnected=str,
             url=lambda: "http://127.0.0.1:8080",
             problems=lambda: ("The broker is away.",),
