@@ -418,6 +418,11 @@ class UnitOfWork:
         else:
             self.record_unchanged(job)
 
+    def announce_job(self, job_id: JobId) -> None:
+        """Emit an event about a job whose record has changed, although its row has not."""
+        if (job := self.find_job(job_id)) is not None and job.complete:
+            self._unannounced[job_id] = job
+
     def mark_failed(self, job: JobRow) -> None:
         """Mark the job as failed, until somebody starts it again."""
         job.given_up = max(job.given_up, job.since, self.time_or_epoch(job.epoch))

@@ -18,6 +18,7 @@ from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.workers import Tag
 from flamenco_p2p.rules.cluster.row_merge import Row
+from flamenco_p2p.rules.journal import JOB_END_ACTIONS
 from flamenco_p2p.store import released
 from flamenco_p2p.store.apply.farm import raise_farm_level
 from flamenco_p2p.store.apply.jobs import drop_job
@@ -118,6 +119,10 @@ class _Merge:
         changed = self._merge_rows(table, rows)
         if changed and table == "attempts":
             self._work.emit(events.AttemptsMerged())
+        if table == "journal":  # it tells when a job has ended
+            for row in changed:
+                if row["deed"] in JOB_END_ACTIONS.values():
+                    self._work.announce_job(row["about"])
         for event in filter(None, (_event_of(table, row) for row in changed)):
             self._work.emit(event)
 
