@@ -33,8 +33,8 @@ from flamenco_p2p.features.lock.applicant import Applicant
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import node_id_of
-from flamenco_p2p.store.database import ReaderLock, is_invalid_row
-from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.database import is_invalid_row
+from flamenco_p2p.store.reads.farm import FarmReads, ReaderLock
 from flamenco_p2p.store.snapshots import FARM_DB, DamagedDatabase
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.power import watch_power

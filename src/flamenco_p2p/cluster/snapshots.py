@@ -28,7 +28,7 @@ from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.raft.effects import MemberRole
 from flamenco_p2p.raft.types import GenerationId, SnapshotMetadata
 from flamenco_p2p.store import snapshots
-from flamenco_p2p.store.database import ReaderLock
+from flamenco_p2p.store.reads.farm import ReaderLock
 from flamenco_p2p.store.snapshots import DamagedDatabase, Snapshot, check_snapshot, is_in_lineage
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.disk import flush_open, replace

@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 import re
 import sqlite3
-import threading
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
 from functools import cache
@@ -186,38 +185,3 @@ def queries(noun: str, section: str = "name") -> Mapping[str, str]:
     for kind, name, sql in zip(pieces[::3], pieces[1::3], pieces[2::3], strict=True):
         found[kind][name] = re.sub(r"@(\w+)", lambda use: found["part"][use[1]], sql)
     return MappingProxyType(found[section])
-
-
-class ReaderLock:
-    """Keeps readers out while the farm's file is replaced; otherwise they never wait."""
-
-    def __init__(self) -> None:
-        self._changed = threading.Condition()
-        self._inside = 0
-        self._closed = False
-
-    @contextmanager
-    def reading(self) -> Iterator[None]:
-        """Use the database as a reader; first wait while it is being replaced."""
-        with self._changed:
-            self._changed.wait_for(lambda: not self._closed)
-            self._inside += 1
-        try:
-            yield
-        finally:
-            with self._changed:
-                self._inside -= 1
-                self._changed.notify_all()
-
-    @contextmanager
-    def exclusive(self) -> Iterator[None]:
-        """Wait until there are no readers, and let none in meanwhile."""
-        with self._changed:
-            self._closed = True
-            self._changed.wait_for(lambda: self._inside == 0)
-        try:
-            yield
-        finally:
-            with self._changed:
-                self._closed = False
-                self._changed.notify_all()

@@ -43,7 +43,7 @@ FARM, JOBS, TASKS = queries("farm"), queries("jobs"), queries("tasks")
 MAX_CACHED = 500
 
 _job_values: Final = itemgetter(*schema.Jobs.FIELDS)
-_IN_SPEC: Final = frozenset({*JobSpec.__struct_fields__, "chosen_blender"})
+_IN_CACHES: Final = {*JobSpec.__struct_fields__, *Conditions.__struct_fields__, "chosen_blender"}
 TASK_DEFINITION: Final = ("name", "type", "priority", "steps")  # only a merge changes these
 _TASK_CHANGES: Final = tuple(sorted(schema.Tasks.FIELDS.keys() - {*TASK_DEFINITION, "away"}))
 
@@ -128,6 +128,11 @@ class JobRow(schema.Jobs, LoadedRow):
         need = structs.replace(self.blender, chosen=self.chosen_blender)
         return self._record(JobSpec, blender=need)
 
+    @cached_property
+    def conditions(self) -> Conditions:
+        conditions = self._record(Conditions)
+        return NO_CONDITIONS if conditions == NO_CONDITIONS else conditions
+
     @property
     def tally(self) -> Tally:
         return Tally(
@@ -161,8 +166,9 @@ class JobRow(schema.Jobs, LoadedRow):
         before, self._saved = self._saved, _job_values(vars(self))
         changed = tuple(compress(self.FIELDS, map(is_not, before, self._saved)))
         self.write(db, changed if "mod" in changed else ("mod", *changed))
-        if not _IN_SPEC.isdisjoint(changed):
+        if not _IN_CACHES.isdisjoint(changed):
             vars(self).pop("spec", None)
+            vars(self).pop("conditions", None)
         if self.level < TYPED_FIELDS and ("device" in changed or "chosen_blender" in changed):
             released.save_needs(db, self.id, self.spec)
 
@@ -177,12 +183,11 @@ class JobRow(schema.Jobs, LoadedRow):
         return self.updated_ms if self.status in ENDED_STATUSES else None
 
     def record(self, db: sqlite3.Connection) -> Job:
-        conditions = self._record(Conditions)
         return self._record(
             Job,
             spec=self.spec,
             tally=self.tally,
-            conditions=NO_CONDITIONS if conditions == NO_CONDITIONS else conditions,
+            conditions=self.conditions,
             dismissed=self.dismissed >= self.epoch,
             deleted_ms=stamps.time_of(self.stamp_of("deleted")) if self.deleted else None,
             ended_ms=self.ended_ms(db),

@@ -23,8 +23,7 @@ from flamenco_p2p.farm.jobs import JobSpec
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import GenerationId, SnapshotMetadata
-from flamenco_p2p.store.database import ReaderLock
-from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.farm import FarmReads, ReaderLock
 from flamenco_p2p.store.snapshots import FARM_DB, check_snapshot
 from flamenco_p2p.wire.cluster.peer_protocol import StateHash
 from tests.unit.store.new_tables import create_farm_tables, create_log

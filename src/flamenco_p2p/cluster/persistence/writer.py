@@ -32,11 +32,12 @@ from flamenco_p2p.farm import errors
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import Entry, MemberId, SnapshotMetadata, node_id_of
-from flamenco_p2p.store.database import ReaderLock, is_disk_full, require_damage
+from flamenco_p2p.store.database import is_disk_full, require_damage
 from flamenco_p2p.store.farm_state import DecisionResult, FarmState, open_pinned
 from flamenco_p2p.store.payloads import collect_changes, record_in
 from flamenco_p2p.store.quarantine import prune
 from flamenco_p2p.store.raft_log import RaftLog
+from flamenco_p2p.store.reads.farm import ReaderLock
 from flamenco_p2p.store.snapshots import FARM_DB, DamagedDatabase, install_snapshot, is_in_lineage
 from flamenco_p2p.store.tables import state_hash
 

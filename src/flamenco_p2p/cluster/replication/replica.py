@@ -31,9 +31,8 @@ from flamenco_p2p.raft.core import Core
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import GenerationId, MemberId, SnapshotMetadata, node_id_of
 from flamenco_p2p.store import released
-from flamenco_p2p.store.database import ReaderLock
 from flamenco_p2p.store.payloads import clamp_timestamps, latest_hlc
-from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.farm import FarmReads, ReaderLock
 from flamenco_p2p.wire.cluster.decisions import encode_batch
 
 log = logging.getLogger(__name__)

@@ -305,15 +305,15 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
     If only the first task was requeued meanwhile, the others count although this raises `Conflict`.
     """
     first = work.task(TaskKey(decision.job, decision.task))
-    row = work.db.execute(TASKS["attempt_start"], (*first.key, decision.attempt)).fetchone()
-    was_given = bool(decision.reserved_epoch) if row is None else row[0] == decision.worker
+    row = work.db.execute(TASKS["attempt"], (*first.key, decision.attempt)).fetchone()
+    was_given = bool(decision.reserved_epoch) if row is None else row[1] == decision.worker
     if not was_given:
         raise Conflict("This task was never given to this worker.")
     require_copied_files(first.job)
     if row is None:
         _complete_reserved(work, first, decision)
         return
-    _, epoch, started_ms = row
+    epoch, _, started_ms = row
     others = [found for one in decision.batch if (found := _still_wanted(work, first, one))]
     each_ms = max(0, work.now_ms - started_ms) // (1 + len(others))
     ended_ms = work.now_ms - each_ms * len(others)
@@ -386,9 +386,7 @@ def _update_undelivered(work: UnitOfWork, task: TaskRow) -> None:
 
 def record_results(work: UnitOfWork, decision: jd.RecordResults) -> None:
     task = work.task(TaskKey(decision.job, decision.task))
-    row = work.db.execute(TASKS["attempt"], (*task.key, decision.attempt)).fetchone()
-    if row is None or row[1] != decision.worker:
-        raise Conflict("This task was never given to this worker.")
+    _attempt_of(work, task, decision.worker, decision.attempt)
     require_copied_files(task.job)
     insert_results(work, task, decision.attempt, decision.files)
 

@@ -25,7 +25,7 @@ from flamenco_p2p.farm.workers import Tag, Worker
 from flamenco_p2p.rules.jobs import approval
 from flamenco_p2p.rules.jobs.status import SCHEDULABLE
 from flamenco_p2p.store import released
-from flamenco_p2p.store.database import ReaderLock, is_damage, is_invalid_row, open_reader, queries
+from flamenco_p2p.store.database import is_damage, is_invalid_row, open_reader, queries
 from flamenco_p2p.store.payloads import own_jobs_only
 from flamenco_p2p.store.rows import JobRow, WorkerRow, level_of
 from flamenco_p2p.store.tables import newest_level
@@ -40,6 +40,41 @@ READING_THREADS = 2
 
 T = TypeVar("T")
 P = ParamSpec("P")
+
+
+class ReaderLock:
+    """Keeps readers out while the farm's file is replaced; otherwise they never wait."""
+
+    def __init__(self) -> None:
+        self._changed = threading.Condition()
+        self._inside = 0
+        self._closed = False
+
+    @contextmanager
+    def reading(self) -> Iterator[None]:
+        """Use the database as a reader; first wait while it is being replaced."""
+        with self._changed:
+            self._changed.wait_for(lambda: not self._closed)
+            self._inside += 1
+        try:
+            yield
+        finally:
+            with self._changed:
+                self._inside -= 1
+                self._changed.notify_all()
+
+    @contextmanager
+    def exclusive(self) -> Iterator[None]:
+        """Wait until there are no readers, and let none in meanwhile."""
+        with self._changed:
+            self._closed = True
+            self._changed.wait_for(lambda: self._inside == 0)
+        try:
+            yield
+        finally:
+            with self._changed:
+                self._closed = False
+                self._changed.notify_all()
 
 
 class Reader:

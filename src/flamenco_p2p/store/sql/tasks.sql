@@ -69,9 +69,7 @@ UPDATE attempts SET mod = ?1, ended_ms = ?2, outcome = iif(attempt_id = ?6, ?3, 
 UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'handed-back'
  WHERE worker_id = ? AND ended_ms IS NULL
 -- name: attempt
-SELECT epoch, worker_id FROM attempts WHERE job_id = ? AND task_no = ? AND attempt_id = ?
--- name: attempt_start
-SELECT worker_id, epoch, started_ms FROM attempts WHERE job_id = ? AND task_no = ? AND attempt_id = ?
+SELECT epoch, worker_id, started_ms FROM attempts WHERE job_id = ? AND task_no = ? AND attempt_id = ?
 -- name: last_attempt_of_worker
 SELECT attempt_id, epoch FROM attempts
  WHERE job_id = ? AND task_no = ? AND worker_id = ? ORDER BY started_ms DESC, attempt_id DESC LIMIT 1

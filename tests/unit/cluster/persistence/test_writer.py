@@ -40,9 +40,9 @@ from flamenco_p2p.raft.types import (
     SnapshotMetadata,
 )
 from flamenco_p2p.store import snapshots
-from flamenco_p2p.store.database import ReaderLock
 from flamenco_p2p.store.farm_state import FarmState
 from flamenco_p2p.store.raft_log import RaftLog
+from flamenco_p2p.store.reads.farm import ReaderLock
 from flamenco_p2p.wire.cluster.decisions import encode_batch
 from tests.unit.cluster.replicas import begin_job, job_id, node_id
 

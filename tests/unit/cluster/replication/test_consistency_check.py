@@ -20,7 +20,7 @@ from flamenco_p2p.cluster.snapshots import SnapshotStore
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.events import StateHashAgreed
 from flamenco_p2p.raft import voter_selection
-from flamenco_p2p.store.database import ReaderLock
+from flamenco_p2p.store.reads.farm import ReaderLock
 from flamenco_p2p.store.tables import SCHEMA_HASH_BYTES
 from tests.unit.cluster.replicas import Member, Network, alone, job_id, up
 from tests.unit.store.in_memory_farm import hash_at
