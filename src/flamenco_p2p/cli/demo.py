@@ -385,8 +385,8 @@ async def programs_for_scene(scene: Scene) -> tuple[Programs, str]:
     programs = await find_programs()
     lacks_blender = isinstance(programs.choose_blender(requirement), NoBlender)
     is_root = sys.platform != "win32" and os.geteuid() == 0
-    can_install = is_root and await asyncio.to_thread(shutil.which, "apt-get")
-    if lacks_blender and programs.libraries_missing and can_install:
+    apt_get = await asyncio.to_thread(shutil.which, "apt-get")
+    if lacks_blender and programs.libraries_missing and is_root and apt_get:
         await _install_libraries()
         programs = await find_programs()
     return programs, await require_blender(programs, requirement)

@@ -91,7 +91,7 @@ def _own_command(status: ProviderStatus) -> HookCommand | None:
     type=click.IntRange(0, MAX_COUNT),
     metavar="N",
     help="Limit all of them together to N machine hours a day; 0: no limit. "
-    f"Default: unchanged, at first {DEFAULT_HOURS}.",
+    f"Default: unchanged, initially {DEFAULT_HOURS}.",
 )
 @click.option(
     "--on", "machine", metavar="MACHINE", help="Call ADDRESS from this machine. Default: this one."
