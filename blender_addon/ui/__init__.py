@@ -5,7 +5,7 @@ a disk. `session` keeps the connection to the farm and the work in threads; `tim
 results to the screen. The docstrings of operators and menus are their tooltips.
 """
 
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 
 import bpy
 from bpy.props import PointerProperty, StringProperty
@@ -25,6 +25,7 @@ from . import (
     timer,
     widgets,
 )
+from .scene_properties import FlamencoP2PConditions, FlamencoP2PScene
 
 _undo = ExitStack()
 
@@ -34,7 +35,7 @@ def register():
     _undo.enter_context(widgets.icons())
     _register_classes(widgets, farm, scene_properties, checks, saved_file, frame_choices)
     _register_classes(jobs, submitting, render_image, panels)
-    _register_properties()
+    _undo.enter_context(_properties())
     _register_callbacks()
     _undo.callback(job_settings.unregister_properties)  # they are registered for a job type
     _undo.callback(render_image.stop_following)
@@ -57,21 +58,20 @@ def _register_classes(*modules):
                 _undo.callback(bpy.utils.unregister_class, cls)
 
 
-def _register_properties():
-    scene, manager = bpy.types.Scene, bpy.types.WindowManager
-    options = PointerProperty(type=scene_properties.FlamencoP2PScene)
-    conditions = PointerProperty(type=scene_properties.FlamencoP2PConditions)
-    job = StringProperty(name="Newest Job", description="ID of the last submitted job")
+@contextmanager
+def _properties():
+    bpy.types.Scene.flamenco_p2p = PointerProperty(type=FlamencoP2PScene)
+    bpy.types.Scene.flamenco_p2p_conditions = PointerProperty(type=FlamencoP2PConditions)
+    bpy.types.WindowManager.flamenco_p2p_job = StringProperty(  # for scripts
+        name="Newest Job", description="ID of the last submitted job"
+    )
     # The status bar is no area. Blender redraws it after a change of a property with `update`.
-    progress = StringProperty(options={"HIDDEN", "SKIP_SAVE"}, update=lambda _self, _context: None)
-    for owner, name, value in (
-        (scene, "flamenco_p2p", options),
-        (scene, "flamenco_p2p_conditions", conditions),
-        (manager, "flamenco_p2p_job", job),  # for scripts
-        (manager, "flamenco_p2p_progress", progress),
-    ):
-        setattr(owner, name, value)
-        _undo.callback(delattr, owner, name)
+    bpy.types.WindowManager.flamenco_p2p_progress = StringProperty(
+        options={"HIDDEN", "SKIP_SAVE"}, update=lambda _manager, _context: None
+    )
+    yield
+    del bpy.types.Scene.flamenco_p2p, bpy.types.Scene.flamenco_p2p_conditions
+    del bpy.types.WindowManager.flamenco_p2p_job, bpy.types.WindowManager.flamenco_p2p_progress
 
 
 def _register_callbacks():
