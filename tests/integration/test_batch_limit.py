@@ -29,7 +29,7 @@ with batch:
 def test_a_batch_begins_no_frame_that_would_end_after_its_time(
     tmp_path: Path, seconds: list[float], saved: int
 ) -> None:
-    script = str(EMBEDDED_SCRIPT.with_name("frame_batches.py"))
+    script = str(EMBEDDED_SCRIPT.with_name("render_calls.py"))
     code = IN_BLENDER.format(script=script, folder=str(tmp_path), seconds=seconds)
     subprocess.run(["blender", "-b", "--factory-startup", "--python-expr", code], check=True)
     assert len([*tmp_path.glob("*.png")]) == saved

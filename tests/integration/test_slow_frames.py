@@ -49,8 +49,7 @@ def test_a_blender_that_samples_goes_on_and_one_that_hangs_is_ended(
     monkeypatch.setattr(reports, "_FRAME_DELAY_S", 0.1)
     monkeypatch.setattr(reports, "_LOG_DELAY_S", 0.1)
     monkeypatch.setattr(timeouts, "STALL_CHECK_INTERVAL_MS", 0)
-    for module in (timeouts, estimates):
-        monkeypatch.setattr(module, "MIN_STALLED_MS", 1000 * STALLED_S)
+    monkeypatch.setattr(estimates, "MIN_STALLED_MS", 1000 * STALLED_S)
     scene, pid_file = tmp_path / "shot.blend", tmp_path / "pid"
     save_scene(scene, before_each_frame(f"PID_FILE = {str(pid_file)!r}{FRAMES}"))
     with studio_in(tmp_path / "node", worker=True) as farm:

@@ -61,11 +61,9 @@ from flamenco_p2p.store.reads.files import FileReads
 class ManagerDuty(Protocol):
     """Work of the node outside the manager that only the elected one does, such as sending mail."""
 
-    def start_managing(self) -> None:
-        """Begin this work."""
+    def start_managing(self) -> None: ...
 
-    def stop_managing(self) -> None:
-        """Leave it to the new manager."""
+    def stop_managing(self) -> None: ...
 
 
 class _Listener(Protocol):
@@ -75,7 +73,7 @@ class _Listener(Protocol):
 class Manager:
     """All parts of the manager. Implements `cluster.manager_role.ManagerRole`.
 
-    `publish` sends a batch of ephemeral state to the members, which give it to
+    `publish` sends a message of ephemeral state to the members, which give it to
     `ephemeral_state.receive`. `nodes`: the members, and whether they are up. `cards_of`: a
     node's network cards; `wake_machines` wakes machines by theirs.
     """
@@ -261,7 +259,8 @@ class Manager:
         self.workers.probation.reset()
         if self.settings.access.locks:
             self.waiting_room.take_over()
-        self._set_managing(managing=True)
+        self.shaman.set_managing(managing=True)
+        self.ephemeral_state.resend_all()
         self.wake_ups.resume()
         self.wake_ups.wake(WORK_AVAILABLE)
 
@@ -276,10 +275,7 @@ class Manager:
         """Stop managing; requests that wait here end with `NotManager`."""
         for duty in self.duties:
             duty.stop_managing()
-        self._set_managing(managing=False)
+        self.shaman.set_managing(managing=False)
+        self.ephemeral_state.resend_all()
         self.wake_ups.suspend()
         self.ready_tasks.load()
-
-    def _set_managing(self, *, managing: bool) -> None:
-        self.shaman.set_managing(managing=managing)
-        self.ephemeral_state.resend_all()

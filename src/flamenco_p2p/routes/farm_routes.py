@@ -109,7 +109,7 @@ SEND_TEST_MESSAGE = Route[None, configuration.MessageTrial](
     "Send a test message to the chat room (`chat`) or by mail (`mail`).",
     Role.EVERYTHING, Routing.MANAGER_READ, errors=(404, 422), released_as="tryMessages")
 PREVIEW_SLEEP_SCHEDULE = Route[workers.WorkerSleepSchedule, workers.SleepPreview](
-    "POST", "/api/p2p/v1/sleep-schedules/preview", "workers.management.preview_sleep_schedule",
+    "POST", "/api/p2p/v1/sleep-schedules/preview", "workers.preview_sleep_schedule",
     "Describe a sleep schedule and the status it requests now, without setting it.",
     Role.LOOK, Routing.MANAGER_READ, read_only=True)
 

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from contextvars import ContextVar
 from pathlib import Path
-from typing import Any, Final, assert_never
+from typing import Final, assert_never
 
 import msgspec
 import psutil
@@ -37,14 +37,13 @@ from flamenco_p2p.worker.tasks.task_runner import TaskRunner
 
 log = logging.getLogger(__name__)
 
-_ENDS_PREPARATION: Final = (NothingToDo, StateWanted, sm.StopRequested, sm.FinishRequested)
+_ENDS_RESERVATION: Final = (NothingToDo, StateWanted, sm.StopRequested, sm.FinishRequested)
 _ENDS_TASKS_BESIDE: Final = (sm.SignOn, sm.FlushOutbox, sm.ReportState, sm.SignOff)
 
 _CAUSE: Final = ContextVar("cause", default=0)
 """The number of the event whose instruction has started this asyncio task; 0: none has."""
 
 _LONG_POLL_S: Final = 30
-
 _CREDENTIALS_FILE: Final = "credentials.json"
 
 
@@ -59,8 +58,7 @@ class WorkerLoop:
         self.requests = FarmRequests(self._farm, options, self._runner)
         self._machine = WorkerStateMachine(once=options.once)
         self._events: asyncio.Queue[tuple[Event, int]] = asyncio.Queue()
-        self._request_task: asyncio.Task[None] | None = None
-        self._may_run_task: asyncio.Task[None] | None = None
+        self._pending: dict[str, asyncio.Task[None]] = {}  # one request of each kind
         self._ended = asyncio.Event()
 
     async def stop(self) -> None:
@@ -86,11 +84,6 @@ class WorkerLoop:
         self._runner.programs = programs
         self._post(sm.ProgramsChanged())
         self.requests.end_long_poll()  # jobs may wait for them, or for their graphics cards
-
-    def add_programs(self, programs: Programs, task_types: Sequence[str]) -> None:
-        """As `update_programs`, with the types of tasks that they can run."""
-        self.requests.task_types = tuple(task_types)
-        self.update_programs(programs)
 
     async def start_blender_early(self, argv: Sequence[str], *, is_own: bool) -> None:
         """Start a Blender without a file for the next task, unless the worker is busy."""
@@ -122,7 +115,7 @@ class WorkerLoop:
         while True:
             event, cause = await self._events.get()
             _CAUSE.set(number := number + 1)
-            if isinstance(event, _ENDS_PREPARATION):
+            if isinstance(event, _ENDS_RESERVATION):
                 self._runner.drop_reserved()
             if isinstance(event, sm.StopRequested):
                 self._runner.cancel_beside()
@@ -148,21 +141,20 @@ class WorkerLoop:
             case sm.AskForNextTask():
                 self._tasks.create_task(self._send(instruction))
             case sm.StopMayRunPolling():
-                _cancel(self._may_run_task)
+                self._replace("may-i-run", None)
             case sm.AskMayRun() | sm.Wait(then=sm.AskMayRun()):
-                _cancel(self._may_run_task)
-                self._may_run_task = self._tasks.create_task(self._send(instruction))
+                self._replace("may-i-run", instruction)
             case _:
-                _cancel(self._request_task)
-                self._request_task = self._tasks.create_task(self._send(instruction))
+                self._replace("main", instruction)
+
+    def _replace(self, kind: str, request: sm.Request | sm.Wait | None) -> None:
+        if kind in self._pending:
+            self._pending.pop(kind).cancel()
+        if request is not None:
+            self._pending[kind] = self._tasks.create_task(self._send(request))
 
     async def _send(self, request: sm.Request | sm.Wait) -> None:
         self._post(await self.requests.send(request))
-
-
-def _cancel(task: asyncio.Task[Any] | None) -> None:
-    if task is not None:
-        task.cancel()
 
 
 class FarmRequests:
@@ -170,7 +162,7 @@ class FarmRequests:
 
     def __init__(self, farm: WorkerClient, options: WorkerOptions, runner: TaskRunner) -> None:
         self._farm, self._options, self._runner = farm, options, runner
-        self.task_types = tuple(options.task_types)
+        self.task_types = options.task_types
         self.has_signed_on = self._has_just_registered = False
         self._long_poll: asyncio.Timeout | None = None
         # The secret and the idempotency key of a registration without an answer yet.

@@ -167,9 +167,8 @@ class WorkerService:
         if self.programs.done():
             self.programs = asyncio.get_running_loop().create_future()
             self.programs.set_result(programs)
-            self._worker.add_programs(
-                programs, programs.runnable_task_types(self.config.task_types)
-            )
+            self._worker.requests.task_types = programs.runnable_task_types(self.config.task_types)
+            self._worker.update_programs(programs)
 
     def end_node_if_failed(self) -> None:
         """Let the node end with an internal error if its worker has."""

@@ -19,7 +19,7 @@ from flamenco_p2p.rules.settings.validation import shorten
 class ConditionChanges(ManagerPart):
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
-        self._lock = asyncio.Lock()  # two links that are checked at once could make a circle
+        self._lock = asyncio.Lock()  # two changes that are checked at once could make a cycle
 
     async def change(self, job_id: JobId, change: ConditionsChange, request: RequestId) -> None:
         """Change some conditions of a job. Raises `Unknown`, and what `check` does."""
@@ -42,7 +42,7 @@ class ConditionChanges(ManagerPart):
         await self.change(job_id, change, request)
 
     async def check(self, job: JobId, change: ConditionsChange, known: Iterable[Link] = ()) -> None:
-        """Raise `Refused` for a circle, an unknown job or limit. `known`: the present links."""
+        """Raise `Refused` for a cycle, an unknown job or limit. `known`: its dependencies."""
         if change == NO_CHANGE:
             return
         if await self._reads.level() < CONDITIONS:

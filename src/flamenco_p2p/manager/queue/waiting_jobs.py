@@ -31,7 +31,7 @@ class WaitingJobs:
     def __init__(self) -> None:
         self.held: set[JobId] = set()
         self.unfinished: dict[JobId, waiting.Unfinished] = {}
-        self._jobs: dict[JobId, Job] = {}  # with links or a time, and not ended
+        self._jobs: dict[JobId, Job] = {}  # with dependencies or a time, and not ended
         self._followers: dict[JobId, set[JobId]] = {}
 
     def load(self, alive: Iterable[Job], ended: dict[JobId, waiting.Unfinished]) -> None:
@@ -92,20 +92,20 @@ class WaitingJobs:
     # --- queries
 
     def followers(self, job: JobId) -> list[JobId]:
-        """Return the jobs that have not ended and are linked to this one, oldest first."""
+        """Return the jobs that have not ended and depend on this one, oldest first."""
         return sorted(self._followers.get(job, ()))
 
     def open_links(self, job: Job) -> list[Link]:
-        """Return a job's links to jobs that are not completed."""
+        """Return a job's dependencies on jobs that are not completed."""
         return waiting.open_links(job.conditions, self.unfinished)
 
     def stuck_links(self, job: Job) -> list[Link]:
-        """Return the links that hold a job up until somebody does something."""
+        """Return the dependencies that hold a job up until somebody does something."""
         troubled = [one for one in self.open_links(job) if self.unfinished[one.job].trouble]
         return troubled or self._circle(job)
 
     def _circle(self, job: Job) -> list[Link]:
-        """Return the links that lead back to a job: two parts of a split farm can make them."""
+        """Return the dependencies that lead back to a job, as after a split of the farm."""
         later = reachable(self.followers(job.id), self.followers)
         return [link for link in self.open_links(job) if link.job in later]
 

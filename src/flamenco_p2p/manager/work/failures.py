@@ -107,8 +107,7 @@ class Failures(ManagerPart):
         tries = (*(one for one in earlier if one.worker not in doubtful), now)
         if len(tries) > 1 and (queue := self._ready_tasks.queue_of(job.id)):
             tries_of = Counter(one.task for one in tries)
-            unconfirmed = () if max(tries_of.values()) > 1 else frozenset(tries_of)
-            queue.doubt(task.type, unconfirmed)
+            queue.doubted[task.type] = () if max(tries_of.values()) > 1 else frozenset(tries_of)
         if not policy.is_fault_of_scene(tries, facts.others, job.tally.total):
             return ""
         workers = dict.fromkeys(one.worker for one in tries if one.cause == now.cause)

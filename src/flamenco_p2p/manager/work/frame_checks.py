@@ -53,6 +53,92 @@ class _JobFrames(Struct):
     bad_workers: set[WorkerId] = field(default_factory=set)
     step: int = 0  # the smallest distance of two frames
 
+    def add(self, frame: int, seen: SeenFrame) -> None:
+        if frame not in self.frames:
+            at = bisect_left(self.order, frame)
+            gaps = [abs(frame - one) for one in self.order[max(0, at - 1) : at + 1]]
+            self.step = min(filter(None, (self.step, *gaps)), default=0)
+            insort(self.order, frame)
+        self.frames[frame] = seen
+
+    def around(self, frame: int) -> list[int]:
+        at = bisect_left(self.order, frame)
+        return self.order[max(0, at - _FAR_REACH) : at + _FAR_REACH + 1]
+
+    def check(self, frame: int) -> None:
+        """Update what is wrong with a frame."""
+        if frame in self.accepted:
+            return
+        seen = self.frames[frame]
+        fault = rules.find_fault(seen.look, *self._nearest(frame)) or rules.find_fault(
+            seen.look, *self._independent(frame), _TOLERANCE
+        )
+        if not fault and self._has_black_end(frame):
+            fault = "black"
+        if fault or seen.worker in self.bad_workers:
+            self.faults[frame] = fault or "rendered by a machine that makes bad frames"
+        else:
+            self.faults.pop(frame, None)
+
+    def _has_black_end(self, frame: int) -> bool:
+        """Return whether one machine has made all frames black from here to an end of the job.
+
+        The film may really end black; a second attempt tells.
+        """
+        seen = self.frames[frame]
+        if seen.worker is None or not rules.is_black(seen.look):
+            return False
+
+        def is_alike(one: int) -> bool:
+            other = self.frames[one]
+            is_confirmed = one in self.accepted
+            return not is_confirmed and other.worker == seen.worker and rules.is_black(other.look)
+
+        for outer in (0, 1):
+            sides = self.sides(frame)
+            end = list(islice(sides[outer], _LONGEST_END + 1))
+            if len(end) <= _LONGEST_END and all(map(is_alike, end)):
+                others = dropwhile(is_alike, islice(sides[1 - outer], _LONGEST_END))
+                near = [self.frames[one] for one in islice(others, 2)]
+                is_elsewhere = bool(near) and near[0].worker != seen.worker
+                if is_elsewhere and rules.is_suddenly_black(seen.look, [one.look for one in near]):
+                    return True
+        return False
+
+    def sides(self, frame: int) -> tuple[Iterator[int], Iterator[int]]:
+        """Yield the frames before and after one, the nearest first."""
+        order = self.order
+        at = bisect_left(order, frame)
+        after = at + 1 if order[at : at + 1] == [frame] else at
+        return (order[n] for n in range(at - 1, -1, -1)), (
+            order[n] for n in range(after, len(order))
+        )
+
+    def _nearest(self, frame: int) -> rules.Neighbours:
+        """Return the neighbours; those of a black frame come before and after all black ones."""
+        is_dark = rules.is_black(self.frames[frame].look)
+
+        def neighbours(side: Iterator[int]) -> Sequence[rules.FrameLook]:
+            if is_dark:
+                side = dropwhile(lambda one: rules.is_black(self.frames[one].look), side)
+            else:
+                side = takewhile(lambda one: abs(one - frame) <= _REACH * self.step, side)
+            return [self.frames[one].look for one in islice(side, 2)]
+
+        return rules.Neighbours(*map(neighbours, self.sides(frame)))
+
+    def _independent(self, frame: int) -> rules.Neighbours:
+        """Return near neighbours of other tasks and machines: one fault may spoil many frames."""
+        seen = self.frames[frame]
+
+        def near_ones(side: Iterator[int]) -> Iterator[rules.FrameLook]:
+            for one in takewhile(lambda one: abs(one - frame) <= _FAR_REACH * self.step, side):
+                other = self.frames[one]
+                if other.task != seen.task and other.worker != seen.worker:
+                    yield other.look
+
+        return rules.Neighbours(*(list(islice(near_ones(side), 2)) for side in self.sides(frame)))
+
 
 class FrameChecks:
     def __init__(self, thumbnails: Thumbnails) -> None:
@@ -73,9 +159,9 @@ class FrameChecks:
                 job = await self._load(job_id)
                 job.accepted -= seen.keys()
                 for frame, one in seen.items():
-                    _add(job, frame, one)
-                for frame in sorted({near for new in seen for near in _around(job, new)}):
-                    _check(job, frame)
+                    job.add(frame, one)
+                for frame in sorted({near for new in seen for near in job.around(new)}):
+                    job.check(frame)
 
     async def faults(self, job_id: JobId) -> dict[int, str]:
         """Return what is wrong with the doubtful frames of a job."""
@@ -95,8 +181,8 @@ class FrameChecks:
             job.faults.pop(frame, None)
             if fault:
                 job.faults[frame] = fault
-            for one in _around(job, frame):
-                _check(job, one)  # it may resemble a frame that is right
+            for one in job.around(frame):
+                job.check(one)  # it may resemble a frame that is right
 
     def distrust(self, job_id: JobId, worker: WorkerId) -> None:
         """Doubt all frames of a worker, as some of them were wrong."""
@@ -104,7 +190,7 @@ class FrameChecks:
             job.bad_workers.add(worker)
             for frame, seen in job.frames.items():
                 if seen.worker == worker:
-                    _check(job, frame)
+                    job.check(frame)
 
     def frame(self, job_id: JobId, frame: int) -> SeenFrame | None:
         """Return a frame that is in memory."""
@@ -126,7 +212,7 @@ class FrameChecks:
         def fits(seen: SeenFrame) -> bool:
             return (seen.worker in by) is not others
 
-        return rules.Neighbours(*map(neighbours, _sides(job, frame)))
+        return rules.Neighbours(*map(neighbours, job.sides(frame)))
 
     def on_event(self, event: JobRemoved) -> None:
         self._jobs.pop(event.job, None)
@@ -151,99 +237,7 @@ def _check_all(thumbnails: Iterable[tuple[Thumbnail, bytes]]) -> _JobFrames:
     job = _JobFrames()
     for thumbnail, beginning in thumbnails:
         if (look := read_look(beginning)) is not None:
-            _add(job, thumbnail.frame, SeenFrame(thumbnail.task, None, look))
+            job.add(thumbnail.frame, SeenFrame(thumbnail.task, None, look))
     for frame in job.order:
-        _check(job, frame)
+        job.check(frame)
     return job
-
-
-def _add(job: _JobFrames, frame: int, seen: SeenFrame) -> None:
-    if frame not in job.frames:
-        at = bisect_left(job.order, frame)
-        gaps = [abs(frame - one) for one in job.order[max(0, at - 1) : at + 1]]
-        job.step = min(filter(None, (job.step, *gaps)), default=0)
-        insort(job.order, frame)
-    job.frames[frame] = seen
-
-
-def _around(job: _JobFrames, frame: int) -> list[int]:
-    at = bisect_left(job.order, frame)
-    return job.order[max(0, at - _FAR_REACH) : at + _FAR_REACH + 1]
-
-
-def _check(job: _JobFrames, frame: int) -> None:
-    """Update what is wrong with a frame."""
-    if frame in job.accepted:
-        return
-    seen = job.frames[frame]
-    fault = rules.find_fault(seen.look, *_nearest(job, frame)) or rules.find_fault(
-        seen.look, *_independent(job, frame), _TOLERANCE
-    )
-    if not fault and _has_black_end(job, frame):
-        fault = "black"
-    if fault or seen.worker in job.bad_workers:
-        job.faults[frame] = fault or "rendered by a machine that makes bad frames"
-    else:
-        job.faults.pop(frame, None)
-
-
-def _has_black_end(job: _JobFrames, frame: int) -> bool:
-    """Return whether a frame is black, as all up to an end of the job, and only on one machine.
-
-    So is a film that ends black, if one machine has rendered all of its end. Then a second attempt
-    tells the two apart.
-    """
-    seen = job.frames[frame]
-    if seen.worker is None or not rules.is_black(seen.look):
-        return False
-
-    def is_alike(one: int) -> bool:
-        other = job.frames[one]
-        is_confirmed = one in job.accepted
-        return not is_confirmed and other.worker == seen.worker and rules.is_black(other.look)
-
-    for outer in (0, 1):
-        sides = _sides(job, frame)
-        end = list(islice(sides[outer], _LONGEST_END + 1))
-        if len(end) <= _LONGEST_END and all(map(is_alike, end)):
-            others = dropwhile(is_alike, islice(sides[1 - outer], _LONGEST_END))
-            near = [job.frames[one] for one in islice(others, 2)]
-            is_elsewhere = bool(near) and near[0].worker != seen.worker
-            if is_elsewhere and rules.is_suddenly_black(seen.look, [one.look for one in near]):
-                return True
-    return False
-
-
-def _sides(job: _JobFrames, frame: int) -> tuple[Iterator[int], Iterator[int]]:
-    """Yield the frames before and after one, the nearest first."""
-    order = job.order
-    at = bisect_left(order, frame)
-    after = at + 1 if order[at : at + 1] == [frame] else at
-    return (order[n] for n in range(at - 1, -1, -1)), (order[n] for n in range(after, len(order)))
-
-
-def _nearest(job: _JobFrames, frame: int) -> rules.Neighbours:
-    """Return the neighbours; those of a black frame come before and after all black ones."""
-    is_dark = rules.is_black(job.frames[frame].look)
-
-    def neighbours(side: Iterator[int]) -> Sequence[rules.FrameLook]:
-        if is_dark:
-            side = dropwhile(lambda one: rules.is_black(job.frames[one].look), side)
-        else:
-            side = takewhile(lambda one: abs(one - frame) <= _REACH * job.step, side)
-        return [job.frames[one].look for one in islice(side, 2)]
-
-    return rules.Neighbours(*map(neighbours, _sides(job, frame)))
-
-
-def _independent(job: _JobFrames, frame: int) -> rules.Neighbours:
-    """Return near neighbours of other tasks and machines: what spoils one may spoil others, too."""
-    seen = job.frames[frame]
-
-    def near_ones(side: Iterator[int]) -> Iterator[rules.FrameLook]:
-        for one in takewhile(lambda one: abs(one - frame) <= _FAR_REACH * job.step, side):
-            other = job.frames[one]
-            if other.task != seen.task and other.worker != seen.worker:
-                yield other.look
-
-    return rules.Neighbours(*(list(islice(near_ones(side), 2)) for side in _sides(job, frame)))

@@ -103,9 +103,7 @@ class Images(ManagerPart):
     # --- images that cannot be divided go to the fastest idle machine
 
     async def waits_for_faster(self, worker: WorkerId, job: Job, key: TaskKey) -> bool:
-        """Return whether a worker should leave a task to others for now."""
-        if job.spec.type != rules.IMAGE_JOB_TYPE:
-            return False
+        """Return whether a worker should leave a task of an image to others for now."""
         if clock.steady_s() - self._waiting_since.get(key, math.inf) >= PATIENCE_S:
             return False
         found = await self._reads.task(key)

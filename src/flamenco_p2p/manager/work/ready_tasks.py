@@ -77,7 +77,8 @@ class ReadyTasks(ManagerPart):
                 for one in allowed_task_types(queue.job, worker)
                 if not await self._workers.must_leave(worker.id, queue.job, one)
             ]
-            chosen = await self._repeated(queue, worker, types) if queue.repeats_first else None
+            is_doubted = any(queue.doubted.values())
+            chosen = await self._repeated(queue, worker, types) if is_doubted else None
             chosen = chosen or await queue.take(worker.id, types)
             chosen = chosen or await self._repeated(queue, worker, types)
             if chosen is None or await self._leaves_to_others(worker.id, queue, chosen):
@@ -94,9 +95,10 @@ class ReadyTasks(ManagerPart):
 
     async def _leaves_to_others(self, worker: WorkerId, queue: Queue, chosen: Candidate) -> bool:
         """Return whether a faster machine should get a task, which is then put back."""
-        is_left = True  # also if the request ends meanwhile
+        is_left = queue.job.spec.type == IMAGE_JOB_TYPE  # stays so if the request ends meanwhile
         try:
-            is_left = await self._images.waits_for_faster(worker, queue.job, chosen.task)
+            if is_left:
+                is_left = await self._images.waits_for_faster(worker, queue.job, chosen.task)
         finally:
             if is_left:
                 queue.windows[chosen.type].add(chosen.position)
@@ -310,7 +312,9 @@ class Queue:
         self.windows: defaultdict[str, Window] = defaultdict(Window)  # by task type
         self._failed: dict[WorkerId, dict[int, Candidate]] = {}
         self._blocked: set[tuple[str, WorkerId]] = set()
-        self._doubted: dict[str, Collection[int]] = {}
+        # While no task of the job has succeeded, by type: failed tasks of which one must fail again
+        # to blame the scene. They are given out first, then the last task of their type.
+        self.doubted: dict[str, Collection[int]] = {}
         self._unfit: dict[WorkerId, set[int]] = {}
         self._unfit_types: set[tuple[str, WorkerId]] = set()
         self.fitting_types: set[tuple[str, str]] = set()  # and systems on which a task can run
@@ -397,26 +401,13 @@ class Queue:
             if (gated := self._gated.pop(no, None)) is not None:
                 self.windows[gated[0]].add(gated[1])
 
-    # --- doubts about the whole job
-
-    @property
-    def repeats_first(self) -> bool:
-        """Whether a worker tries first what it has failed."""
-        return any(self._doubted.values())
-
-    def doubt(self, task_type: str, unconfirmed: Collection[int]) -> None:
-        """Find out soon whether the job can be rendered at all: none of its tasks was completed.
-
-        `unconfirmed`: failed tasks of which one should fail again before that is likely. They are
-        given out first, then the last task of their type.
-        """
-        self._doubted[task_type] = unconfirmed
+    # --- choosing
 
     def update_task(self, no: int, status: TaskStatus) -> None:
         if status not in (TaskStatus.SOFT_FAILED, TaskStatus.ACTIVE):
             self.clear_exclusions(no)
         if status is TaskStatus.COMPLETED:
-            self._doubted.clear()
+            self.doubted.clear()
 
     async def take(self, worker: WorkerId, types: Sequence[str]) -> Candidate | None:
         """Take out the first task that this worker can have."""
@@ -444,7 +435,7 @@ class Queue:
         window, taken = self.windows[task_type], list[Candidate]()
         if not window and not window.is_complete:
             await window.refill(self._reads, self.job.id, task_type)
-        while not self._doubted and len(taken) < most and (position := self._pop(task_type)):
+        while not self.doubted and len(taken) < most and (position := self._pop(task_type)):
             taken.append(Candidate(self.job.id, task_type, position))
         return taken
 
@@ -461,7 +452,7 @@ class Queue:
                     await window.refill(self._reads, self.job.id, task_type)
                 elif position[1] in barred:
                     excluded.append(position)
-                elif position[1] in self._doubted.get(task_type, (position[1],)):
+                elif position[1] in self.doubted.get(task_type, (position[1],)):
                     return position
                 else:
                     window.add(position)
@@ -529,7 +520,7 @@ class FrameGates(ManagerPart):
         return freed
 
     def _forget(self, job: JobId) -> list[Freed]:
-        """Forget the gates before and behind a job, whose tasks or links may be others now."""
+        """Forget the gates before and behind a job, whose tasks or dependencies have changed."""
         opened = [*self._gates.pop(job, ())]
         opened += [job for gates in self._gates.values() if gates.pop(job, None) is not None]
         return [(one, None) for one in opened]

@@ -12,7 +12,7 @@ from typing import Any, Final
 import msgspec
 
 BATCH_S: Final = 4.0
-"""So long a batch should take: its frames appear together, and a crash loses them."""
+"""How long a batch should take: its frames appear together, and a crash loses them."""
 
 BATCH_LIMIT_S: Final = 6.0
 """A batch begins no frame that would probably end later: frames have become slower."""

@@ -20,7 +20,7 @@ IMAGE_JOB_TYPE: Final = "render-image"
 
 SHORTEST_S: Final = 1.0
 LONGEST_S: Final = 30.0
-"""So often the picture should get clearer, and so much a lost machine should cost."""
+"""Limits the time between updates of the picture, and the work that a lost machine costs."""
 
 _FEWEST_OF_LONG: Final = 4  # slices; fewer rows would mostly be margin
 _OF_SHARE: Final = 0.55  # the rest makes up for slices that are harder than those so far

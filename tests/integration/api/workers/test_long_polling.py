@@ -162,7 +162,7 @@ def reluctant_farm(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[
     """A farm that can refuse all decisions for a while."""
     monkeypatch.setattr(flamenco_p2p.cluster.service, "Replica", Reluctant)
     monkeypatch.setattr(Reluctant, "closed", False)
-    monkeypatch.setattr("flamenco_p2p.api.workers.protocol.SIGN_ON_RETRY_S", 0.05)
+    monkeypatch.setattr("flamenco_p2p.api.workers.SIGN_ON_RETRY_S", 0.05)
     with NodeInAThread(tmp_path) as node:
         farm = Farm(node.url)
         yield farm

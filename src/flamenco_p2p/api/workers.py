@@ -1,4 +1,4 @@
-"""Handlers for workers: registration, sign-on, tasks, progress and pictures."""
+"""Handlers for workers, and for people who manage them: status, tags and sleep schedules."""
 
 from __future__ import annotations
 
@@ -9,8 +9,10 @@ from pathlib import Path
 
 import msgspec
 from aiohttp import web
+from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.api.queries import WorkerQuery, read_worker_query
 from flamenco_p2p.api.request_context import (
     Farm,
     caller_of,
@@ -19,25 +21,27 @@ from flamenco_p2p.api.request_context import (
     empty_response,
     json_response,
     read_body,
+    read_id,
     read_json,
     request_id,
     requested_wait_s,
+    suppress_if_resent,
     task_in_path,
     task_in_path_or_404,
 )
 from flamenco_p2p.farm.decisions import SignOnWorker
-from flamenco_p2p.farm.errors import NotManager, Refused, TemporarilyUnavailable
-from flamenco_p2p.farm.ids import TaskKey, WorkerId, parse_task_id
+from flamenco_p2p.farm.errors import NotManager, Refused, TemporarilyUnavailable, Unknown
+from flamenco_p2p.farm.ids import TagId, TaskKey, WorkerId, format_id, parse_task_id
 from flamenco_p2p.farm.jobs import Assignment
-from flamenco_p2p.farm.workers import StatusRequest
+from flamenco_p2p.farm.workers import StatusRequest, Tag, Worker
 from flamenco_p2p.features.lock.handlers import wait_until_admitted
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.files.artifacts.previews import make_thumbnail
 from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.frames.image_slices import frame_of_slice
-from flamenco_p2p.wire import tasks as wire
-from flamenco_p2p.wire import workers as wire_workers
+from flamenco_p2p.wire import tasks as wire_tasks
+from flamenco_p2p.wire import workers as wire
 
 OWN_USER_AGENT = "flamenco-p2p/"  # these workers upload a thumbnail of each frame themselves
 IMAGE_TYPES = frozenset({"image/jpeg", "image/png"})
@@ -45,34 +49,32 @@ SIGN_ON_RETRY_S = 0.5
 MAX_SECRET_BYTES = 72  # as in Flamenco's manager
 
 
-async def register_worker(request: web.Request, farm: Farm) -> wire_workers.RegisteredWorker:
-    registration = wire_workers.parse_registration(await read_json(request))
+async def register_worker(request: web.Request, farm: Farm) -> wire.RegisteredWorker:
+    registration = wire.parse_registration(await read_json(request))
     if len(registration.secret.encode()) > MAX_SECRET_BYTES:
         raise Refused(
             f"The worker's secret is longer than {MAX_SECRET_BYTES} bytes.",
             remedy="Use 64 random hexadecimal digits.",
         )
     if caller_of(request).checked and caller_of(request).role < Role.SUBMIT:
-        await wait_until_admitted(request, registration.name or wire_workers.DEFAULT_NAME)
+        await wait_until_admitted(request, registration.name or wire.DEFAULT_NAME)
     worker = await farm.manager.worker_sessions.register(
-        name=registration.name or wire_workers.DEFAULT_NAME,
+        name=registration.name or wire.DEFAULT_NAME,
         secret=registration.secret,
         platform=registration.platform,
         address=context_of(request).client_address,
         task_types=registration.supported_task_types,
         request=request_id(request),
     )
-    return wire_workers.render_registered(worker)
+    return wire.render_registered(worker)
 
 
-async def sign_on(
-    request: web.Request, farm: Farm, worker: WorkerId
-) -> wire_workers.WorkerStateChange:
+async def sign_on(request: web.Request, farm: Farm, worker: WorkerId) -> wire.WorkerStateChange:
     """Held until it succeeds, because workers do not retry."""
-    details = wire_workers.parse_sign_on(await read_json(request))
+    details = wire.parse_sign_on(await read_json(request))
     decision = SignOnWorker(
         worker=worker,
-        name=details.name or wire_workers.DEFAULT_NAME,
+        name=details.name or wire.DEFAULT_NAME,
         address=context_of(request).client_address,
         software=details.software_version,
         task_types=details.supported_task_types,
@@ -92,7 +94,7 @@ async def sign_on(
                 raise  # the worker will send a new request
             await asyncio.sleep(SIGN_ON_RETRY_S)
             continue
-        return wire_workers.WorkerStateChange(status_requested=status)
+        return wire.WorkerStateChange(status_requested=status)
 
 
 async def sign_off(request: web.Request, farm: Farm, worker: WorkerId) -> None:
@@ -108,9 +110,7 @@ async def worker_state(request: web.Request, farm: Farm, worker: WorkerId) -> we
 
 
 def _status_change_response(requested: StatusRequest, status: int = 200) -> web.Response:
-    return json_response(
-        wire_workers.WorkerStateChange(status_requested=requested.status), status=status
-    )
+    return json_response(wire.WorkerStateChange(status_requested=requested.status), status=status)
 
 
 def _with_preference_applied(response: web.Response, wait_s: float) -> web.Response:
@@ -120,24 +120,19 @@ def _with_preference_applied(response: web.Response, wait_s: float) -> web.Respo
 
 
 async def worker_state_changed(request: web.Request, farm: Farm, worker: WorkerId) -> None:
-    change = wire_workers.parse_state_changed(await read_json(request))
+    change = wire.parse_state_changed(await read_json(request))
     await farm.manager.worker_sessions.record_status(worker, change.status, request_id(request))
 
 
-async def report_availability(
-    farm: Farm, worker: WorkerId, body: wire_workers.AvailabilityReport
-) -> None:
+async def report_availability(farm: Farm, worker: WorkerId, body: wire.AvailabilityReport) -> None:
     farm.manager.workers.use.report(worker, body.availability)
 
 
 async def schedule_task(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
     wait_s = requested_wait_s(request)
-    running = map(parse_task_id, request.query.get("running", "").split(","))
+    running = {*filter(None, map(parse_task_id, request.query.get("running", "").split(",")))}
     answer = await farm.manager.dispatch.next_task(
-        worker,
-        wait_s,
-        lambda: not client_disconnected(request),
-        running=frozenset(filter(None, running)),
+        worker, wait_s, lambda: not client_disconnected(request), running
     )
     match answer:
         case Assignment() as assignment:
@@ -180,12 +175,14 @@ async def _assignment_response(
     steps = 0 if lease is None else lease.steps_done
     job = farm.manager.live_state.jobs.get(assignment.task.job)
     is_own = job is not None and farm.manager.workers.use.is_own(worker, job)
-    return json_response(wire.render_assigned_task(assignment, commands, steps, is_own=is_own))
+    return json_response(
+        wire_tasks.render_assigned_task(assignment, commands, steps, is_own=is_own)
+    )
 
 
 async def task_update(request: web.Request, farm: Farm, worker: WorkerId) -> None:
     task = task_in_path(request)
-    update = wire.parse_task_update(await read_json(request))
+    update = wire_tasks.parse_task_update(await read_json(request))
     for file in chain(update.files, *(one.files for one in update.batch)):
         validate_file_path(file.path)
     if context_of(request).resent:
@@ -223,3 +220,131 @@ async def _store_as_thumbnail(farm: Farm, task: TaskKey, frame: int, picture: Pa
     with suppress(OSError):  # a newer one has replaced it
         if thumbnail := await asyncio.to_thread(lambda: make_thumbnail(picture.read_bytes())):
             await farm.thumbnails.add(task, frame, thumbnail)
+
+
+async def fetch_workers(request: web.Request, farm: Farm) -> wire.WorkerList:
+    """Without parameters, the response is exactly Flamenco's."""
+    live_state = farm.manager.live_state
+    workers = sorted(live_state.workers.values(), key=lambda worker: worker.id)
+    if (query := read_worker_query(request.query)) is None:
+        return wire.render_workers(workers, live_state.seen_ms)
+    matching = [worker for worker in workers if _matches(worker, query)]
+    page = [worker for worker in matching if worker.id > query.after][: query.limit]
+    listed = wire.render_workers(
+        page, live_state.seen_ms, len(matching), live_state.availability, live_state.presence
+    )
+    if not (submitter := request.query.get("submitter")):
+        return listed
+    availability = farm.manager.workers.use
+    own = [format_id(one.id) for one in page if availability.would_be_own(one.id, submitter)]
+    return structs.replace(listed, own=own)
+
+
+def _matches(worker: Worker, query: WorkerQuery) -> bool:
+    text = query.search.strip().casefold()
+    return (
+        (not query.statuses or wire.visible_status(worker.status) in query.statuses)
+        and (query.tag is None or query.tag in worker.tags)
+        and (text in worker.name.casefold() or text in worker.address.casefold())
+    )
+
+
+async def fetch_worker(request: web.Request, farm: Farm) -> wire.Worker:
+    live_state = farm.manager.live_state
+    worker = farm.manager.worker_administration.worker(_worker_in_path(request))
+    task, _ = await farm.reads.last_task(worker.id) or (None, None)
+    if task is not None and (lease := live_state.holds.lease_of(worker.id, task.key)) is not None:
+        task = structs.replace(task, steps_done=lease.steps_done)
+    return wire.render_worker(
+        worker,
+        live_state.seen_ms.get(worker.id),
+        task,
+        live_state.tags.values(),
+        live_state.availability.get(worker.id),
+        live_state.presence(worker),
+    )
+
+
+async def delete_worker(request: web.Request, farm: Farm) -> None:
+    with suppress_if_resent(request, Unknown):
+        await farm.manager.machines.remove_worker(_worker_in_path(request), request_id(request))
+
+
+async def request_worker_status_change(request: web.Request, farm: Farm) -> None:
+    change = wire.parse_status_change_request(await read_json(request))
+    await farm.manager.worker_administration.request_status(
+        _worker_in_path(request),
+        StatusRequest(status=change.status, is_lazy=change.is_lazy),
+        request_id(request),
+    )
+
+
+async def set_worker_tags(request: web.Request, farm: Farm) -> None:
+    tags = wire.parse_tag_change(await read_json(request))
+    await farm.manager.worker_administration.set_tags(
+        _worker_in_path(request), tags, request_id(request)
+    )
+
+
+async def fetch_sleep_schedule(request: web.Request, farm: Farm) -> wire.WorkerSleepSchedule | None:
+    worker = farm.manager.live_state.workers.get(_worker_in_path(request))
+    if worker is None or worker.sleep is None:
+        return None
+    return wire.render_sleep_schedule(worker.sleep)
+
+
+async def set_sleep_schedule(request: web.Request, farm: Farm) -> None:
+    schedule = wire.parse_sleep_schedule(await read_json(request))
+    await farm.manager.worker_administration.set_schedule(
+        _worker_in_path(request), schedule, request_id(request)
+    )
+
+
+async def preview_sleep_schedule(request: web.Request, farm: Farm) -> wire.SleepPreview:
+    schedule = wire.parse_sleep_schedule(await read_json(request))
+    description, now = await farm.manager.sleep_scheduler.preview(schedule, clock.now_ms())
+    return wire.SleepPreview(words=description, now=now)
+
+
+def _worker_in_path(request: web.Request) -> WorkerId:
+    return WorkerId(read_id(request.match_info["worker_id"], "worker", "the list"))
+
+
+async def fetch_tags(farm: Farm) -> wire.WorkerTagList:
+    """Ids begin with their time, so the oldest tag comes first."""
+    tags = farm.manager.live_state.tags
+    return wire.WorkerTagList(tags=[wire.render_tag(tags[id_]) for id_ in sorted(tags)])
+
+
+async def create_tag(request: web.Request, farm: Farm) -> wire.WorkerTag:
+    """A retried request does not create a second tag."""
+    body = wire.parse_tag(await read_json(request))
+    tag = Tag(
+        id=body.chosen_id or TagId(request_id(request)),
+        name=body.name,
+        description=body.description or "",
+    )
+    await farm.manager.worker_administration.create_tag(tag, request_id(request))
+    return wire.render_tag(tag)
+
+
+async def fetch_tag(request: web.Request, farm: Farm) -> wire.WorkerTag:
+    return wire.render_tag(farm.manager.worker_administration.tag(_tag_in_path(request)))
+
+
+async def update_tag(request: web.Request, farm: Farm) -> None:
+    body = wire.parse_tag(await read_json(request))
+    await farm.manager.worker_administration.update_tag(
+        _tag_in_path(request),
+        body.name,
+        None if body.description is UNSET else body.description,
+        request_id(request),
+    )
+
+
+async def delete_tag(request: web.Request, farm: Farm) -> None:
+    await farm.manager.worker_administration.remove_tag(_tag_in_path(request), request_id(request))
+
+
+def _tag_in_path(request: web.Request) -> TagId:
+    return TagId(read_id(request.match_info["tag_id"], "tag", "the list of tags"))
