@@ -132,7 +132,7 @@ class _Merge:
         rules = released.merge_rules(table, self._work.level)
         values = [column for column in shape.sent if column not in shape.key]
         insert = insert_sql(shape, ("mod", *shape.sent, *if_new))
-        update = update_sql(shape, ("mod", *values))
+        update, touch = update_sql(shape, ("mod", *values)), update_sql(shape, ["mod"])
         changed = []
         for row in rows:
             key = [row[column] for column in shape.key]
@@ -141,9 +141,10 @@ class _Merge:
                 changed.append(row)
                 continue
             current = dict(zip(shape.sent, stored, strict=True))
-            merged = shape.merge(current, row, rules)
-            self._db.execute(update, (mod, *[merged[column] for column in values], *key))
-            if merged != current:
+            if (merged := shape.merge(current, row, rules)) == current:
+                self._db.execute(touch, (mod, *key))
+            else:
+                self._db.execute(update, (mod, *[merged[column] for column in values], *key))
                 changed.append(merged)
         return changed
 
