@@ -225,8 +225,7 @@ class FarmState:
         self, entry: Entry, decision: AnyDecision, refusal: str, problem: str, remedy: str
     ) -> DecisionResult:
         if refusal:
-            kind = getattr(errors, refusal, Refused)
-            return DecisionResult(entry.index, refusal=kind(problem, remedy=remedy))
+            return DecisionResult(entry.index, refusal=_stored_refusal(refusal, problem, remedy))
         if isinstance(decision, jd.AssignTask):
             # Whatever was chosen this time, the worker gets the same answer as the first time.
             return DecisionResult(entry.index, tasks.newest_assignment(self._work, decision.worker))
@@ -267,6 +266,11 @@ def _decisions_in(entry: Entry) -> tuple[NodeId, list[Envelope]]:
         ):
             return NodeId(b""), []
     assert_never(entry.kind)
+
+
+def _stored_refusal(name: str, problem: str, remedy: str) -> Refused:
+    kind: type[Refused] = getattr(errors, name, Refused)
+    return kind(problem, remedy=remedy)
 
 
 def load_metadata(db: sqlite3.Connection) -> SnapshotMetadata:
