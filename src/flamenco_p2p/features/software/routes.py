@@ -31,7 +31,7 @@ LIST_PORTABLE_PROGRAMS = Route[None, records.PortablePrograms](
 UPDATE_NODE = Route[records.UpdateOrder, records.MachineSoftware](
     "POST", "/api/p2p/v1/peer/software/update", "features.software.handlers.update_node",
     "Update this node to the version of another one.",
-    Role.NODE, only=Only.PEERS, errors=(403,))
+    Role.NODE, only=Only.PEERS, errors=(403,), body_name="order")
 STORE_PROGRAM = Route[None, records.Storing](
     "POST", "/api/p2p/v1/peer/software/listings/{program}",
     "features.software.handlers.store_program",

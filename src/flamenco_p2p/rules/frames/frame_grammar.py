@@ -6,7 +6,7 @@ type or paste are accepted: other dashes, `..`, `:`, `;`, line breaks, digits of
 spaces. Ambiguous texts are rejected.
 
 Blender's add-on contains this file, so it only uses the standard library of Python 3.10. Job types
-and the page have the same grammar in JavaScript (`frame_ranges.js`).
+have the same grammar in JavaScript (`frame_ranges.js`).
 """
 
 from __future__ import annotations

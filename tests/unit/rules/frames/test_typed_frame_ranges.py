@@ -1,4 +1,4 @@
-"""The farm, the add-on, job types and the page read typed frame ranges in the same way."""
+"""The farm, the add-on and job types read typed frame ranges in the same way."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ REFUSED = {
 
 @cache
 def javascript():
-    """Return the parser of frame ranges that job types and the page use."""
+    """Return the parser of frame ranges that job types use."""
     context = quickjs.Context()
     runtime = context.eval("({})")
     context.eval(_runtime_sources()[0])(runtime)
