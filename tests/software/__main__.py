@@ -33,7 +33,7 @@ bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
 HASH = """
 import pathlib, sys, flamenco_p2p.node
 store = [vars(one) for name, one in sys.modules.items() if name.startswith("flamenco_p2p.store.")]
-module = next(one for one in store if {"open_pinned", "state_hash"} <= one.keys())
+module = {name: value for one in store for name, value in one.items()}
 index, db = module["open_pinned"](pathlib.Path(sys.argv[1]))
 print(index, module["state_hash"](db).hex())
 """
