@@ -10,14 +10,8 @@ import click
 from rich.text import Text
 
 from flamenco_p2p import routes
-from flamenco_p2p.cli.farm_requests import (
-    call,
-    call_farm,
-    call_for_result,
-    farm_options,
-    find_node,
-    yes_option,
-)
+from flamenco_p2p.cli.farm_requests import call, call_farm, call_for_result, find_node
+from flamenco_p2p.cli.options import farm_options, yes_option
 from flamenco_p2p.cli.output import age_text, confirm, exit_if_json, print_line, print_lines
 from flamenco_p2p.cli.summary import label
 from flamenco_p2p.cli.tables import coloured, print_table

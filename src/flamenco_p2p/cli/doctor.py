@@ -86,9 +86,9 @@ _MACOS_FIREWALL_TOOL: Final = "/usr/libexec/ApplicationFirewall/socketfilterfw"
 
 LISTEN_S: Final = 2.0
 _MDNS_GROUP: Final = "224.0.0.251"
-_AS_RESPONDERS: Final = (
-    [(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)] if sys.platform == "linux" else []
-)
+_AS_RESPONDERS: Final[list[tuple[int, int, int]]] = []
+if sys.platform == "linux":
+    _AS_RESPONDERS.append((socket.SOL_SOCKET, socket.SO_REUSEPORT, 1))
 _MAX_DATAGRAM_BYTES: Final = 9000
 _ID_LABEL: Final = rb"\x20([0-9a-f]{32})"  # a label begins with its length
 _RESPONSE_FLAG: Final = 0x80  # in the third byte of an mDNS message

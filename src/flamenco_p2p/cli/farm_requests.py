@@ -1,4 +1,4 @@
-"""What commands share: options, blocking requests, and finding and completing what people name.
+"""Blocking requests for commands, and finding the tasks and machines that people name.
 
 `--json` prints what the node has sent, never a record encoded again: the node may be newer.
 """
@@ -6,54 +6,31 @@
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from functools import wraps
-from typing import Any, Concatenate, Final, ParamSpec, TypeVar, Unpack
-
-import click
+from typing import Concatenate, Final, ParamSpec, TypeVar, Unpack
 
 from flamenco_p2p import routes
-from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.cli.output import exit_if_json
-from flamenco_p2p.cli.target import (
-    Command,
-    TargetNode,
-    json_option,
-    node_options,
-    target_node,
-    target_node_in,
-)
+from flamenco_p2p.cli.target import TargetNode, target_node
 from flamenco_p2p.client.base_client import AnyJson, CallOptions, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, parse_task_id
 from flamenco_p2p.farm.text import normalize_name
-from flamenco_p2p.library.lookup import NoMatch, connected_node, find_job, find_tag_id, match_one
-from flamenco_p2p.wire.configuration import ShownSetting, ShownVariable
+from flamenco_p2p.library.lookup import NoMatch, connected_node, find_job, match_one
 from flamenco_p2p.wire.farm_info import ClusterNode
-from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.route import Query, Route
 from flamenco_p2p.wire.tasks import TaskSummary
-from flamenco_p2p.wire.workers import Worker, WorkerSummary
-
-__all__ = ["AnyJson", "connected_node", "find_job", "find_tag_id"]
+from flamenco_p2p.wire.workers import Worker
 
 P = ParamSpec("P")
 T = TypeVar("T")
 B = TypeVar("B")
 Request = Callable[Concatenate[FarmClient, P], Awaitable[T]]
 
-yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-
 _JOB_PART_LENGTH: Final = 30  # characters that a task's id has in common with its job's
 _ID_LENGTH: Final = 36
 _NAMES_AT_ONCE: Final = 500
-
-
-def farm_options(command: Command) -> Command:
-    """Add the options `--json`, `--manager` and `--data-dir` to a command."""
-    return json_option(node_options(command))
 
 
 def call_farm(request: Request[P, T], /, *args: P.args, **more: P.kwargs) -> T:
@@ -97,16 +74,6 @@ def select(items: Iterable[AnyJson], record: type[T], fits: Callable[[T], object
 
 def given(options: Mapping[str, T | None]) -> dict[str, T]:
     return {name: value for name, value in options.items() if value is not None}
-
-
-def job_argument(command: Callable[..., None]) -> Callable[..., None]:
-    """Add the argument JOB to a command, which gets the job's record."""
-
-    @wraps(command)
-    def with_job(*, job: str, **others: Any) -> None:
-        command(job=call_farm(find_job, job), **others)
-
-    return click.argument("job", shell_complete=complete_job)(with_job)
 
 
 async def find_task(farm: FarmClient, text: str) -> tuple[TaskSummary, Job]:
@@ -178,46 +145,3 @@ async def worker_details(farm: FarmClient, query: Query | None = None) -> list[A
 
 async def find_node(farm: FarmClient, text: str) -> ClusterNode:
     return match_one(text, "node", (await farm.call(routes.GET_CLUSTER)).nodes)
-
-
-def complete_job(context: click.Context, _: click.Parameter, start: str) -> list[str]:
-    if (jobs := _request(context, FarmClient.jobs, list[Job])) is None:
-        return []
-    unique = [name for name, count in Counter(job.name for job in jobs).items() if count == 1]
-    return _matches(["last", *unique, *(job.id for job in jobs if start)], start)
-
-
-def complete_job_type(context: click.Context, _: click.Parameter, start: str) -> list[str]:
-    """Complete the name of a job type: one of the farm's, or without a farm a bundled one."""
-    if (known := _request(context, FarmClient.job_types, list[AvailableJobType])) is None:
-        names = [one.stem.replace("_", "-") for one in bundled_folder("jobtypes").glob("*.js")]
-    else:
-        names = [one.name for one in known]
-    return sorted(_matches(names, start))
-
-
-def complete_worker(context: click.Context, _: click.Parameter, start: str) -> list[str]:
-    workers = _request(context, FarmClient.workers, list[WorkerSummary]) or ()
-    return sorted(_matches({one.name for one in workers}, start))
-
-
-def complete_setting(context: click.Context, _: click.Parameter, start: str) -> list[str]:
-    settings = _request(context, FarmClient.settings, list[ShownSetting]) or ()
-    return _matches((one.key for one in settings), start)
-
-
-def complete_variable(context: click.Context, _: click.Parameter, start: str) -> list[str]:
-    variables = _request(context, FarmClient.variables, list[ShownVariable]) or ()
-    return _matches((one.name for one in variables), start)
-
-
-def _request(context: click.Context, request: Request[[], object], record: type[T]) -> T | None:
-    """Return the node's answer; None after an error, because completion must not print any."""
-    try:
-        return as_record(call_node(target_node_in(context), request), record)
-    except Exception:
-        return None
-
-
-def _matches(candidates: Iterable[str], start: str) -> list[str]:
-    return [one for one in candidates if one.startswith(start)]

@@ -36,7 +36,6 @@ from flamenco_p2p.cli.demo import (
 )
 from flamenco_p2p.cli.doctor import inspect_machine
 from flamenco_p2p.cli.errors import find_farm_error
-from flamenco_p2p.cli.farm_requests import connected_node
 from flamenco_p2p.cli.jobs.progress import JobProgress, LineDisplay, TaskFailure
 from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
 from flamenco_p2p.cli.output import escape_controls, print_line, print_note
@@ -52,6 +51,7 @@ from flamenco_p2p.features.software.copy_folder import CopyFolder
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.output_folder import find_delivered
 from flamenco_p2p.library import job_builder
+from flamenco_p2p.library.lookup import connected_node
 from flamenco_p2p.library.results import wait_for_results
 from flamenco_p2p.rules.doctor import run_checks
 from flamenco_p2p.rules.units import size_text

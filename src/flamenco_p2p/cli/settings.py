@@ -8,20 +8,12 @@ from typing import Any, Final
 import click
 from rich.text import Text
 
-from flamenco_p2p.cli.farm_requests import (
-    AnyJson,
-    as_result,
-    call_farm,
-    complete_setting,
-    complete_variable,
-    farm_options,
-    given,
-    select,
-)
+from flamenco_p2p.cli.farm_requests import as_result, call_farm, given, select
+from flamenco_p2p.cli.options import complete_setting, complete_variable, farm_options
 from flamenco_p2p.cli.output import print_line, print_result
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
-from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.text import decode_text, normalize_name

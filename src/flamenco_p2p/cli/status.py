@@ -11,8 +11,9 @@ import click
 from msgspec import Struct
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.cli.farm_requests import AnyJson, as_result, call_farm, farm_options, select
+from flamenco_p2p.cli.farm_requests import as_result, call_farm, select
 from flamenco_p2p.cli.jobs.conditions import waiting_lines
+from flamenco_p2p.cli.options import farm_options
 from flamenco_p2p.cli.output import age_text, print_line, print_lines
 from flamenco_p2p.cli.summary import (
     failure_lines,
@@ -25,7 +26,7 @@ from flamenco_p2p.cli.summary import (
     trouble_line,
     why_waiting,
 )
-from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus

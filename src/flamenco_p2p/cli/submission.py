@@ -20,12 +20,12 @@ from rich.text import Text
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.command_list import OptionGroupsCommand
-from flamenco_p2p.cli.farm_requests import call_node, complete_job_type
+from flamenco_p2p.cli.farm_requests import call_node
 from flamenco_p2p.cli.hints import typed_command
 from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
-from flamenco_p2p.cli.jobs.condition_options import condition_options
 from flamenco_p2p.cli.jobs.progress import Display, JobProgress, display
 from flamenco_p2p.cli.jobs.watch import follow
+from flamenco_p2p.cli.options import complete_job_type, condition_options
 from flamenco_p2p.cli.output import (
     can_ask,
     count_text,

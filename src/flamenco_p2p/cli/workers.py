@@ -11,20 +11,16 @@ from rich.text import Text
 
 from flamenco_p2p import routes
 from flamenco_p2p.cli.farm_requests import (
-    AnyJson,
     as_result,
     call,
     call_farm,
     call_for_result,
-    complete_worker,
-    farm_options,
-    find_tag_id,
     find_worker,
     given,
     select,
     worker_details,
-    yes_option,
 )
+from flamenco_p2p.cli.options import complete_worker, farm_options, yes_option
 from flamenco_p2p.cli.output import (
     ago,
     confirm,
@@ -36,13 +32,14 @@ from flamenco_p2p.cli.output import (
 )
 from flamenco_p2p.cli.summary import label, presence_line, state_of, trouble_line
 from flamenco_p2p.cli.tables import coloured, print_table
-from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.devices import PROCESSOR, describe_cycles
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import MachineState, UseSetting
+from flamenco_p2p.library.lookup import find_tag_id
 from flamenco_p2p.rules.workers.sleep import PRESETS
 from flamenco_p2p.wire.machines import UseSettings
 from flamenco_p2p.wire.workers import (

@@ -153,7 +153,7 @@ class WorkerCode(StrEnum):
     FAILED = "failed"
     DECLINED = "declined"  # temporary: its disk is full, or files are unavailable
     IN_USE = "in-use"  # a person needs its machine
-    TRIAL = "trial"  # it has failed what others completed
+    PROBATION = "trial"  # it has failed what others completed
     LEAVING = "leaving"
     ASLEEP = "asleep"
     OFFLINE = "offline"

@@ -8,7 +8,7 @@ from typing import Any
 import click
 import pytest
 
-from flamenco_p2p.cli import farm_requests
+from flamenco_p2p.cli import options
 from flamenco_p2p.farm.errors import Refused
 
 Complete = Callable[[click.Context, click.Parameter, str], list[str]]
@@ -22,23 +22,23 @@ def answer_with(monkeypatch: pytest.MonkeyPatch, answer: list[dict[str, Any]] | 
             raise answer
         return answer
 
-    monkeypatch.setattr(farm_requests, "call_node", call_node)
+    monkeypatch.setattr(options, "call_node", call_node)
 
 
 def test_jobs_are_completed_by_unique_name_or_id(monkeypatch: pytest.MonkeyPatch) -> None:
     jobs = [{"id": "1a", "name": "moon"}, {"id": "1b", "name": "shot"}, {"id": "2", "name": "shot"}]
     answer_with(monkeypatch, jobs)
-    assert farm_requests.complete_job(CONTEXT, PARAMETER, "") == ["last", "moon"]
-    assert farm_requests.complete_job(CONTEXT, PARAMETER, "1") == ["1a", "1b"]
+    assert options.complete_job(CONTEXT, PARAMETER, "") == ["last", "moon"]
+    assert options.complete_job(CONTEXT, PARAMETER, "1") == ["1a", "1b"]
 
 
 @pytest.mark.parametrize(
     ("complete", "field"),
     [
-        (farm_requests.complete_job_type, "name"),
-        (farm_requests.complete_worker, "name"),
-        (farm_requests.complete_setting, "key"),
-        (farm_requests.complete_variable, "name"),
+        (options.complete_job_type, "name"),
+        (options.complete_worker, "name"),
+        (options.complete_setting, "key"),
+        (options.complete_variable, "name"),
     ],
 )
 def test_names_are_completed_by_their_beginning(
@@ -52,6 +52,6 @@ def test_without_a_node_only_bundled_job_types_are_completed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     answer_with(monkeypatch, Refused("No node is running on this machine."))
-    assert farm_requests.complete_job(CONTEXT, PARAMETER, "") == []
-    assert farm_requests.complete_worker(CONTEXT, PARAMETER, "") == []
-    assert "simple-blender-render" in farm_requests.complete_job_type(CONTEXT, PARAMETER, "simple")
+    assert options.complete_job(CONTEXT, PARAMETER, "") == []
+    assert options.complete_worker(CONTEXT, PARAMETER, "") == []
+    assert "simple-blender-render" in options.complete_job_type(CONTEXT, PARAMETER, "simple")

@@ -9,8 +9,8 @@ from typing import Final
 import click
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.cli.farm_requests import call, call_farm, farm_options, job_argument
-from flamenco_p2p.cli.jobs.condition_options import condition_options
+from flamenco_p2p.cli.farm_requests import call, call_farm
+from flamenco_p2p.cli.options import condition_options, farm_options, job_argument
 from flamenco_p2p.cli.output import exit_if_json, print_line, print_lines, short_id
 from flamenco_p2p.cli.summary import label, state_phrase
 from flamenco_p2p.client.base_client import as_record

@@ -10,21 +10,15 @@ import click
 
 from flamenco_p2p import routes
 from flamenco_p2p.cli.farm_requests import (
-    AnyJson,
     as_result,
     call,
     call_farm,
     call_for_result,
-    complete_job,
-    farm_options,
-    find_job,
-    find_tag_id,
     find_task,
-    job_argument,
     task_names,
-    yes_option,
 )
 from flamenco_p2p.cli.jobs.conditions import waiting_note
+from flamenco_p2p.cli.options import complete_job, farm_options, job_argument, yes_option
 from flamenco_p2p.cli.output import (
     confirm,
     exit_if_json,
@@ -36,11 +30,12 @@ from flamenco_p2p.cli.output import (
 from flamenco_p2p.cli.summary import label, state_phrase
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
-from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.text import is_or_has, join_names, list_some
+from flamenco_p2p.library.lookup import find_job, find_tag_id
 from flamenco_p2p.rules.frames.overrides import describe_overrides, parse_overrides
 from flamenco_p2p.rules.settings.farm_settings import FARM_PAUSED
 from flamenco_p2p.wire.jobs import FramesWanted, Job, JobBlocklistEntry

@@ -9,15 +9,8 @@ from pathlib import Path
 import click
 
 from flamenco_p2p import routes
-from flamenco_p2p.cli.farm_requests import (
-    AnyJson,
-    as_result,
-    call,
-    call_farm,
-    call_for_result,
-    complete_job,
-    farm_options,
-)
+from flamenco_p2p.cli.farm_requests import as_result, call, call_farm, call_for_result
+from flamenco_p2p.cli.options import complete_job, farm_options
 from flamenco_p2p.cli.output import (
     ProgressNotes,
     count_text,
@@ -31,7 +24,7 @@ from flamenco_p2p.cli.output import (
 from flamenco_p2p.cli.summary import label, state_text
 from flamenco_p2p.cli.tables import print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
-from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library import lookup

@@ -10,21 +10,15 @@ from msgspec import UNSET
 
 from flamenco_p2p import routes
 from flamenco_p2p.cli.farm_requests import (
-    AnyJson,
     as_result,
     call_farm,
     call_for_result,
-    complete_job,
-    complete_job_type,
-    farm_options,
-    find_job,
-    find_tag_id,
     given,
-    job_argument,
     select,
     task_id,
 )
 from flamenco_p2p.cli.jobs.conditions import condition_lines
+from flamenco_p2p.cli.options import complete_job, complete_job_type, farm_options, job_argument
 from flamenco_p2p.cli.output import (
     ago,
     duration,
@@ -47,12 +41,12 @@ from flamenco_p2p.cli.summary import (
 )
 from flamenco_p2p.cli.tables import coloured, print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
-from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.library.lookup import find_job_type
+from flamenco_p2p.library.lookup import find_job, find_job_type, find_tag_id
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUTS_REFERENCE,

@@ -8,16 +8,8 @@ from typing import Final
 import click
 
 from flamenco_p2p import routes
-from flamenco_p2p.cli.farm_requests import (
-    call,
-    call_farm,
-    call_for_result,
-    complete_job,
-    farm_options,
-    find_job,
-    find_task,
-    job_argument,
-)
+from flamenco_p2p.cli.farm_requests import call, call_farm, call_for_result, find_task
+from flamenco_p2p.cli.options import complete_job, farm_options, job_argument
 from flamenco_p2p.cli.output import ago, duration, print_line, print_lines, short_id
 from flamenco_p2p.cli.summary import label, reason_text, state_phrase
 from flamenco_p2p.cli.tables import coloured, print_table
@@ -25,7 +17,7 @@ from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.text import is_or_has
-from flamenco_p2p.library.lookup import NoMatch
+from flamenco_p2p.library.lookup import NoMatch, find_job
 from flamenco_p2p.wire.files.transferred_files import JobFiles
 from flamenco_p2p.wire.job_reports import WaitingReason
 from flamenco_p2p.wire.jobs import Job

@@ -12,24 +12,16 @@ from typing import Final
 import click
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.cli.farm_requests import (
-    AnyJson,
-    call_farm,
-    complete_job,
-    farm_options,
-    find_job,
-    find_task,
-    job_tasks,
-    task_names,
-)
+from flamenco_p2p.cli.farm_requests import call_farm, find_task, job_tasks, task_names
+from flamenco_p2p.cli.options import complete_job, farm_options
 from flamenco_p2p.cli.output import LogOutput, exit_if_json, print_note, wants_json
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import TargetNode, target_node
-from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused
-from flamenco_p2p.library.lookup import NoMatch
+from flamenco_p2p.library.lookup import NoMatch, find_job
 from flamenco_p2p.library.members import NO_NODE_NOTICE, polling_pause_s
 from flamenco_p2p.library.results import read_log
 from flamenco_p2p.wire.files.artifacts import TaskSaid

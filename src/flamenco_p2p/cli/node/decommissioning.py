@@ -22,7 +22,8 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.autostart import switch
 from flamenco_p2p.bundled_files import standalone_folder
 from flamenco_p2p.cli.addon import find_installed_blenders, remove_addon
-from flamenco_p2p.cli.farm_requests import call_node, yes_option
+from flamenco_p2p.cli.farm_requests import call_node
+from flamenco_p2p.cli.options import yes_option
 from flamenco_p2p.cli.output import confirm, print_line, print_note
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
 from flamenco_p2p.client.errors import FarmSaid

@@ -10,7 +10,8 @@ import click
 import msgspec
 from msgspec.structs import replace
 
-from flamenco_p2p.cli.farm_requests import call_farm, farm_options, find_node
+from flamenco_p2p.cli.farm_requests import call_farm, find_node
+from flamenco_p2p.cli.options import farm_options
 from flamenco_p2p.cli.output import exit_if_json, print_line, print_result
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import TargetNode, local_node_token, node_options, target_node

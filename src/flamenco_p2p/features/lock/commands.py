@@ -10,13 +10,8 @@ import click
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.cli import output
-from flamenco_p2p.cli.farm_requests import (
-    call,
-    call_farm,
-    call_for_result,
-    farm_options,
-    yes_option,
-)
+from flamenco_p2p.cli.farm_requests import call, call_farm, call_for_result
+from flamenco_p2p.cli.options import farm_options, yes_option
 from flamenco_p2p.cli.output import confirm, print_line, print_note, short_id
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options

@@ -15,7 +15,8 @@ import click
 
 from flamenco_p2p import clock
 from flamenco_p2p.cli import output
-from flamenco_p2p.cli.farm_requests import farm_options, worker_details, yes_option
+from flamenco_p2p.cli.farm_requests import worker_details
+from flamenco_p2p.cli.options import farm_options, yes_option
 from flamenco_p2p.cli.target import target_node
 from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.errors import FarmSaid

@@ -9,7 +9,8 @@ import click
 import msgspec
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import as_result, call_farm, farm_options, given
+from flamenco_p2p.cli.farm_requests import as_result, call_farm, given
+from flamenco_p2p.cli.options import farm_options
 from flamenco_p2p.cli.output import age_text, print_line, print_note
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import local_node_token, node_options, target_node

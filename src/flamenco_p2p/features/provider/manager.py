@@ -405,7 +405,7 @@ class QueueDemand(ManagerPart):
             and job.tally.ready
             and job.spec.worker_tag is None
             and job.id not in waiting.held
-            and not waiting.open_links(job)
+            and not waiting.unmet_dependencies(job)
             and not self._file_availability.unavailable_reason(job)
         ]
 

@@ -9,10 +9,11 @@ from typing import Final
 import click
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import AnyJson, call_farm, farm_options
+from flamenco_p2p.cli.farm_requests import call_farm
+from flamenco_p2p.cli.options import farm_options
 from flamenco_p2p.cli.output import print_json, print_line, print_note, wants_json
 from flamenco_p2p.cli.tables import print_table
-from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import NODE_LOG, FarmError, TemporarilyUnavailable
 from flamenco_p2p.features.software.records import FarmUpdate, MachineUpdate

@@ -301,7 +301,7 @@ class Coordinator:
         if (machine := rules.next_machine(target, machines, own, busy)) is not None:
             source = rules.holders(target.build, machines)[0]
             assert source.build is not None  # noqa: S101 -- it has the build
-            trial_s = context.settings.now.update_trial_ms / 1000
+            trial_s = context.settings.now.canary_ms / 1000
             order = UpdateOrder(
                 build=source.build, source=source.node, attempt=target.attempt, trial_s=trial_s
             )

@@ -143,7 +143,7 @@ class Forecast(ManagerPart):
                 ],
                 pool=pools[job.id],
                 start_s=max(0, job.conditions.not_before_ms - now_ms) / 1000,
-                after=live_state.waiting_jobs.open_links(job),
+                after=live_state.waiting_jobs.unmet_dependencies(job),
             )
             for job in due.values()
         ]

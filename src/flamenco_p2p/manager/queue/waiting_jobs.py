@@ -95,26 +95,28 @@ class WaitingJobs:
         """Return the jobs that have not ended and depend on this one, oldest first."""
         return sorted(self._followers.get(job, ()))
 
-    def open_links(self, job: Job) -> list[Link]:
+    def unmet_dependencies(self, job: Job) -> list[Link]:
         """Return a job's dependencies on jobs that are not completed."""
-        return waiting.open_links(job.conditions, self.unfinished)
+        return waiting.unmet_dependencies(job.conditions, self.unfinished)
 
     def stuck_links(self, job: Job) -> list[Link]:
         """Return the dependencies that hold a job up until somebody does something."""
-        troubled = [one for one in self.open_links(job) if self.unfinished[one.job].trouble]
+        troubled = [one for one in self.unmet_dependencies(job) if self.unfinished[one.job].trouble]
         return troubled or self._circle(job)
 
     def _circle(self, job: Job) -> list[Link]:
         """Return the dependencies that lead back to a job, as after a split of the farm."""
         later = reachable(self.followers(job.id), self.followers)
-        return [link for link in self.open_links(job) if link.job in later]
+        return [link for link in self.unmet_dependencies(job) if link.job in later]
 
     def reason(self, job: Job) -> Reason | None:
         """Return what a job waits for."""
         if job.id not in self._jobs:
             return None
-        links, now_ms = self.open_links(job), clock.now_ms()
-        found = waiting.links_reason(links, self.unfinished, self._circle(job)) if links else None
+        links, now_ms = self.unmet_dependencies(job), clock.now_ms()
+        found = (
+            waiting.dependency_reason(links, self.unfinished, self._circle(job)) if links else None
+        )
         start_ms = job.conditions.not_before_ms
         if start_ms > now_ms and (found is None or found.code is not Code.HELD_UP):
             start = waiting.start_reason(local_time(job, start_ms), local_time(job, now_ms))
@@ -132,7 +134,7 @@ class WaitingJobs:
 
     def _before(self, job_id: JobId) -> list[JobId]:
         job = self._jobs.get(job_id)
-        return [] if job is None else [link.job for link in self.open_links(job)]
+        return [] if job is None else [link.job for link in self.unmet_dependencies(job)]
 
     def explain(self, job: Job, summary: JobSummary) -> JobSummary:
         """Return a job's summary with what it waits for, or with what it holds up."""

@@ -478,7 +478,7 @@ class FrameGates(ManagerPart):
 
     async def gates(self, job: Job) -> list[FrameGate] | None:
         """Return the gates that a job's tasks must pass; None: ask again. One call at a time."""
-        links = self._live_state.waiting_jobs.open_links(job)
+        links = self._live_state.waiting_jobs.unmet_dependencies(job)
         for link in links:
             if job.id not in self._gates.get(link.job, ()):
                 await self._read(job.id, link.job)

@@ -270,7 +270,7 @@ class Probation(ManagerPart):
 
     def is_pausing(self, worker: WorkerId) -> bool:
         """Return whether a worker gets nothing for now that others could do."""
-        next_ms = self.streak_of(worker).next_trial_ms
+        next_ms = self.streak_of(worker).next_task_ms
         return clock.now_ms() < next_ms and worker not in self._restarted
 
 

@@ -161,7 +161,7 @@ class LosingStreak(Struct, frozen=True, kw_only=True):
         return self.is_long and len(self.jobs) > 1
 
     @property
-    def next_trial_ms(self) -> int:
+    def next_task_ms(self) -> int:
         """When the worker gets its next task, if others do better."""
         if not self.is_long:
             return 0

@@ -294,7 +294,7 @@ def _worker_reason(
 
 def _not_awake_reason(work: str, context: FarmContext, workers: list[WorkerEligibility]) -> Reason:
     text = f"No machine that can {work} is awake."
-    if failing := [one.name for one in workers if one.code is WorkerCode.TRIAL]:
+    if failing := [one.name for one in workers if one.code is WorkerCode.PROBATION]:
         text = f"Only {join_names(failing)} could {work} now, but it failed what others completed."
     elif first := next((one for one in workers if one.code is WorkerCode.DECLINED), None):
         why = end_sentence(context.declined[first.id])
@@ -420,7 +420,7 @@ def _temporary_obstacle(job: Job, context: FarmContext, worker: Worker) -> tuple
         return WorkerCode.LEAVING, sentence
     assigned = context.task_of_worker.get(worker.id)
     if assigned is None and (why := context.trouble.get(worker.id)) is not None:
-        return WorkerCode.TRIAL, f"It is on probation. {why}"
+        return WorkerCode.PROBATION, f"It is on probation. {why}"
     if assigned is None:
         return WorkerCode.FREE, "It is free."
     if assigned[0].job == job.id:

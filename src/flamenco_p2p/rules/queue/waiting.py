@@ -58,13 +58,15 @@ class Unfinished(NamedTuple):
         return cls(name, *_STANDSTILLS.get(status, ()))
 
 
-def open_links(conditions: Conditions, unfinished: Mapping[JobId, Unfinished]) -> list[Link]:
+def unmet_dependencies(
+    conditions: Conditions, unfinished: Mapping[JobId, Unfinished]
+) -> list[Link]:
     """Return the dependencies on jobs that are not completed."""
     return [link for link in conditions.after if link.job in unfinished]
 
 
 def must_wait(conditions: Conditions, unfinished: Mapping[JobId, Unfinished], now_ms: int) -> bool:
-    links = open_links(conditions, unfinished)
+    links = unmet_dependencies(conditions, unfinished)
     return conditions.not_before_ms > now_ms or any(not link.by_frame for link in links)
 
 
@@ -79,7 +81,7 @@ def combine(submitted: ConditionsChange, of_job_type: ConditionsChange) -> Condi
     )
 
 
-def links_reason(
+def dependency_reason(
     links: Sequence[Link], unfinished: Mapping[JobId, Unfinished], circle: Sequence[Link]
 ) -> Reason:
     """Return for which jobs one waits. `links`: unmet dependencies; `circle`: circular ones."""

@@ -101,7 +101,7 @@ class FarmSettings(Struct, frozen=True, kw_only=True):
         "Re-render a frame if all machines that have it are offline for this long; 0s: never.")
     copy_programs: bool = _extension(True, "copy_programs", _Kind.FLAG,
         "Whether a machine that lacks Blender or FFmpeg copies it from another one.", level=9)
-    update_trial_ms: int = _extension(300_000, "update_trial", _Kind.DURATION,
+    canary_ms: int = _extension(300_000, "update_trial", _Kind.DURATION,
         "Roll back a machine's update if the new version crashes within this time.", level=9)
     update_to: str = _extension("", UPDATE_TO, _Kind.TEXT,
         "The build to which machines are updated; `flamenco-p2p update` sets it.", level=9)

@@ -20,7 +20,7 @@ def failures(count: int, **more: bool) -> list[FailureInARow]:
 
 def test_pauses_before_a_trial_grow_with_each_failure_up_to_half_an_hour() -> None:
     streaks = [losing_streak(failures(count)) for count in (2, 3, 4, 5, 20, 200)]
-    pauses_s = [max(0, one.next_trial_ms - one.last_ms) // 1000 for one in streaks]
+    pauses_s = [max(0, one.next_task_ms - one.last_ms) // 1000 for one in streaks]
     assert pauses_s == [0, 30, 60, 120, 1800, 1800]
 
 

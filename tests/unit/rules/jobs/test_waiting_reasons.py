@@ -309,7 +309,7 @@ def test_a_worker_on_trial_leaves_tasks_to_the_others() -> None:
     busy = FarmContext(
         workers=(ANNA, bert), trouble=trouble, task_of_worker={bert.id: (TaskKey(THIS, 1), "one")}
     )
-    assert [one.code for one in why(busy).workers if one.id == ANNA.id] == [WorkerCode.TRIAL]
+    assert [one.code for one in why(busy).workers if one.id == ANNA.id] == [WorkerCode.PROBATION]
     alone = why(FarmContext(workers=(ANNA,), trouble=trouble))
     assert alone.sentence.startswith("Only anna could render frames")
 

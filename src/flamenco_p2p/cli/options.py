@@ -1,0 +1,128 @@
+"""Options and arguments that several commands share, and their shell completion."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable
+from dataclasses import fields
+from functools import wraps
+from typing import Any, Final, TypeVar
+
+import click
+
+from flamenco_p2p.bundled_files import bundled_folder
+from flamenco_p2p.cli.farm_requests import Request, call_farm, call_node
+from flamenco_p2p.cli.target import Command, json_option, node_options, target_node_in
+from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.library.lookup import TypedConditions, find_job
+from flamenco_p2p.wire.configuration import ShownSetting, ShownVariable
+from flamenco_p2p.wire.job_types import AvailableJobType
+from flamenco_p2p.wire.jobs import Job
+from flamenco_p2p.wire.workers import WorkerSummary
+
+T = TypeVar("T")
+
+yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+
+_CONDITION_OPTIONS: Final = (
+    click.option(
+        "--after",
+        multiple=True,
+        metavar="JOB",
+        help="Wait until JOB (a name, an id or “last”) is completed; may be repeated.",
+    ),
+    click.option(
+        "--by-frame", is_flag=True, help="With --after: each frame only waits for the same frame."
+    ),
+    click.option(
+        "--not-before",
+        metavar="TIME",
+        help='Do not start before: 20:00, 8pm, "tomorrow 8:00", "2030-12-24 20:00", or in 2h30m.',
+    ),
+    click.option(
+        "--max-machines",
+        type=click.IntRange(0, 1_000_000),
+        metavar="N",
+        help="Use at most N machines at a time; 0: no limit.",
+    ),
+    click.option(
+        "--limit",
+        "limits",
+        multiple=True,
+        metavar="NAME",
+        help="Count the job against this limit from the setting `limits`; may be repeated.",
+    ),
+)
+
+
+def farm_options(command: Command) -> Command:
+    """Add the options `--json`, `--manager` and `--data-dir` to a command."""
+    return json_option(node_options(command))
+
+
+def job_argument(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the argument JOB to a command, which gets the job's record."""
+
+    @wraps(command)
+    def with_job(*, job: str, **others: Any) -> None:
+        command(job=call_farm(find_job, job), **others)
+
+    return click.argument("job", shell_complete=complete_job)(with_job)
+
+
+def condition_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the options for when and where a job runs; the command gets them as `conditions`."""
+
+    @wraps(command)
+    def with_conditions(**values: Any) -> None:
+        typed = {one.name: values.pop(one.name) for one in fields(TypedConditions)}
+        command(conditions=TypedConditions(**typed), **values)
+
+    decorated: Callable[..., None] = with_conditions
+    for option in reversed(_CONDITION_OPTIONS):
+        decorated = option(decorated)
+    return decorated
+
+
+def complete_job(context: click.Context, _: click.Parameter, start: str) -> list[str]:
+    if (jobs := _request(context, FarmClient.jobs, list[Job])) is None:
+        return []
+    unique = [name for name, count in Counter(job.name for job in jobs).items() if count == 1]
+    return _matches(["last", *unique, *(job.id for job in jobs if start)], start)
+
+
+def complete_job_type(context: click.Context, _: click.Parameter, start: str) -> list[str]:
+    """Complete the name of a job type: one of the farm's, or without a farm a bundled one."""
+    if (known := _request(context, FarmClient.job_types, list[AvailableJobType])) is None:
+        names = [one.stem.replace("_", "-") for one in bundled_folder("jobtypes").glob("*.js")]
+    else:
+        names = [one.name for one in known]
+    return sorted(_matches(names, start))
+
+
+def complete_worker(context: click.Context, _: click.Parameter, start: str) -> list[str]:
+    workers = _request(context, FarmClient.workers, list[WorkerSummary]) or ()
+    return sorted(_matches({one.name for one in workers}, start))
+
+
+def complete_setting(context: click.Context, _: click.Parameter, start: str) -> list[str]:
+    settings = _request(context, FarmClient.settings, list[ShownSetting]) or ()
+    return _matches((one.key for one in settings), start)
+
+
+def complete_variable(context: click.Context, _: click.Parameter, start: str) -> list[str]:
+    variables = _request(context, FarmClient.variables, list[ShownVariable]) or ()
+    return _matches((one.name for one in variables), start)
+
+
+def _request(context: click.Context, request: Request[[], object], record: type[T]) -> T | None:
+    """Return the node's answer; None after an error, because completion must not print any."""
+    try:
+        return as_record(call_node(target_node_in(context), request), record)
+    except Exception:
+        return None
+
+
+def _matches(candidates: Iterable[str], start: str) -> list[str]:
+    return [one for one in candidates if one.startswith(start)]
