@@ -13,10 +13,12 @@ import psutil
 import pytest
 
 from flamenco_p2p.bundled_files import bundled_folder
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.submit.blend.paths import files_below
 from flamenco_p2p.submit.job_settings import SceneAnswer
+from flamenco_p2p.wire.job_types import AvailableJobType
 from tests.bench.many_workers import farm_of
 from tests.integration.api.requests import Farm as Doors
 from tests.integration.api.requests import eventually
@@ -183,7 +185,9 @@ def test_the_waiting_blender_reads_the_scene_if_it_is_the_wanted_one(
             async with job_builder.scene_in_blender(request, scene, programs, target) as opened:
                 if opened.process is None:
                     return await replace(opened, start=None).evaluate(
-                        job_type={"settings": [frames]}, given={}, job_name="shot"
+                        job_type=as_record({"settings": [frames]}, AvailableJobType),
+                        given={},
+                        job_name="shot",
                     )
 
     answer = asyncio.run(asyncio.wait_for(read(), LIMIT_S))

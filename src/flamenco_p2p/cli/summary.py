@@ -13,6 +13,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.workers import MachineState
+from flamenco_p2p.library.lookup import title
 from flamenco_p2p.rules.jobs import job_summary
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.rules.jobs.repairs import first_sentence
@@ -160,12 +161,6 @@ def trouble_line(worker: WorkerSummary) -> str:
 
 def wake_command(worker: WorkerSummary) -> str:
     return shlex.join(("flamenco-p2p", "worker", worker.name, "wake"))
-
-
-def title(named: Job | WorkerSummary | ClusterNode) -> str:
-    """Return a name, and the version if it is one of several jobs: "shot010 v2"."""
-    version = isinstance(named, Job) and named.summary.version
-    return f"{named.name} v{version}" if version else named.name
 
 
 def label(named: Job | WorkerSummary | ClusterNode) -> str:

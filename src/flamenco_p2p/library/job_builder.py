@@ -1,4 +1,4 @@
-"""What a person asks `submit` for, and the steps of a submission that need no node."""
+"""What a person asks `submit` for, and the Blender that reads the scene's settings."""
 
 from __future__ import annotations
 
@@ -11,6 +11,8 @@ from functools import partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final, Self
+
+from msgspec import UNSET
 
 from flamenco_p2p import routes
 from flamenco_p2p.config import load_config
@@ -32,6 +34,7 @@ from flamenco_p2p.submit.job_settings import (
 )
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, NewJob, default_output_root
 from flamenco_p2p.system.tools import user_and_host
+from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.submissions import ExpectedSubmission, SceneQuestion, WantedWay
 from flamenco_p2p.worker.programs import (
     BlenderProgram,
@@ -139,15 +142,15 @@ def require_blender(request: JobRequest, scene: Scene, programs: Programs) -> Bl
 
 
 def base_job(
-    request: JobRequest, scene: OpenScene | None, job_type: Mapping[str, Any]
+    request: JobRequest, scene: OpenScene | None, job_type: AvailableJobType
 ) -> dict[str, Any]:
     """Return the job with all fields that do not need Blender. Raises `Refused`. Blocks."""
     path = scene.blendfile if scene else None
     return replace(
         request,
-        name=normalize_name(request.name) or (path.stem if path else job_type["name"]),
-        job_type=job_type["name"],
-        etag=job_type.get("etag", ""),
+        name=normalize_name(request.name) or (path.stem if path else job_type.name),
+        job_type=job_type.name,
+        etag=job_type.etag,
         settings=_typed_settings(request, path, job_type),
         metadata={"project": path.parent.name, **request.metadata} if path else request.metadata,
         saved_by=scene.saved_by if scene else None,
@@ -155,18 +158,16 @@ def base_job(
 
 
 def _typed_settings(
-    request: JobRequest, scene: Path | None, job_type: Mapping[str, Any]
+    request: JobRequest, scene: Path | None, job_type: AvailableJobType
 ) -> dict[str, Any]:
     """Convert the typed settings, and add the output folder. Raises `Refused`."""
-    defaults = {
-        setting["key"]: setting.get("default") for setting in job_type.get("settings") or ()
-    }
+    defaults = {setting.key: setting.default for setting in job_type.settings}
     # With a scene, the script in Blender fills in the defaults.
-    given = {key: value for key, value in defaults.items() if value is not None and not scene}
+    given = {key: one for key, one in defaults.items() if one not in (None, UNSET) and not scene}
     given |= {key: parse_setting(job_type, key, text) for key, text in request.settings.items()}
     if scene is None and "blendfile" in defaults and not given.get("blendfile"):
         raise Refused(
-            f"A job of the type “{job_type['name']}” needs a .blend.",
+            f"A job of the type “{job_type.name}” needs a .blend.",
             remedy="Give its path: flamenco-p2p submit FILE.blend.",
         )
     for key in ("render_output_root", "render_output_path"):
@@ -174,11 +175,7 @@ def _typed_settings(
         path = given.get(key)
         if path and (scene or not (path.startswith("{") or is_path_of_other_system(path))):
             given[key] = _absolute(path, request.file)
-    if (
-        not given.get("render_output_root")
-        and scene is not None
-        and "render_output_root" in defaults
-    ):
+    if not given.get("render_output_root") and scene and "render_output_root" in defaults:
         given["render_output_root"] = default_output_root(scene)
     return given
 
@@ -228,8 +225,7 @@ async def announce_submission(
         with suppress(FarmError, OSError, UnicodeError):  # the submission itself reports problems
             size = (await asyncio.to_thread(blendfile.stat)).st_size
             blender = tuple(blender) if size <= _LARGEST_BYTES else ()
-            path = str(await asyncio.to_thread(blendfile.absolute))
-            expected = ExpectedSubmission(blendfile=path, way=way, blender=blender)
+            expected = ExpectedSubmission(blendfile=str(blendfile), way=way, blender=blender)
             async with asyncio.timeout(_ANNOUNCEMENT_LIMIT_S), target.connect() as farm:
                 reply = await farm.send(routes.EXPECT_SUBMISSION, body=expected, token=token)
             if reply.answer.status == HTTPStatus.ACCEPTED:

@@ -15,6 +15,7 @@ from flamenco_p2p.farm.errors import Refused, WrongNode
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.library.target import NodeNotResponding, NodeNotRunning, TargetNode
 from flamenco_p2p.rules.queue.waiting import parse_start_time
+from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.older_nodes import if_new
 
@@ -84,7 +85,8 @@ async def find_job_type(farm: FarmClient, name: str) -> dict[str, Any]:
     except FarmSaid as error:
         if error.answered != 404:
             raise
-        known = ", ".join(job_type["name"] for job_type in await farm.job_types())
+        listed = as_record(await farm.job_types(), list[AvailableJobType])
+        known = ", ".join(job_type.name for job_type in listed)
         raise Refused(
             f"The farm has no job type “{name}”.",
             remedy=f"It has: {known or 'none'}.{if_new(await farm.update_advice())}",

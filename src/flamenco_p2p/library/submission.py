@@ -37,6 +37,7 @@ from flamenco_p2p.submit.job_settings import OpenScene
 from flamenco_p2p.submit.problems import MISSING_FILES
 from flamenco_p2p.submit.submission_run import retry_while_unavailable
 from flamenco_p2p.system.disk import read_json
+from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.submissions import BlenderProfile, Problem, Submission, SubmissionWanted
 
@@ -248,7 +249,9 @@ class Submitter:
         """Called while the files are scanned and stored."""
 
 
-async def _look_up_names(farm: FarmClient, request: JobRequest) -> tuple[JobRequest, AnyJson]:
+async def _look_up_names(
+    farm: FarmClient, request: JobRequest
+) -> tuple[JobRequest, AvailableJobType]:
     """Return the request with ids instead of names, and its job type."""
     conditions = dict(request.conditions)
     if request.typed_conditions:
@@ -256,7 +259,7 @@ async def _look_up_names(farm: FarmClient, request: JobRequest) -> tuple[JobRequ
             if conditions.setdefault(key, value) != value:
                 raise TypeError(f"{key} is given twice: by itself, and in conditions.")
     tag = request.tag and await find_tag_id(farm, request.tag)
-    job_type = await find_job_type(farm, request.job_type)
+    job_type = as_record(await find_job_type(farm, request.job_type), AvailableJobType)
     return replace(request, tag=tag, conditions=conditions), job_type
 
 

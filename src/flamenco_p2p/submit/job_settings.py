@@ -30,6 +30,7 @@ from flamenco_p2p.rules.files.transfer_mode import is_windows_path
 from flamenco_p2p.rules.frames.overrides import describe_overrides, override_script
 from flamenco_p2p.rules.units import describe_duration
 from flamenco_p2p.system.process_activity import idle_timeout
+from flamenco_p2p.wire.job_types import AvailableJobSetting, AvailableJobType
 
 READ_SCENE: Final = Path(__file__).with_name("read_scene.py")
 ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
@@ -72,12 +73,12 @@ def is_path_of_other_system(path: str) -> bool:
     return sys.platform != "win32" and is_windows_path(path)
 
 
-def parse_setting(job_type: Mapping[str, Any], key: str, text: str) -> str | int | float | bool:
+def parse_setting(job_type: AvailableJobType, key: str, text: str) -> str | int | float | bool:
     """Convert `text` to a value of the job type's setting `key`. Raises `Refused`."""
     setting = _find_setting(job_type, key)
-    match setting.get("type"):
+    match str(setting.type):
         case "string":
-            choices = setting.get("choices")
+            choices = setting.choices
             if choices and text not in choices:
                 raise _invalid_value(key, text, f"Choose one of: {', '.join(choices)}.")
             return text
@@ -131,7 +132,7 @@ class OpenScene:
     async def evaluate(
         self,
         *,
-        job_type: Mapping[str, Any],
+        job_type: AvailableJobType,
         given: Mapping[str, Any],
         job_name: str,
         overrides: Mapping[str, OverrideValue] = MappingProxyType({}),
@@ -141,11 +142,8 @@ class OpenScene:
     ) -> SceneAnswer:
         """Determine the settings that `given` lacks, in the scene with its overrides.
 
-        `scene_output`: save the frames where the scene says.
-
-        `job_type` is an AvailableJobType of the API; the values in `given` have the settings'
-        types. They are kept, except that `blendfile` is always the file's own path. A given scene
-        name selects the scene.
+        The values in `given` are kept, except that `blendfile` is always the file's own path. A
+        given scene name selects the scene. `scene_output`: save the frames where the scene says.
 
         Blender may take as long as it needs, but is stopped if it uses neither processor nor disk
         for `idle_s` seconds. `on_wait` is called every second with the seconds so far. Raises
@@ -154,17 +152,17 @@ class OpenScene:
         """
         for key in given:
             _find_setting(job_type, key)
-        settings = [dict(setting) for setting in job_type.get("settings") or ()]
+        settings = job_type.settings
         given = dict(given)
-        if any((s["key"], s.get("type")) == ("blendfile", "string") for s in settings):
+        if any((s.key, s.type) == ("blendfile", "string") for s in settings):
             given["blendfile"] = str(self.blendfile)
-        names = (given.get(one["key"]) for one in settings if one.get("eval") == "C.scene.name")
+        names = (given.get(one.key) for one in settings if one.eval == "C.scene.name")
         chosen = next((name for name in names if isinstance(name, str)), "")  # "": the active scene
         request = {
             "job_name": job_name,
             "scene": chosen,
             "blendfile": str(self.blendfile),
-            "settings": settings,
+            "settings": msgspec.to_builtins(settings),
             "given": given,
             "overrides": {
                 name: override_script({name: value}) for name, value in overrides.items()
@@ -262,19 +260,19 @@ def _kill(process: asyncio.subprocess.Process) -> None:
             os.killpg(process.pid, signal.SIGKILL)
 
 
-def _find_setting(job_type: Mapping[str, Any], key: str) -> Mapping[str, Any]:
-    settings: Sequence[Mapping[str, Any]] = job_type.get("settings") or ()
+def _find_setting(job_type: AvailableJobType, key: str) -> AvailableJobSetting:
+    settings = job_type.settings
     for setting in settings:
-        if setting["key"] == key:
+        if setting.key == key:
             return setting
-    known = ", ".join(setting["key"] for setting in settings) or "none"
+    known = ", ".join(setting.key for setting in settings) or "none"
     raise Refused(
-        f'The job type "{job_type["name"]}" has no setting "{key}".', remedy=f"It has: {known}."
+        f'The job type "{job_type.name}" has no setting "{key}".', remedy=f"It has: {known}."
     )
 
 
-def _number(setting: Mapping[str, Any], text: str) -> float:
-    key, is_whole = setting["key"], setting["type"] == "int32"
+def _number(setting: AvailableJobSetting, text: str) -> float:
+    key, is_whole = setting.key, setting.type == "int32"
     try:
         number = int(text) if is_whole else float(text)
     except ValueError:
@@ -283,7 +281,7 @@ def _number(setting: Mapping[str, Any], text: str) -> float:
         raise _invalid_value(key, text, "Use a whole number of 32 bits.")
     if not math.isfinite(number):
         raise _invalid_value(key, text, "Use a finite number.")
-    limits = setting.get("propargs") or {}
+    limits = setting.propargs or {}
     if number < (low := limits.get("min", -math.inf)):
         raise _invalid_value(key, text, f"It must be at least {low}.")
     if number > (high := limits.get("max", math.inf)):

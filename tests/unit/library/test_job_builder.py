@@ -6,9 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library.job_builder import JobRequest, base_job, check_request, output_folder
 from flamenco_p2p.submit.new_job import local_time_zone
+from flamenco_p2p.wire.job_types import AvailableJobType
 
 ECHO = {
     "name": "echo-sleep-test",
@@ -25,7 +27,7 @@ def test_a_job_without_a_scene_has_typed_values_and_defaults() -> None:
     request = JobRequest(
         file=None, job_type="echo-sleep-test", settings={"message": "hi"}, paused=True
     )
-    job = base_job(request, None, ECHO)
+    job = base_job(request, None, as_record(ECHO, AvailableJobType))
     assert job["settings"] == {"message": "hi", "sleep_repeats": 1}
     assert job["name"] == "echo-sleep-test"
     assert job["type_etag"] == "e1"
@@ -35,13 +37,15 @@ def test_a_job_without_a_scene_has_typed_values_and_defaults() -> None:
 
 def test_a_job_type_that_renders_a_file_needs_one() -> None:
     with pytest.raises(Refused, match=r"needs a \.blend"):
-        base_job(JobRequest(file=None, job_type="render"), None, RENDER)
+        base_job(
+            JobRequest(file=None, job_type="render"), None, as_record(RENDER, AvailableJobType)
+        )
 
 
 def test_an_unknown_setting_is_refused() -> None:
     request = JobRequest(file=None, job_type="echo-sleep-test", settings={"frames": "1-2"})
     with pytest.raises(Refused, match="message, sleep_repeats"):
-        base_job(request, None, ECHO)
+        base_job(request, None, as_record(ECHO, AvailableJobType))
 
 
 @pytest.mark.parametrize("frames", ["1 10", "a-b", "9-1", "1-10000000", "1048575", ""])

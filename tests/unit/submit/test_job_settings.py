@@ -15,6 +15,7 @@ import msgspec
 import pytest
 
 from flamenco_p2p.bundled_files import bundled_folder
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.submit.blend.data_blocks import Blend
 from flamenco_p2p.submit.job_settings import (
@@ -24,6 +25,7 @@ from flamenco_p2p.submit.job_settings import (
     running_blender,
 )
 from flamenco_p2p.submit.new_job import default_output_root
+from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.forked_blender import READING, forking
 from tests.jobtypes.in_this_process import settings_of, shipped
@@ -120,7 +122,7 @@ class TestSettingsAsText:
     def test_text_becomes_the_type_of_the_setting(
         self, key: str, text: str, value: str | float | bool
     ) -> None:
-        parsed = parse_setting(RENDER, key, text)
+        parsed = parse_setting(as_record(RENDER, AvailableJobType), key, text)
         assert (parsed, type(parsed)) == (value, type(value))
 
     @pytest.mark.parametrize(
@@ -142,18 +144,18 @@ class TestSettingsAsText:
         self, key: str, text: str, remedy: str
     ) -> None:
         with pytest.raises(Refused) as refusal:
-            parse_setting(RENDER, key, text)
+            parse_setting(as_record(RENDER, AvailableJobType), key, text)
         assert key in refusal.value.problem
         assert refusal.value.remedy == remedy
 
     def test_the_error_for_an_unknown_key_lists_the_known_ones(self) -> None:
         with pytest.raises(Refused, match=r'no setting "frame"\. It has: frames, chunk_size'):
-            parse_setting(RENDER, "frame", "1")
+            parse_setting(as_record(RENDER, AvailableJobType), "frame", "1")
 
     def test_an_unknown_type_of_setting_is_refused(self) -> None:
         job_type = {"name": "odd", "settings": [{"key": "where", "type": "vector"}]}
         with pytest.raises(Refused, match="an unknown type: vector"):
-            parse_setting(job_type, "where", "1")
+            parse_setting(as_record(job_type, AvailableJobType), "where", "1")
 
 
 def test_the_default_folder_for_frames_is_beside_the_file() -> None:
@@ -162,7 +164,8 @@ def test_the_default_folder_for_frames_is_beside_the_file() -> None:
 
 async def evaluate_settings(*, blender_argv, blendfile: Path, **question: Any) -> Any:
     async with opened_scene(blender_argv, blendfile) as scene:
-        return await scene.evaluate(**question)
+        job_type = as_record(question.pop("job_type"), AvailableJobType)
+        return await scene.evaluate(job_type=job_type, **question)
 
 
 async def ask(blendfile: Path, *, blender: tuple[str, ...] = BLENDER, **given: Any) -> Any:
@@ -190,7 +193,9 @@ async def test_an_own_blender_reads_the_scene_if_that_of_the_node_fails(
 
     async with opened_scene(installed, ORRERY, ask_node) as scene:
         answer = await scene.evaluate(
-            job_type=RENDER, given={"render_output_root": "/out"}, job_name="shot"
+            job_type=as_record(RENDER, AvailableJobType),
+            given={"render_output_root": "/out"},
+            job_name="shot",
         )
     assert answer.values["frames"] == "1-16"
 

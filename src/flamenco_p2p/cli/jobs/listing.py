@@ -36,7 +36,6 @@ from flamenco_p2p.cli.summary import (
     progress_text,
     speed_up_lines,
     state_text,
-    title,
     why_waiting,
 )
 from flamenco_p2p.cli.tables import coloured, print_table, rows_for_reader
@@ -46,7 +45,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.library.lookup import find_job, find_job_type, find_tag_id
+from flamenco_p2p.library.lookup import find_job, find_job_type, find_tag_id, title
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUTS_REFERENCE,
