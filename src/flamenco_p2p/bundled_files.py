@@ -32,7 +32,6 @@ def standalone_folder() -> Path | None:
 
 
 def is_standalone() -> bool:
-    """Return whether the program has its own Python, to which no packages can be added."""
     return standalone_folder() is not None
 
 

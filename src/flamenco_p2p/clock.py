@@ -14,6 +14,8 @@ from typing import Final
 
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, new_job_id, uuid7
 
+_ORDINARY_LEAD_MS: Final = 1000  # of stamps: after many at once, or if clocks differ a little
+
 
 def now_ms() -> int:
     """Return the wall-clock time in milliseconds since 1970."""
@@ -70,12 +72,10 @@ def suspended_s() -> float:
 
 
 def local_now() -> datetime:
-    """Return the aware local time of this machine."""
     return datetime.now(UTC).astimezone()  # noqa: TID251 -- this is the clock
 
 
 def utc_datetime(milliseconds: int) -> datetime:
-    """Return milliseconds since 1970 as an aware UTC time."""
     return datetime.fromtimestamp(milliseconds / 1000, UTC)
 
 
@@ -100,10 +100,6 @@ class _LocalZone(tzinfo):
 LOCAL_ZONE = _LocalZone()
 
 
-_ORDINARY_LEAD_MS: Final = 1000
-"""Stamps may be ahead by this much because of many at once, or of clocks that differ a little."""
-
-
 class HybridClock:
     """Stamps that follow the wall clock but never go back: milliseconds << 16 | count."""
 
@@ -111,7 +107,6 @@ class HybridClock:
         self._last = last
 
     def stamp(self) -> int:
-        """Return a stamp greater than all earlier ones."""
         self._last = max(now_ms() << 16, self._last + 1)
         return self._last
 

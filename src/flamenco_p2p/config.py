@@ -5,7 +5,7 @@ variables `FLAMENCO_P2P_*`, command-line flags. The settings of the whole farm a
 `rules/settings/farm_settings`.
 
 A setting is a field of `Config`, a line of `TEMPLATE`, for a number its `BOUNDS`, and a row in the
-manual; a flag is optional (`cli/program`). Those of rendering go the way of `oom_score_adjust`:
+manual; a flag is optional (`cli/program`). Settings for rendering follow `oom_score_adjust`:
 `docs/workers.md`, and `worker/service` passes it in `WorkerOptions` to `worker/tasks/task_runner`.
 
 An invalid value never prevents the start: the node uses the default and shows a warning. But if the
@@ -112,11 +112,7 @@ _TYPOGRAPHY = str.maketrans("\u201c\u201d\u201e\u2018\u2019\u00a0", '"' * 3 + "'
 
 
 class Config(Struct, frozen=True, kw_only=True):
-    """This machine's settings, and two facts about this start.
-
-    `started_by_hand`: not by the system at login or boot. `returns`: a person has just asked to
-    join, which also counts for a farm that this node has left.
-    """
+    """This machine's settings, and two facts about this start."""
 
     name: str = field(default_factory=lambda: socket.gethostname().split(".")[0] or "node")
     farm: str = DEFAULT_FARM_NAME
@@ -143,8 +139,8 @@ class Config(Struct, frozen=True, kw_only=True):
     updates: str = "auto"
     job_types: str = ""
     log_level: str = "info"
-    started_by_hand: bool = True
-    returns: bool = False
+    started_by_hand: bool = True  # not by the system at login or boot
+    returns: bool = False  # a person has just asked to join, even a farm that this node has left
 
 
 SETTING_NAMES = tuple(sorted({*Config.__struct_fields__} - {"started_by_hand", "returns"}))
@@ -166,12 +162,10 @@ def load_config(folder: Path, environ: Mapping[str, str], flags: Mapping[str, An
     warnings: list[str] = []
     config = Config()
     safe_values = SAFE_MEMBER_VALUES if (folder / PEERS_FILE).exists() else SAFE_VALUES
+    variables = {key: environ[name] for key, name in _VARIABLES.items() if name in environ}
     for source, values in (
         (FILE_NAME, _read_file(folder / FILE_NAME, safe_values, warnings)),
-        (
-            "environment",
-            {key: environ[name] for key, name in _VARIABLES.items() if name in environ},
-        ),
+        ("environment", variables),
         ("flag", {key: value for key, value in flags.items() if value is not None}),
     ):
         config = _merge(config, source, values, safe_values, warnings)
@@ -185,9 +179,8 @@ def secrets_withheld() -> Iterator[Mapping[str, str]]:
     So no program inherits them, whatever starts it. They return for the node's next version.
     """
     whole, names = dict(os.environ), {PREFIX + key.upper() for key in SECRET_SETTINGS}
-    names |= {
-        name for name in (PREFIX + "MANAGER", PREFIX + "JOIN") if link_in(whole.get(name, ""))
-    }
+    addresses = (PREFIX + "MANAGER", PREFIX + "JOIN")
+    names |= {name for name in addresses if link_in(whole.get(name, ""))}
     withheld = {name: os.environ.pop(name) for name in names & whole.keys()}
     try:
         yield whole
@@ -204,7 +197,6 @@ def configured_secrets(config: Config) -> Iterator[str]:
 
 
 def write_template(folder: Path) -> None:
-    """Create a settings file with comments in the data folder if there is none. Blocks."""
     path = folder / FILE_NAME
     if not path.exists():
         create_private(path)
@@ -237,10 +229,7 @@ def save_settings(folder: Path, environ: Mapping[str, str], values: Mapping[str,
 
 
 def parse_host(text: str) -> tuple[str, int]:
-    """Return host and port of HOST[:PORT], or of a node's URL.
-
-    An IPv6 address with a port needs brackets. Raises `ValueError` with a reason.
-    """
+    """Parse HOST[:PORT], [IPV6]:PORT or a node's URL. Raises `ValueError` with a reason."""
     text = text.strip().removeprefix("http://").removesuffix("/")
     if text.startswith("["):
         host, closing, rest = text[1:].partition("]")
@@ -294,7 +283,6 @@ def _read_toml(text: str) -> dict[str, Any]:
 
 
 def _restriction_text(restrictions: Iterable[str]) -> str:
-    """Return a sentence about what the node does not do until then; "" if it does everything."""
     *words, last = [RESTRICTION_TEXTS[key] for key in restrictions] or [""]
     return f"Until then {', '.join(words)}{', and ' if words else ''}{last}." if last else ""
 
@@ -320,9 +308,7 @@ def _merge(
             problem = f"“{written}” ({source}) is not known; {hint}"
         else:
             try:
-                config = structs.replace(
-                    config, **{key: _checked(key, getattr(config, key), value)}
-                )
+                config = structs.replace(config, **{key: _checked(config, key, value)})
                 continue
             except ValueError as error:
                 problem = f"“{key}” ({source}) is not used: {error}."
@@ -332,9 +318,9 @@ def _merge(
     return structs.replace(config, **all_restrictions)
 
 
-def _checked(key: str, old: Any, written: Any) -> Any:
-    """Return the value of a setting. Raises `ValueError` with a reason."""
-    value = _convert(old, written, SEPARATORS.get(key, os.pathsep))
+def _checked(config: Config, key: str, written: Any) -> Any:
+    """Raises `ValueError` with a reason."""
+    value = _convert(getattr(config, key), written, SEPARATORS.get(key, os.pathsep))
     for text in value if key == "join" else ():
         parse_host(text)
     if key == "warning_url" and value and not _HTTP_URL.fullmatch(value):

@@ -26,11 +26,8 @@ from msgspec import Struct
 
 from flamenco_p2p.farm.errors import Conflict, InternalError, Refused
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
-from flamenco_p2p.rules.files.network_filesystems import (
-    Mount,
-    has_stable_inodes,
-    network_filesystem,
-)
+from flamenco_p2p.rules.files import network_filesystems
+from flamenco_p2p.rules.files.network_filesystems import Mount, network_filesystem
 from flamenco_p2p.system import disk, node_search
 from flamenco_p2p.system.node_search import ADDRESS_FILE, OWN_FOLDER, TOKEN_FILE, machine_id
 from flamenco_p2p.system.node_search import NODE_FILE as NODE_FILE
@@ -54,49 +51,30 @@ _VIRTUAL: Final = (  # VirtualBox, VMware, Hyper-V, Xen, Parallels: copied machi
 
 
 class NodeFile(msgspec.Struct):
-    """`node.json`: this node's id and private key (raw Ed25519, hexadecimal).
-
-    `machine`: hash of the system's id. `cards`: addresses of the computer's network cards, which
-    stay when the system is installed anew. `number`: the file's inode number. `place`: the folder.
-    "" and 0: unknown, not checked. `copied_from`: the id of the node from which the folder was
-    copied, or "".
-    """
+    """`node.json`. Empty values are unknown, and not checked."""
 
     node_id: str
-    private_key: str
-    machine: str = ""
-    number: int = 0
-    copied_from: str = ""
-    place: str = ""
-    cards: tuple[str, ...] = ()
+    private_key: str  # raw Ed25519, hexadecimal
+    machine: str = ""  # hash of the system's id
+    number: int = 0  # this file's inode
+    copied_from: str = ""  # the id of the node from which the folder was copied
+    place: str = ""  # the folder
+    cards: tuple[str, ...] = ()  # addresses of network cards; they outlast a reinstalled system
 
 
 class Identity(Struct, frozen=True):
-    """The identity of this node.
-
-    `copied_from`: the node from which the folder was copied; its data is to be taken over. This
-    stays set at all later starts.
-    """
-
     node: NodeId
     public_key: bytes
-    copied_from: NodeId | None = None
+    copied_from: NodeId | None = None  # whose data this node takes over; set at later starts, too
     private_key: bytes = b""
 
 
 def default_folder(mounts: Sequence[Mount] | None = None) -> Path:
-    """Return the default data folder for this machine. Blocks.
-
-    This is the first of the usual places that is on a local disk, else the first one. `mounts`: the
-    disks; None: those of this machine.
-    """
+    """Return the first of the usual places that is on a local disk, else the first. Blocks."""
     mounts = disk.mounts() if mounts is None else mounts
     kinds = platformdirs.user_data_dir, platformdirs.user_state_dir, platformdirs.user_cache_dir
-    places = [
-        *node_search.folders_in(
-            (Path(kind(OWN_FOLDER, appauthor=False)) for kind in kinds), machine_id()
-        )
-    ]
+    bases = (Path(kind(OWN_FOLDER, appauthor=False)) for kind in kinds)
+    places = [*node_search.folders_in(bases, machine_id())]
     local = (place for place in places if network_filesystem(_real(place), mounts) is None)
     return next(local, places[0])
 
@@ -110,11 +88,7 @@ class DataFolder:
     """An open data folder, locked for this process. All methods block."""
 
     def __init__(self, path: Path, mounts: Sequence[Mount] | None = None) -> None:
-        """Create the folder if necessary, and lock it.
-
-        Raises `Conflict` if a node is running in it, and `Refused` if it is on a network drive.
-        `mounts`: the disks; None: those of this machine.
-        """
+        """Create and lock it. Raises `Conflict` if it is in use, `Refused` on a network drive."""
         mounts = disk.mounts() if mounts is None else mounts
         if (kind := network_filesystem(_real(path), mounts)) is not None:
             raise Refused(
@@ -124,7 +98,7 @@ class DataFolder:
         path.mkdir(parents=True, exist_ok=True)
         _refuse_foreign_owner(path)
         self.path, self._place = path, _real(path)
-        self._has_stable_inodes = has_stable_inodes(self._place, mounts)
+        self._has_stable_inodes = network_filesystems.has_stable_inodes(self._place, mounts)
         self._lock = (path / LOCK_FILE).open("a+b")
         try:
             is_ours = disk.lock(self._lock)
@@ -172,9 +146,7 @@ class DataFolder:
             disk.flush(self.path)
             known = self._write_node_file(known, machine)
         elif self._is_copy(known, path, machine):
-            disk.write_atomically(
-                path.with_name(NODE_FILE + ".old"), path.read_bytes(), private=True
-            )
+            disk.write_atomically(self.path / f"{NODE_FILE}.old", path.read_bytes(), private=True)
             for secret in (TOKEN_FILE, WORKER_FILE):  # else both nodes would have one worker
                 (self.path / secret).unlink(missing_ok=True)
             known = self._write_node_file(_new_node_file(copied_from=known.node_id), machine)
@@ -187,12 +159,8 @@ class DataFolder:
             known = self._write_node_file(known, machine)
         node, origin = parse_id(known.node_id), parse_id(known.copied_from)
         assert node is not None  # noqa: S101 -- checked when reading, or just created
-        return Identity(
-            NodeId(node),
-            _public_key(known),
-            None if origin is None else NodeId(origin),
-            bytes.fromhex(known.private_key),
-        )
+        source = None if origin is None else NodeId(origin)
+        return Identity(NodeId(node), _public_key(known), source, bytes.fromhex(known.private_key))
 
     def token(self) -> str:
         """Return the secret of this machine's user, from a private file; create it if necessary."""
@@ -215,8 +183,6 @@ class DataFolder:
         return file.place != "" and is_alone and _is_this_computer(file, machine)
 
     def _write_node_file(self, file: NodeFile, machine: str) -> NodeFile:
-        """Save the node's identity with the inode number of its new file."""
-
         file.machine = machine or file.machine
         file.cards = unique_addresses() or file.cards
         file.place = self._place
@@ -264,12 +230,10 @@ class DataFolder:
 
 
 def read_node_id(folder: Path) -> str:
-    """Return the id of the node with this data folder; "" if it cannot be read."""
     return file.node_id if (file := disk.read_json(folder / NODE_FILE, NodeFile)) else ""
 
 
 def was_on_this_computer(folder: Path) -> bool:
-    """Return whether the node with this data folder was here, though maybe under another system."""
     file = _read_node_file(folder / NODE_FILE)
     return file is not None and _is_this_computer(file, "")
 
@@ -330,14 +294,13 @@ def _real(path: Path) -> str:
 
 def unique_addresses() -> tuple[str, ...]:
     """Return the addresses of network cards that no other computer has. Blocks."""
-
     found = (one for each in psutil.net_if_addrs().values() for one in each)
     cards = {one.address.replace("-", ":").lower() for one in found if one.family == psutil.AF_LINK}
     return tuple(sorted(filter(is_unique, cards)))
 
 
 def is_unique(address: str) -> bool:
-    """Return whether a maker gave an address to a single card."""
+    """Return whether an address is globally unique, as those of manufacturers are."""
     if re.fullmatch(_ETHERNET, address) is None or address.startswith(_VIRTUAL):
         return False
     is_group_or_local = int(address[:2], 16) & 3
@@ -345,8 +308,5 @@ def is_unique(address: str) -> bool:
 
 
 def is_same_computer(before: tuple[str, ...], now: tuple[str, ...]) -> bool:
-    """Return whether two lists of addresses are of one computer.
-
-    Adapters move between computers, so one common address proves nothing.
-    """
+    """Compare addresses of cards. Adapters move between computers: one match proves nothing."""
     return bool(before and now) and (set(before) <= set(now) or set(now) <= set(before))

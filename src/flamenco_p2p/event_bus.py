@@ -70,17 +70,13 @@ class EventBus:
         self._streams: set[EventStream] = set()
 
     def subscribe(self, listener: Callable[[SomeEvents], None]) -> None:
-        """Call `listener` for each event that its parameter `event` accepts; else for all.
-
-        It must be quick and must not fail.
-        """
+        """It gets the events that its parameter `event` accepts, else all. It must not raise."""
         accepted = get_type_hints(listener).get("event", Event)
         for kind in get_args(accepted) or (accepted,):
             self._listeners[kind].append(listener)
 
     @contextmanager
     def stream(self, limit: int = STREAM_LIMIT) -> Iterator[EventStream]:
-        """Provide a stream of all events from now on."""
         stream = EventStream(limit)
         self._streams.add(stream)
         try:
@@ -96,6 +92,5 @@ class EventBus:
                 stream.put(event)
 
     def close(self) -> None:
-        """End all streams, because the node is stopping."""
         for stream in list(self._streams):
             stream.close()

@@ -81,7 +81,10 @@ class RunningNode(Struct, frozen=True):
 async def running_node(config: Config, folder: DataFolder) -> AsyncIterator[RunningNode]:
     """Run a node inside this context. Raises `FarmError` if it cannot start."""
     async with AsyncExitStack() as stack:
-        await asyncio.to_thread(_import_optional_parts, config)
+        # These imports take a while, and would stall the event loop later.
+        await asyncio.to_thread(import_module, "flamenco_p2p.worker.process")  # hooks need it
+        if config.worker:
+            await asyncio.to_thread(import_module, "flamenco_p2p.worker.service")
         node = _Node(config, folder, stack)
         await node.open_cluster()
         await node.open_artifacts()
@@ -207,7 +210,7 @@ class _Node:
         )  # fmt: skip
         self.transfers = TransferService(
             settings, self.blobs, self.output_folders, manager.files,
-            lambda: _connected(self.cluster.status), lambda: manager.upcoming(self.id),
+            lambda: _reachable_peers(self.cluster.status), lambda: manager.upcoming(self.id),
             self.cluster.status.temporary_nodes, lambda: self.cluster.transport.relay.outside,
         )  # fmt: skip
         await self.stack.enter_async_context(self.transfers)
@@ -352,26 +355,12 @@ class _Node:
         return threads
 
 
-def _import_optional_parts(config: Config) -> None:
-    """Import what only some nodes need. This takes a while, so do it before it is used."""
-    import_module("flamenco_p2p.worker.process")  # for the commands of hooks
-    if config.discovery and not config.solo:
-        import_module("flamenco_p2p.cluster.network.discovery")
-    if config.worker:
-        import_module("flamenco_p2p.worker.service")
-
-
 def _emptied_folder(folder: Path) -> Path:
-    """Return a folder without the files of an earlier run."""
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(mode=0o700, parents=True)
     return folder
 
 
-def _connected(view: ClusterStatus) -> list[Peer]:
-    """Return the nodes from which files can be downloaded."""
-    return [
-        Peer(id=node.id, name=node.name, url=node.url)
-        for node in view.other_nodes()
-        if node.online and node.url
-    ]
+def _reachable_peers(cluster: ClusterStatus) -> list[Peer]:
+    nodes = cluster.other_nodes()
+    return [Peer(id=one.id, name=one.name, url=one.url) for one in nodes if one.online and one.url]

@@ -8,6 +8,8 @@ import sys
 
 import pytest
 
+import flamenco_p2p
+
 SELDOM_NEEDED = {
     "markdown_it",
     "smtplib",
@@ -97,3 +99,9 @@ def test_ctrl_c_during_the_imports_shows_no_traceback() -> None:
         [sys.executable, "-c", program, "--help"], check=False, capture_output=True, text=True
     )
     assert (result.returncode, result.stderr) == (130, "")
+
+
+@pytest.mark.parametrize("name", sorted({*flamenco_p2p.__all__} - {"__version__"}))
+def test_the_package_resolves_each_name_that_it_exports(name: str) -> None:
+    assert getattr(flamenco_p2p, name).__name__ == name
+    assert name in dir(flamenco_p2p)

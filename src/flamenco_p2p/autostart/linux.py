@@ -36,6 +36,7 @@ LINGERING_MARK: Final = "# Lingering was enabled for this unit."
 """In a unit for which `loginctl enable-linger` was called: switching it off undoes this, too."""
 # Blender may use up the memory, and must not take the node along. When the node stops, it ends its
 # programs itself, so that it can requeue their task. Units of users may not set `IOWeight`.
+# With this `CPUWeight`, programs that people use get five times as much of the processor.
 _UNIT_TEXT: Final = """\
 {mark}[Unit]
 Description=Render farm for Blender (flamenco-p2p)
@@ -153,7 +154,6 @@ def _enable(*systemctl: str) -> None:
 
 
 def _is_enabled(*systemctl: str) -> bool:
-    """Return False if people have disabled the unit."""
     state = output_of(*systemctl, "show", "--property=UnitFileState", "--value", _UNIT) or ""
     return state.strip() not in ("disabled", "masked")
 
@@ -198,10 +198,7 @@ def reads_autostart(desktop: str) -> bool:
 def systemd_unit(
     command: Sequence[str], target: str, *, user: str = "", lingering: bool = False
 ) -> str:
-    """Return a unit that `target` starts. `user`: for a unit of the system, whom the node serves.
-
-    Programs that people use get five times as much of the processor.
-    """
+    """Return a unit that `target` starts. `user`: as whom a unit of the system runs."""
     program, *arguments = map(_systemd_word, command)
     # systemd replaces variables in the arguments, but not in the program's path.
     line = " ".join((program, *(each.replace("$", "$$") for each in arguments)))
@@ -221,5 +218,4 @@ def _systemd_word(text: str) -> str:
 
 
 def desktop_entry(command: Sequence[str]) -> str:
-    """Return an entry for the folder `autostart` of Linux desktops."""
     return _DESKTOP_ENTRY.format(command=desktop_command(command))

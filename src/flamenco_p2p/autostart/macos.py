@@ -20,10 +20,9 @@ _FILE: Final = f"{_LABEL}.plist"
 def read_state() -> Autostart:
     if (daemon := DAEMONS / _FILE).exists():
         return Autostart(is_on=True, started_by=str(daemon), at_boot=True)
-    agent = _agent()
-    return (
-        Autostart(is_on=True, started_by=str(agent)) if agent.exists() else Autostart(is_on=False)
-    )
+    if (agent := _agent()).exists():
+        return Autostart(is_on=True, started_by=str(agent))
+    return Autostart(is_on=False)
 
 
 def switch_on(command: Sequence[str], *, at_boot: bool) -> None:

@@ -1,9 +1,10 @@
-"""Switch the start of this machine's node at login on and off, as this system does it."""
+"""Switch the start of this machine's node at login on and off. All functions block."""
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Final, Protocol
 
@@ -33,38 +34,30 @@ _SYSTEM: Final = _SYSTEMS.get(sys.platform, linux)
 
 
 def read_state() -> Autostart:
-    """Return whether this machine's node starts by itself. Blocks."""
     return _SYSTEM.read_state()
 
 
 def switch_on(data_dir: Path, *, at_boot: bool = False) -> None:
-    """Start the node with this data folder from now on. Blocks.
-
-    A running node keeps its options. This replaces any earlier entry. Raises `Refused`.
-    """
+    """Replace any earlier entry, keeping the options of a running node. Raises `Refused`."""
     switch_off()
-    try:
+    with _as_refusal():
         command = (*lasting_command(), AUTOSTARTED, *read_start_options(data_dir))
         if data_dir != default_folder():
             command = (*command, "--data-dir", str(data_dir))
         _SYSTEM.switch_on(command, at_boot=at_boot)
-    except OSError as error:
-        raise _refusal(error) from error
 
 
 def switch_off() -> None:
-    """Start no node any more; one that is running continues. Blocks. Raises `Refused`."""
-    try:
+    """A running node continues. Raises `Refused`."""
+    with _as_refusal():
         _SYSTEM.switch_off()
+
+
+@contextmanager
+def _as_refusal() -> Iterator[None]:
+    try:
+        yield
     except OSError as error:
-        raise _refusal(error) from error
-
-
-def _refusal(error: OSError) -> Refused:
-    place = error.filename or Path.home()
-    return Refused(
-        f"The start of the node cannot be changed: {error.strerror}.",
-        remedy=f"Free some space on the disk of {place}."
-        if is_disk_full(error)
-        else f"Check who may write to {place}.",
-    )
+        why = f"The start of the node cannot be changed: {error.strerror}."
+        step = "Free some space on the disk of" if is_disk_full(error) else "Check who may write to"
+        raise Refused(why, remedy=f"{step} {error.filename or Path.home()}.") from error

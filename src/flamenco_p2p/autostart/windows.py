@@ -19,6 +19,9 @@ from flamenco_p2p.wire.farm_info import Autostart
 
 _RUN_KEY: Final = r"HKCU\Software\Microsoft\Windows\CurrentVersion\Run"
 _APPROVALS: Final = r"HKCU\Software\Microsoft\Windows\CurrentVersion\Explorer\StartupApproved"
+# Where Windows remembers that people have disabled the value, or the batch file.
+_RUN_APPROVAL: Final = (rf"{_APPROVALS}\Run", "/v", NAME)
+_SCRIPT_APPROVAL: Final = (rf"{_APPROVALS}\StartupFolder", "/v", f"{NAME}.cmd")
 _MAX_RUN_VALUE: Final = 259  # characters; Windows cuts longer commands
 
 # Otherwise Windows would end the node after three days, and on laptops without mains power. With
@@ -48,14 +51,13 @@ def read_state() -> Autostart:
     if NAME in (output_of("schtasks", "/Query", "/TN", NAME) or ""):
         return Autostart(is_on=True, started_by=f"the scheduled task {NAME}", at_boot=True)
     if (script := _script()).exists():
-        started_by, approval = str(script), _approvals()[1]
+        started_by, approval = str(script), _SCRIPT_APPROVAL
     elif output_of("reg", "query", _RUN_KEY, "/v", NAME) is not None:
-        started_by, approval = rf"{_RUN_KEY}\{NAME}", _approvals()[0]
+        started_by, approval = rf"{_RUN_KEY}\{NAME}", _RUN_APPROVAL
     else:
         return Autostart(is_on=False)
-    first_byte = re.search(
-        r"REG_BINARY\s+([0-9A-Fa-f]{2})", output_of("reg", "query", *approval) or ""
-    )
+    answer = output_of("reg", "query", *approval) or ""
+    first_byte = re.search(r"REG_BINARY\s+([0-9A-Fa-f]{2})", answer)
     is_off = first_byte is not None and int(first_byte[1], 16) % 2 == 1  # in "Startup apps"
     return Autostart(is_on=False) if is_off else Autostart(is_on=True, started_by=started_by)
 
@@ -89,18 +91,13 @@ def switch_off() -> None:
             remedy="Repeat the command in a terminal that was opened as administrator.",
         )
     _script().unlink(missing_ok=True)
-    for value in (*_approvals(), (_RUN_KEY, "/v", NAME)):
+    for value in (_RUN_APPROVAL, _SCRIPT_APPROVAL, (_RUN_KEY, "/v", NAME)):
         output_of("reg", "delete", *value, "/f")
 
 
 def _script() -> Path:
     roaming = Path(os.environ.get("APPDATA") or Path.home() / "AppData" / "Roaming")
     return roaming / "Microsoft/Windows/Start Menu/Programs/Startup" / f"{NAME}.cmd"
-
-
-def _approvals() -> tuple[tuple[str, ...], ...]:
-    """Return where Windows remembers that people disabled the value, and the batch file."""
-    return (rf"{_APPROVALS}\Run", "/v", NAME), (rf"{_APPROVALS}\StartupFolder", "/v", f"{NAME}.cmd")
 
 
 def windows_script(command: Sequence[str]) -> str:

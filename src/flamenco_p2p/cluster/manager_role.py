@@ -27,8 +27,6 @@ IGNORE_ABSENT_AFTER_S = 7 * 86_400.0  # members away for longer are not waited f
 
 
 class ManagerRole(Protocol):
-    """The manager, as far as it is started and stopped."""
-
     async def start_managing(self, inherited_wait_s: float) -> None:
         """Manage the farm; assign no tasks of existing jobs for `inherited_wait_s`."""
 
@@ -57,7 +55,6 @@ class LeaderDuties:
         self._status_changed.set()
 
     async def run_manager(self, manager_role: ManagerRole) -> None:
-        """Start and stop the manager, until cancelled."""
         while True:
             await self._status_changed.wait()
             self._status_changed.clear()
@@ -86,7 +83,6 @@ class LeaderDuties:
         log.info("this node manages the farm now")
 
     async def run(self) -> None:
-        """Maintain the farm while this node manages, until cancelled."""
         while True:
             await clock.aligned_wait(self.maintenance_due, MAINTENANCE_INTERVAL_S)
             self.maintenance_due.clear()

@@ -62,7 +62,7 @@ class Membership:
 
     def __post_init__(self) -> None:
         self.node = self.identity.node
-        # It has to have a farm of its own, whoever finds it.
+        # Then it founds a farm even if another node finds it first.
         self.founds_farm = self.config.solo or not (self.config.discovery or self.config.join)
         self.address_book = AddressBook(self.folder, self.node)
         self.lock = LockState(self.folder, self.node, self.replica.reads, lambda: self.farms)
@@ -90,7 +90,6 @@ class Membership:
         self.allows_caller: Callable[[str], bool] = lambda _: False  # by the farm's settings
 
     async def load(self) -> None:
-        """Read the farm's identity from the tables, and this machine's network cards."""
         self._cards = await asyncio.to_thread(power.own_cards, self.config.host)
         farms, nodes, trusted_networks = await self.replica.reads.identity()
         self.farms = dict(sorted(farms))
@@ -110,7 +109,6 @@ class Membership:
         write_ids(self.folder / LEFT_FARMS, self._left.union(self.farms))
 
     def _farms_left(self) -> frozenset[bytes]:
-        """Return the farms that this node has left and was not asked to join again."""
         return self._left.difference(self.farms)
 
     def _farms(self) -> tuple[FarmId, ...]:
@@ -119,7 +117,7 @@ class Membership:
         return (*self.farms, *map(FarmId, sorted(absent)))
 
     def on_access_changed(self) -> None:
-        """Follow the lock. This node counts as a part of a farm that has admitted it."""
+        """This node counts as a part of a locked farm as soon as that has admitted it."""
         self._invited_by = self.lock.joining
         self._report_farm_identity()
 
@@ -127,7 +125,7 @@ class Membership:
         return node in self.nodes
 
     def would_join(self, node: NodeId, address: str) -> bool:
-        """Return whether this node would connect with another one, if that farm were open."""
+        """Return whether this node would connect with another one, if its farm were unlocked."""
         return node in self.nodes or (
             _farm_card(self.greeting()).may_change_farm
             and not self.founds_farm
@@ -196,7 +194,7 @@ class Membership:
             self.transport.greet_again()
 
     def introductions(self) -> dict[bytes, bytes]:
-        """Return the key of each connected node with that of its manager."""
+        """Return the key of each connected node's manager, by the node's key."""
         connected = filter(None, map(self.greetings.get, self.transport.connected()))
         return {one.public_key: one.manager_key for one in connected}
 
@@ -247,7 +245,6 @@ class Membership:
         return members.is_trusted_network(self._networks.fingerprint_for(address), trusted)
 
     def on_peer(self, peer: Connection, *, up: bool) -> None:
-        """Record where a node was reached, or since when it is away."""
         if not up:
             self.last_seen_s[peer.node] = clock.steady_s()
             if self.is_temporary(peer.node):
@@ -265,7 +262,7 @@ class Membership:
             self.address_book.record_reached(peer.node, peer.name, peer.address)
 
     def on_whole_greeting(self, greeting: Greeting) -> None:
-        """Record what a node tells only after it has found that this one is no stranger."""
+        """Record the details that a node withholds from strangers."""
         if (first := self.greetings.get(greeting.node)) is not None:
             self.greetings[greeting.node] = structs.replace(first, manager_key=greeting.manager_key)
         if not greeting.temporary and (peer := self.transport.peer(greeting.node)) is not None:
@@ -292,10 +289,8 @@ class Membership:
         """Take over the name of the farm that this node was told to join, unless it has its own."""
         if self._farms_left() & set(greeting.farms):
             return
-        if (
-            self.config.farm == DEFAULT_FARM_NAME != greeting.farm != self.farm_name
-            and self.replica.unused
-        ):
+        has_no_name = self.config.farm == DEFAULT_FARM_NAME and self.replica.unused
+        if has_no_name and greeting.farm not in (DEFAULT_FARM_NAME, self.farm_name):
             self._requested_farm = greeting.farm
             self._report_farm_identity()
             self.transport.retry_rejected()
@@ -322,9 +317,8 @@ class Membership:
 
     def wake_machines(self, cards: tuple[NetworkCard, ...]) -> None:
         """Wake the machines with these cards, if they are on a network of this one."""
-        sending = asyncio.get_running_loop().run_in_executor(
-            None, power.send_magic_packets, cards, self.config.host
-        )
+        loop = asyncio.get_running_loop()
+        sending = loop.run_in_executor(None, power.send_magic_packets, cards, self.config.host)
         sending.add_done_callback(asyncio.Future.exception)
 
     def refuses_connections(self, node: NodeId) -> bool:
@@ -335,13 +329,11 @@ class Membership:
         self._refused[node] = clock.steady_s()
 
     def on_node_announced(self, sighting: DiscoveredNode) -> None:
-        self.address_book.record_announced(
-            sighting.node, sighting.name, Address(sighting.host, sighting.port)
-        )
-        self.transport.add_address(sighting.node, sighting.host, sighting.port, heard=True)
+        address = Address(sighting.host, sighting.port)
+        self.address_book.record_announced(sighting.node, sighting.name, address)
+        self.transport.add_address(sighting.node, *address, heard=True)
 
     def forget_temporary_nodes(self) -> None:
-        """Forget the temporary nodes that have left."""
         connected, before_s = self.transport.connected(), clock.steady_s() - TEMPORARY_KEPT_S
         for node, seen_s in list(self.last_seen_s.items()):
             if seen_s < before_s and node not in connected and self.is_temporary(node):

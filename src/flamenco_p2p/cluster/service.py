@@ -105,7 +105,6 @@ class ClusterService:
         self.failure: asyncio.Future[FarmError] = asyncio.get_running_loop().create_future()
 
     async def open(self) -> None:
-        """Open the databases and load what earlier runs have saved."""
         await self.membership.address_book.load()
         has_left = await asyncio.to_thread((self._folder / recovery.LEFT_FARM_MARK).exists)
         await asyncio.to_thread(self.lock.read_file, has_left=has_left)
@@ -152,7 +151,6 @@ class ClusterService:
             await self._snapshot_schedule.make_final_backup()
 
     def _discovery_tasks(self) -> list[Coroutine[None, None, None]]:
-        """Return the tasks that find other nodes, as far as the options allow it."""
         config, departure = self._config, self.departure
         if config.solo:
             return []
@@ -163,16 +161,19 @@ class ClusterService:
         )
         if not config.discovery:
             return [power]
-        on_sighting = self.membership.on_node_announced
-        return [power, Discovery(self._announcement(), on_sighting, host=config.host).run()]
+        announcement = Announcement(  # without names: everybody on the network can read it
+            node=self._node, life=secrets.token_bytes(LIFE_BYTES), name="", farm="",
+            version=__version__, port=self.membership.port(),
+        )  # fmt: skip
+        discovery = Discovery(announcement, self.membership.on_node_announced, config.host)
+        return [power, discovery.run()]
 
     def _initial_state(self, opened: recovery.RecoveredState) -> InitialState:
         """Return the state from disk, with the time to look for others if there may be any."""
         is_new = opened.hard_state is None
         voters = {node_id_of(voter) for voter in opened.snapshot.voters}
-        if self.membership.founds_farm or (
-            not is_new and voters == {self._node} and not self.membership.address_book.nodes()
-        ):
+        is_alone = voters == {self._node} and not self.membership.address_book.nodes()
+        if self.membership.founds_farm or (is_alone and not is_new):
             listen_s = 0.0
         elif is_new:
             listen_s = DISCOVERY_WAIT_S + random.uniform(0, DISCOVERY_JITTER_S)  # noqa: S311 -- no secret
@@ -185,13 +186,6 @@ class ClusterService:
         return structs.replace(
             opened, may_found_farm=not self._config.temporary,
             listen_s=listen_s, extra_takeover_delay_s=takeover_delay_s,
-        )  # fmt: skip
-
-    def _announcement(self) -> Announcement:
-        """Return only where this node is: everybody on the network can read it."""
-        return Announcement(
-            node=self._node, life=secrets.token_bytes(LIFE_BYTES), name="", farm="",
-            version=__version__, port=self.membership.port(),
         )  # fmt: skip
 
     def on_raft(self, node: NodeId, data: bytes) -> None:
@@ -247,8 +241,7 @@ class ClusterService:
     def on_status(self, status: e.RaftStatus) -> None:
         log.info(
             "%s of generation %s (%d), term %d; leader %s; %d voters%s",
-            status.role.value, status.generation_id.hex()[:6], status.depth,
-            status.term,
+            status.role.value, status.generation_id.hex()[:6], status.depth, status.term,
             status.leader.hex()[:6] if status.leader else "unknown", len(status.voters),
             "; sealed" if status.sealed else "",
         )  # fmt: skip
@@ -278,10 +271,7 @@ class ClusterService:
         return False
 
     async def on_unreadable_tables(self, error: Exception) -> FarmError | None:
-        """Restart the node, which then checks its tables, because they cannot be read.
-
-        Return the error for those who read; None if theirs should stay.
-        """
+        """Restart the node, which checks the tables. Return the readers' error; None: their own."""
         if self.replica.too_old is not None and is_invalid_row(error):
             return None  # this old program may not understand newer rows
         log.critical("this node's tables cannot be read", exc_info=error)

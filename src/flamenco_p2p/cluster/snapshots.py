@@ -74,7 +74,6 @@ class SnapshotSchedule:
         self._requested.set()
 
     async def run(self) -> None:
-        """Make snapshots when they are due, until cancelled."""
         async with background(self._run_backups()):
             while True:
                 await self._requested.wait()
@@ -90,10 +89,7 @@ class SnapshotSchedule:
             await self.make_backup()
 
     async def make_backup(self) -> None:
-        """Save a copy of changed tables if no other machine has them, as this disk may fail.
-
-        The log is not compacted because of such a copy.
-        """
+        """Copy changed tables that only this disk has. Such a copy does not compact the log."""
         replica, newest = self.replica, self.store.newest
         status = replica.status
         if status.role is not MemberRole.LEADER or len(status.voters) > 1 or replica.unused:
@@ -102,22 +98,17 @@ class SnapshotSchedule:
             await self.store.make()
 
     async def make_final_backup(self) -> None:
-        """Make a last backup when this node stops, if it does not take long."""
         if self.store.newest_bytes < MAX_FINAL_BACKUP_BYTES:
             await self.make_backup()
 
     async def find_snapshot(self, gid: bytes, min_index: int) -> ServedSnapshot:
-        """Wait briefly until an index is applied; then see `SnapshotStore.get_or_make`."""
         await self.replica.wait_applied(min_index, APPLY_TIMEOUT_S)
         snapshot = await self.store.get_or_make(gid, min_index)
         self.replica.compaction.newest_snapshot = snapshot.base
         return ServedSnapshot(snapshot.path, snapshot.sha256, snapshot.base.index)
 
     async def replace_tables(self, min_index: int) -> None:
-        """Replace this node's tables, whose rows are wrong, by the manager's.
-
-        `min_index`: where the manager's rows are known to be right. Raises `FarmError`.
-        """
+        """Take the manager's rows, known to be right at `min_index`. Raises `FarmError`."""
         leader, generation_id = self.replica.status.leader, self.replica.status.generation_id
         if leader in (None, self.node):
             raise TemporarilyUnavailable("No other machine manages the farm now.")
@@ -143,9 +134,8 @@ class SnapshotSchedule:
             metadata = await asyncio.to_thread(check_snapshot, downloaded.path, downloaded.sha256)
         except DamagedDatabase as error:
             downloaded.path.unlink(missing_ok=True)
-            raise TemporarilyUnavailable(
-                f"The downloaded data of the farm is damaged: {error}."
-            ) from error
+            why = f"The downloaded data of the farm is damaged: {error}."
+            raise TemporarilyUnavailable(why) from error
         return metadata, downloaded.path
 
 
@@ -175,7 +165,6 @@ class SnapshotStore:
         return 0 if self._newest is None else self._newest.size
 
     async def load(self, metadata: SnapshotMetadata) -> None:
-        """Find the newest stored snapshot that belongs to the present tables."""
         stored = await asyncio.to_thread(snapshots.stored_snapshots, self.folder)
         matching = (
             snapshot for snapshot in stored
@@ -216,13 +205,10 @@ class SnapshotStore:
 
     async def _newest_if_fits(self, gid: bytes, min_index: int) -> Snapshot | None:
         newest = self._newest
-        fits = (
-            newest is not None
-            and newest.base.index >= min_index
-            and newest.base.lineage[-1].generation_id == gid
-            and await asyncio.to_thread(newest.path.exists)
-        )
-        return newest if fits else None
+        if newest is None or newest.base.index < min_index:
+            return None
+        is_of_generation = newest.base.lineage[-1].generation_id == gid
+        return newest if is_of_generation and await asyncio.to_thread(newest.path.exists) else None
 
 
 class ServedSnapshot(Struct, frozen=True):
@@ -234,8 +220,6 @@ class ServedSnapshot(Struct, frozen=True):
 
 
 class SnapshotStream(Struct, frozen=True):
-    """An open snapshot that is being sent."""
-
     snapshot: ServedSnapshot
     size: int
     chunks: Callable[[int], AsyncIterator[bytes]]  # from an offset on
@@ -292,12 +276,8 @@ async def download_snapshot(
     `url`: of the API of the node that has it. `node`: this one, which must be connected with it.
     Resumes after interruptions, and deletes other downloads in `folder`. Raises `DownloadFailed`.
     """
-    download = _Download(
-        f"{url}{routes.SERVE_SNAPSHOT.path}",
-        node,
-        folder,
-        {"gid": gid.hex(), "least": str(min_index)},
-    )
+    query = {"gid": gid.hex(), "least": str(min_index)}
+    download = _Download(url + routes.SERVE_SNAPSHOT.path, node, folder, query)
     timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_S, sock_read=READ_TIMEOUT_S)
     progress_s = clock.steady_s()
     try:

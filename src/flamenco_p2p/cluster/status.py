@@ -10,14 +10,8 @@ from flamenco_p2p import __version__, clock
 from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.network.addresses import url_of
 from flamenco_p2p.cluster.network.connection import Connection
-from flamenco_p2p.farm.cluster import (
-    ClusterView,
-    Contact,
-    ForeignFarmView,
-    Manager,
-    NodeRole,
-    NodeView,
-)
+from flamenco_p2p.farm import cluster
+from flamenco_p2p.farm.cluster import ClusterView, Contact, Manager, NodeView
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
 from flamenco_p2p.raft.effects import Member, MemberRole
@@ -73,11 +67,7 @@ class ClusterStatus:
         self._started.set()
 
     async def wait_own_tables(self) -> None:
-        """Wait until this node's tables are those of the farm that it belongs to.
-
-        For a moment they are not, while the node joins another farm. Raises
-        `TemporarilyUnavailable` after some seconds.
-        """
+        """Wait while this node moves to another farm's tables. Raises `TemporarilyUnavailable`."""
         try:
             async with asyncio.timeout(RECOVERY_WAIT_S):
                 while not self.replica.has_own_generation:
@@ -86,7 +76,7 @@ class ClusterStatus:
             raise _still_recovering() from None
 
     def manager(self) -> Manager | None:
-        """Return the manager if it can be reached, else None."""
+        """Return the manager if it can be reached."""
         status = self.replica.status
         if status.role is MemberRole.LEADER:
             ready = self.is_manager and status.accepts_proposals
@@ -116,7 +106,7 @@ class ClusterStatus:
         once it has sent a sign of life.
         """
         began_s = clock.steady_s()
-        try:
+        with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
                 while True:
                     manager = self.manager()
@@ -125,8 +115,7 @@ class ClusterStatus:
                     if manager is not None and (manager != but or heard_since):
                         return manager
                     await self._wait_for_change()
-        except TimeoutError:
-            return None
+        return None
 
     async def wait_for_change(self, manager: Manager | None, timeout_s: float) -> None:
         """Wait until `manager()` returns something else, or until the time-out."""
@@ -162,14 +151,10 @@ class ClusterStatus:
         )
 
     def view(self) -> ClusterView:
-        status = self.replica.status
+        replica, status = self.replica, self.replica.status
         config = self._membership.config
         manager = self.manager()
-        has_data = (
-            status.leader is not None
-            or self.replica.too_old is not None
-            or self.replica.applied_index > 0
-        )
+        has_data = status.leader or replica.too_old is not None or replica.applied_index > 0
         nodes = self.nodes()
         sentences = self._membership.transport.dialler.refusals.values()
         refusals = tuple(filter(None, (self.why_locked_out(), *sentences)))
@@ -275,18 +260,17 @@ class ClusterStatus:
             return 0, False, f"its machine is on, but flamenco-p2p does not run at {places}"
         return 0, False, f"it does not answer at {places}; it is off or disconnected"
 
-    def _role_of(self, node: NodeId, *, online: bool, standby: bool) -> NodeRole:
+    def _role_of(self, node: NodeId, *, online: bool, standby: bool) -> cluster.NodeRole:
         status = self.replica.status
         if status.leader == node:
             return "leader"
         if node in {node_id_of(voter) for voter in status.voters}:
             return "voter"
         greeting = self._membership.greetings.get(node)
-        is_non_member = (
-            status.role is MemberRole.NON_MEMBER
-            if node == self._node
-            else (online and greeting is not None and greeting.guest and not standby)
-        )
+        if node == self._node:
+            is_non_member = status.role is MemberRole.NON_MEMBER
+        else:
+            is_non_member = online and greeting is not None and greeting.guest and not standby
         if is_non_member and node not in self._membership.nodes:
             return "guest"
         return "standby" if standby else "observer"
@@ -298,12 +282,12 @@ class ClusterStatus:
         greeting = self._membership.greetings.get(node)
         return identity[0] if identity else greeting.name if greeting else format_id(node)[:8]
 
-    def _strangers(self) -> Iterator[ForeignFarmView]:
+    def _strangers(self) -> Iterator[cluster.ForeignFarmView]:
         now_s = clock.steady_s()
         for node, foreign_node in self._membership.foreign_nodes.items():
             farms = foreign_node.greeting.farms
             if now_s - foreign_node.seen_s < FOREIGN_FARMS_SHOWN_S and farms:
-                yield ForeignFarmView(
+                yield cluster.ForeignFarmView(
                     farm=FarmId(farms[0]), name=foreign_node.greeting.farm, node=node,
                     node_name=foreign_node.greeting.name, url=foreign_node.url,
                     seen_s=now_s - foreign_node.seen_s,
@@ -313,6 +297,7 @@ class ClusterStatus:
         status, membership = self.replica.status, self._membership
         peers = sorted(membership.transport.peers.best_connections(), key=lambda one: one.node)
         cannot_vote = membership.is_outside or bool(self.why_locked_out())
+        is_cut_off = membership.lock.connector.locked and cannot_vote and not peers
         if (why := self.replica.too_old) is not None:
             yield f"{why} Until then this node only passes requests on to the farm's manager."
         elif self.replica.disk_full:
@@ -320,12 +305,7 @@ class ClusterStatus:
         elif status.role is MemberRole.NON_MEMBER:
             end = "leaves" if self._membership.is_temporary(self._node) else "starts a new one"
             yield f"This machine is looking for a farm. If it finds none, it {end}."
-        elif (
-            self.manager() is None
-            and membership.lock.connector.locked
-            and cannot_vote
-            and not peers
-        ):
+        elif self.manager() is None and is_cut_off:
             if not self.why_locked_out():
                 yield "This machine cannot reach the farm. It keeps trying; check its connection."
         elif self.manager() is None:
@@ -346,16 +326,13 @@ class ClusterStatus:
         yield from self._version_notes([peer.peer_greeting for peer in peers])
 
     def _version_notes(self, peers: Sequence[Greeting]) -> Iterator[str]:
-        """Report nodes with an older or incompatible program."""
         membership = self._membership
         for peer in peers:
             if peer.feature >= membership.level:
                 continue
-            effect = (
-                "can no longer take part in this farm"
-                if peer.feature < membership.farm_level
-                else "keeps this farm from using new features"
-            )
+            effect = "keeps this farm from using new features"
+            if peer.feature < membership.farm_level:
+                effect = "can no longer take part in this farm"
             yield (
                 f"“{peer.name}” runs an older program, flamenco-p2p {peer.version}, and {effect}; "
                 "update it."

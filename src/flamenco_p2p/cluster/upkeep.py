@@ -39,14 +39,12 @@ class Upkeep:
         self._machine = MachineTraits()
 
     async def run(self) -> None:
-        """Report this node's health and choose its connections, until cancelled."""
+        folder = self._membership.folder
         while True:
             with suppress(OSError):  # keep the last known values
                 await self._membership.refresh_networks()
                 interfaces = await asyncio.to_thread(networks.interfaces)
-                self._machine = await asyncio.to_thread(
-                    machine_facts, self._membership.folder, interfaces
-                )
+                self._machine = await asyncio.to_thread(machine_facts, folder, interfaces)
             self._membership.forget_temporary_nodes()
             for _ in range(ROUNDS_PER_REFRESH):
                 self.report_health()
@@ -54,7 +52,6 @@ class Upkeep:
                 await clock.aligned_sleep(HEALTH_INTERVAL_S)
 
     def report_health(self) -> None:
-        """Tell the consensus core how fit this node is."""
         membership, replica, machine = self._membership, self._replica, self._machine
         never_votes = membership.never_votes(membership.node)
         others = {*map(node_id_of, replica.status.voters)} - {membership.node}
@@ -112,7 +109,6 @@ class Departure:
                     await self._status_changed.wait()
 
     def cancel_leave(self) -> None:
-        """Be a full member again, because this node stays or is back."""
         self._replica.step(e.LeaveCancelled())
 
     async def leave_farm(self, say_goodbye: Callable[[], Awaitable[None]]) -> None:

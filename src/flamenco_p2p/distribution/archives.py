@@ -32,7 +32,7 @@ FOLDER: Final = "flamenco_p2p_addon"
 ORIGIN_FILE: Final = "core/origin.json"
 _PROGRAM_IMPORT: Final = r"(?m)^from flamenco_p2p\.([\w.]+) import (\w+)"
 _MANIFEST: Final = "blender_manifest.toml"
-_SOURCE_VERSION_PLACEHOLDER: Final = "0.1.0"
+_SOURCE_VERSION: Final = "0.1.0"
 """The version in the source. The archive gets the program's, so that Blender offers updates."""
 _DATE: Final = (2026, 1, 1, 0, 0, 0)  # for all files, so that the same source makes the same bytes
 
@@ -42,8 +42,6 @@ _METADATA_FILES: Final = ("METADATA", "WHEEL", "entry_points.txt", "licenses/LIC
 
 
 class Archive(Struct, frozen=True):
-    """The zip file and its manifest."""
-
     name: str
     content: bytes
     manifest: dict[str, Any]
@@ -66,10 +64,7 @@ class Archive(Struct, frozen=True):
 
 @lru_cache(maxsize=8)
 def addon_archive(data_dir: str = "", url: str = "") -> Archive:
-    """Return the add-on of this program. Blocks briefly at the first call.
-
-    `data_dir`, `url`: of the node from which people get it, so that the add-on finds that one.
-    """
+    """Return the add-on, which will look for the node with this `data_dir` or `url`. Blocks."""
     files = _addon_files(bundled_folder("blender_addon"))
     manifest = tomllib.loads(files[_MANIFEST])
     if data_dir or url:
@@ -94,12 +89,8 @@ def is_installed() -> bool:
 
 
 def _with_version(path: Path) -> str:
-    text = path.read_text(encoding="utf-8").replace(
-        f'"{_SOURCE_VERSION_PLACEHOLDER}"', f'"{__version__}"'
-    )
-    old, new = (
-        f"({', '.join(one.split('.'))})" for one in (_SOURCE_VERSION_PLACEHOLDER, __version__)
-    )
+    text = path.read_text(encoding="utf-8").replace(f'"{_SOURCE_VERSION}"', f'"{__version__}"')
+    old, new = (f"({', '.join(one.split('.'))})" for one in (_SOURCE_VERSION, __version__))
     return text.replace(old, new)
 
 
@@ -109,11 +100,11 @@ def _addon_files(source: Path) -> dict[str, str]:
     Blender does not have this program, so a module of it is copied beside each file that imports
     it. Such a module must import nothing else of the program.
     """
-    files, program = {}, Path(__file__).parents[1]
+    files = {}
     for path in (*source.rglob("*.py"), source / _MANIFEST):
         name, text = path.relative_to(source), _with_version(path)
         for dotted, first in re.findall(_PROGRAM_IMPORT, text):
-            place = program.joinpath(*dotted.split("."))
+            place = _PACKAGE.joinpath(*dotted.split("."))
             module, relative = (place / first, "") if place.is_dir() else (place, place.name)
             module = module.with_suffix(".py")
             files[name.with_name(module.name).as_posix()] = module.read_text(encoding="utf-8")

@@ -41,7 +41,6 @@ class Installation(Struct, frozen=True):
 
     @property
     def versions(self) -> Path:
-        """The folder with all unpacked versions."""
         return self.program.parent
 
     @property
@@ -68,13 +67,9 @@ class Installation(Struct, frozen=True):
             part.symlink_to(start)
             replace(part, self.command)
         self.menu_entry.parent.mkdir(parents=True, exist_ok=True)
-        self.menu_entry.write_text(
-            _ENTRY.format(
-                command=desktop_command((str(start), "--open")),
-                icon=bundled_file("icons/favicon.png"),
-            ),
-            encoding="utf-8",
-        )
+        command = desktop_command((str(start), "--open"))
+        entry = _ENTRY.format(command=command, icon=bundled_file("icons/favicon.png"))
+        self.menu_entry.write_text(entry, encoding="utf-8")
         for unused in self._unused_versions():
             shutil.rmtree(unused, ignore_errors=True)
 
@@ -100,9 +95,8 @@ class Installation(Struct, frozen=True):
             return  # another machine may be running one of them
         running = {Path(one.info["exe"] or "/") for one in psutil.process_iter(["exe"])}
         for folder in self.versions.iterdir():
-            being_unpacked = folder.suffix[1:].isdecimal() and psutil.pid_exists(
-                int(folder.suffix[1:])
-            )
+            pid = folder.suffix[1:]
+            being_unpacked = pid.isdecimal() and psutil.pid_exists(int(pid))
             is_used = any(folder in program.parents for program in running)
             if folder != self.program and not being_unpacked and not is_used:
                 yield folder

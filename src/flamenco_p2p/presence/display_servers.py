@@ -11,6 +11,7 @@ import struct
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Self
 
@@ -39,10 +40,7 @@ class DisplayError(Exception):
 
 
 def display_number(display: str, host: str) -> str:
-    """Return the number in a value of DISPLAY, such as `:0.1`; "": it is no display of this host.
-
-    SSH forwards displays of other machines as `localhost:10`.
-    """
+    """Return the 0 of `:0.1`; "" for another host's display, such as SSH's `localhost:10`."""
     where, colon, rest = display.rpartition(":")
     number = rest.partition(".")[0]
     is_here = where in ("", "unix", host, f"{host}/unix")
@@ -76,15 +74,12 @@ def _authority_entries(content: bytes) -> Iterator[tuple[int, bytes, bytes, byte
             yield family, field(), field(), field(), field()
 
 
+@dataclass(eq=False)
 class XServer:
     """A connection to an X server of this machine. After any error it has to be closed."""
 
-    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self._reader = reader
-        self._writer = writer
-        self._root = 0
-        self._saver = self._dpms = 0
-        self._active = self._state = self._full_screen = 0
+    _reader: asyncio.StreamReader
+    _writer: asyncio.StreamWriter
 
     @classmethod
     async def connect(cls, number: str, cookie: bytes, folder: Path) -> Self:
@@ -140,9 +135,7 @@ class XServer:
 
     async def _is_full(self) -> bool:
         windows = await self._property(self._root, self._active)
-        if not any(windows):
-            return False
-        return self._full_screen in await self._property(windows[0], self._state)
+        return any(windows) and self._full_screen in await self._property(windows[0], self._state)
 
     async def _extension(self, name: bytes) -> int:
         """Return the number of an extension's requests; 0: the server does not have it."""
@@ -221,7 +214,6 @@ class WaylandIdle(asyncio.Protocol):
             self._transport.close()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Ask which interfaces the desktop has."""
         assert isinstance(transport, asyncio.Transport)  # noqa: S101 -- for the type checker
         self._transport = transport
         self._send(_DISPLAY, _GET_REGISTRY, struct.pack("=I", _REGISTRY))

@@ -31,13 +31,12 @@ SCREEN_KEPT_ON: Final = "a program that keeps the screen on"
 
 _ANSWER_S: Final = 2.0
 _LOGINS_S: Final = 5.0
-_LOGINS_WHILE_RENDERING_S: Final = 0.5  # a person who comes does not wait
+_LOGINS_WHILE_RENDERING_S: Final = 0.5  # so that a returning person need not wait
 _RETRY_S: Final = 10.0
 _X_SOCKETS: Final = Path("/tmp/.X11-unix")  # noqa: S108 -- where all X servers have them
 _IDLE_INHIBITED: Final = 8  # a bit of GNOME's inhibited actions
 
 _LOGIND: Final = "org.freedesktop.login1"
-
 _PROPERTIES: Final = "org.freedesktop.DBus.Properties"
 
 
@@ -66,18 +65,14 @@ class GnomeDesktop:
 
 
 OwnDesktop = GnomeDesktop | WaylandIdle | XServer
-"""That of this program's user. `look` raises `OSError`, `EOFError` or `DisplayError` at its end."""
+"""This user's desktop. Once it has ended, `look` raises `OSError`, `EOFError` or `DisplayError`."""
 
 
 class LinuxPresence:
-    """Asks logind and the desktop of this program's user."""
-
     def __init__(self) -> None:
-        system = (
-            os.environ.get("DBUS_SYSTEM_BUS_ADDRESS") or "unix:path=/run/dbus/system_bus_socket"
-        )
+        system = os.environ.get("DBUS_SYSTEM_BUS_ADDRESS")
         session = os.environ.get("DBUS_SESSION_BUS_ADDRESS")
-        self._system = Bus(system)
+        self._system = Bus(system or "unix:path=/run/dbus/system_bus_socket")
         self._session = Bus(session or f"unix:path={_runtime_folder(os.environ)}/bus")
         self._logins: dict[str, Mapping[str, Any]] | None = None  # by path; None without logind
         self._locked_ms: dict[str, int] = {}  # since when their screens are locked
@@ -134,7 +129,6 @@ class LinuxPresence:
         self._logins = logins
 
     async def _look_at_own_desktop(self) -> Presence | None:
-        """Return what the desktop of this program's user tells; None: none can be read."""
         if self._desktop is None and clock.steady_s() >= self._next_search_s:
             self._next_search_s = clock.steady_s() + _RETRY_S
             self._desktop = await self._find_desktop()
@@ -185,14 +179,12 @@ class LinuxPresence:
         file = Path(environment.get("XAUTHORITY") or f"{environment.get('HOME', '')}/.Xauthority")
         cookie = b""
         with suppress(OSError):
-            cookie = display_servers.find_cookie(
-                await asyncio.to_thread(file.read_bytes), number, host
-            )
+            authority = await asyncio.to_thread(file.read_bytes)
+            cookie = display_servers.find_cookie(authority, number, host)
         return await XServer.connect(number, cookie, _X_SOCKETS)
 
 
 def _presence_of(login: Mapping[str, Any], locked_ms: int) -> Presence:
-    """Return what the properties of a session of logind tell about its person."""
     # When `IdleHint` last changed, or a console was last used; 0: the desktop never tells.
     since_ms = login["IdleSinceHint"] // 1000
     is_idle = login["IdleHint"] or (login["Type"] == "tty" and since_ms)
@@ -256,8 +248,7 @@ class Bus:
     async def property(self, service: str, path: str, name: str) -> Any:
         """Return a property, given with its interface; None: it does not exist."""
         interface, _, member = name.rpartition(".")
-        method = f"{_PROPERTIES}.Get"
-        value = await self.call(service, path, method, "ss", interface, member)
+        value = await self.call(service, path, f"{_PROPERTIES}.Get", "ss", interface, member)
         return None if value is None else value.value
 
     async def properties(self, service: str, path: str, interface: str) -> dict[str, Any]:

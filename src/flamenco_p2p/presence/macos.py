@@ -52,7 +52,6 @@ class MacPresence:
 
 
 def seconds_since_input() -> float:
-    """Ask macOS when a keyboard or mouse was last used."""
     ask = ctypes.CDLL(_GRAPHICS).CGEventSourceSecondsSinceLastEventType
     ask.restype, ask.argtypes = ctypes.c_double, (ctypes.c_int32, ctypes.c_uint32)
     return min(float(ask(source, _ANY_INPUT)) for source in (_THIS_LOGIN, _ALL_DEVICES))

@@ -36,7 +36,7 @@ BUSY_CORES: Final = 1.5
 mostly upkeep: an index, an update or a virus scan keeps one core busy, a film a part of some."""
 
 _MOST_WANTED: Final = 3
-"""A program that shares the processor with the farm gets at least this part of what it wants."""
+"""A program that shares the processor with the farm wants at most this multiple of what it gets."""
 
 _MIN_WAITING_CORES: Final = 0.1  # cores that a program uses if it waits for more
 _WAITING_PERIOD_S: Final = 1.0
@@ -58,10 +58,7 @@ _DRIVERS: Final = Path("/sys/bus/pci/drivers")
 
 
 class SystemPresence(Protocol):
-    """What one system tells."""
-
-    async def look(self, own_pids: Collection[int], /) -> Presence:
-        """Return whether somebody uses this machine."""
+    async def look(self, own_pids: Collection[int], /) -> Presence: ...
 
     async def close(self) -> None: ...
 
@@ -129,8 +126,6 @@ class Program(NamedTuple):
 
 
 class Sample(NamedTuple):
-    """All processes at one moment."""
-
     at_s: float
     programs: Mapping[int, Program]
 
@@ -151,16 +146,13 @@ def cores_by_program(before: Sample, now: Sample, own: Collection[int]) -> dict[
 
 def _descends(pid: int, programs: Mapping[int, Program], own: Collection[int]) -> bool:
     seen: set[int] = set()
-    while pid in programs and pid not in seen:
-        if pid in own:
-            return True
+    while pid in programs and pid not in seen and pid not in own:
         seen.add(pid)
         pid = programs[pid].parent
     return pid in own
 
 
 def is_high(cores: float, all_cores: int) -> bool:
-    """Return whether somebody needs the processor."""
     return cores >= max(BUSY_CORES, MACHINE_SHARE * all_cores)
 
 
@@ -192,10 +184,7 @@ class OtherLoad:
         return now_s < self._busy_until_s
 
     def _is_processor_busy(self, own: Collection[int]) -> bool:
-        """Return whether others have kept the processor busy since the last call.
-
-        Processes are only looked at while the machine is busy at all, as there may be hundreds.
-        """
+        """Since the last call. The many processes are only read while the total load is high."""
         times, at_s = psutil.cpu_times(), clock.steady_s()
         total_s = times.user + times.system + getattr(times, "nice", 0.0)  # not on Windows
         last, self._total = self._total, (at_s, total_s)
@@ -208,9 +197,8 @@ class OtherLoad:
         by_program = cores_by_program(before, self._sample, own)
         cores = sum(by_program.values())
         if not is_high(cores, self._cores) and is_high(_MOST_WANTED * cores, self._cores):
-            cores += waiting_cores(
-                [pid for pid, used in by_program.items() if used > _MIN_WAITING_CORES]
-            )
+            active = [pid for pid, used in by_program.items() if used > _MIN_WAITING_CORES]
+            cores += waiting_cores(active)
         return is_high(cores, self._cores)
 
 

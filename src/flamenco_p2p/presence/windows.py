@@ -18,19 +18,13 @@ _TICKS: Final = 1 << 32  # milliseconds, after which Windows counts from 0 again
 
 
 class WindowsState(NamedTuple):
-    """What Windows answers. `notifications`: whether it would show some now.
-
-    `session`, `console`: of this program, and the one that the screen shows. `fills_screen`: the
-    window with the focus does.
-    """
-
     tick: int
     last_input_tick: int
-    notifications: int
-    session: int
-    console: int
+    notifications: int  # whether Windows would show some now
+    session: int  # of this program
+    console: int  # the session that the screen shows
     is_remote: bool
-    fills_screen: bool = False
+    fills_screen: bool = False  # the window with the focus does
 
 
 def presence(state: WindowsState) -> Presence:
@@ -39,9 +33,8 @@ def presence(state: WindowsState) -> Presence:
     if state.session != state.console and not state.is_remote:
         return Presence(idle_s=None, unknown=UnknownUse.OTHER_USER)
     idle_s = (state.tick - state.last_input_tick) % _TICKS / 1000
-    is_full = state.notifications in _FULL_SCREEN or (
-        state.notifications == _BUSY and state.fills_screen
-    )
+    is_covered = state.notifications == _BUSY and state.fills_screen
+    is_full = state.notifications in _FULL_SCREEN or is_covered
     return Presence(idle_s=idle_s, occupied_by="a full-screen program" if is_full else "")
 
 

@@ -62,7 +62,6 @@ class Core:
 
     @property
     def status(self) -> e.RaftStatus:
-        """The node's role, generation and leader."""
         return self._state.status()
 
     def members(self, now: float) -> tuple[e.Member, ...]:
@@ -109,13 +108,11 @@ class Core:
 
     @property
     def last_index(self) -> int:
-        """Index of the newest entry in this node's log."""
         return self._state.log.last_index
 
     # --- events
 
     def step(self, event: e.Event, now: float) -> list[e.Effect]:
-        """Handle an event; return what the driver must do."""
         s = self._state
         s.now = now
         was_leader = s.is_leader
@@ -211,7 +208,6 @@ class Core:
         self._leadership.start()
 
     def _on_joined(self, leader: MemberId) -> None:
-        """Follow the leader of the generation that this node has just joined."""
         self._follower.on_snapshot_fetch_failed()
         self._election.restart_timer()
         self._follower.request_entries(leader)

@@ -34,8 +34,6 @@ class Tick(Struct, frozen=True):
 
 
 class Received(Struct, frozen=True):
-    """A message has arrived."""
-
     envelope: Envelope
 
 
@@ -134,8 +132,6 @@ class Health(Struct, frozen=True):
 
 
 class ConnectionChanged(Struct, frozen=True):
-    """Another node is connected now, or no longer."""
-
     node: NodeId
     connected: bool
 
@@ -177,10 +173,7 @@ Event = (
 
 
 class Persist(Struct, frozen=True):
-    """Make durable, in one transaction: the hard state, then the truncation, then the entries.
-
-    Any part may be missing.
-    """
+    """Make durable in one transaction: hard state, truncation, entries. Each may be missing."""
 
     token: int
     hard_state: HardState | None
@@ -210,7 +203,7 @@ class Send(Struct, frozen=True):
 
 
 class Broadcast(Struct, frozen=True):
-    """Send a message to every reachable node at once, except these."""
+    """Send a message to every reachable node at once, except those in `but`."""
 
     envelope: Envelope
     but: frozenset[NodeId] = frozenset()
@@ -236,8 +229,6 @@ class Proposed(Struct, frozen=True):
 
 
 class ReadLog(Struct, frozen=True):
-    """Read entries from `first` on, at most `max_bytes`, for a member."""
-
     to: MemberId
     first: int
     max_bytes: int
@@ -280,8 +271,6 @@ class ReadIndexResult(Struct, frozen=True):
 
 
 class MemberRole(Enum):
-    """A node's role in the farm."""
-
     NON_MEMBER = "guest"  # belongs to no generation yet
     LEARNER = "learner"
     VOTER = "voter"
@@ -319,8 +308,6 @@ class RaftStatus(Struct, frozen=True):
 
 
 class StatusChanged(Struct, frozen=True):
-    """The status has changed."""
-
     status: RaftStatus
 
 

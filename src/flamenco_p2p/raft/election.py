@@ -20,10 +20,7 @@ NEXT_CANDIDATE_S = 0.3  # longer than an election takes
 
 
 class Election:
-    """A node's part in elections. `on_elected` is called when it has won one.
-
-    `deadline`: when the leader has been silent for too long.
-    """
+    """A node's part in elections. `deadline`: when the leader has been silent for too long."""
 
     def __init__(self, state: State, on_elected: Callable[[], None]) -> None:
         self._state = state
@@ -35,7 +32,6 @@ class Election:
         self.restart_timer()
 
     def restart_timer(self) -> None:
-        """Restart the election timeout."""
         s = self._state
         least, most = ELECTION_TIMEOUT_S
         factor = SLOW_FACTOR if s.health.slow_disk or s.health.slow_event_loop else 1.0
@@ -58,7 +54,6 @@ class Election:
         self._disconnected_deadline = max(s.now, s.discovery_deadline) + timeout
 
     def on_leader_connected(self) -> None:
-        """Wait for the leader as usual, because it is connected again."""
         self._state.leader_disconnected = False
         self._disconnected_deadline = float("inf")
 
@@ -68,7 +63,6 @@ class Election:
         return min(self.deadline, self._disconnected_deadline)
 
     def tick(self) -> None:
-        """Start an election when the leader has been silent for too long."""
         s = self._state
         if (
             s.election_role in (ElectionRole.LEADER, ElectionRole.NON_MEMBER)
@@ -86,10 +80,7 @@ class Election:
     # --- campaigning
 
     def campaign(self, *, pre_vote: bool, force: bool = False) -> None:
-        """Ask for votes.
-
-        A voter whose removal is not committed yet may campaign, too, but has no vote itself.
-        """
+        """A voter whose removal is not committed yet may campaign, too, but has no vote itself."""
         s = self._state
         voters = s.log.voters
         if (s.member_id not in voters and s.log.voters_index <= s.commit_index) or s.leaving:
@@ -157,7 +148,6 @@ class Election:
         s.send(sender, VoteResponse(s.term, pre_vote=False, granted=granted))
 
     def _has_live_leader(self, term: int) -> bool:
-        """Return whether the leader was heard lately, so that no election is needed."""
         s = self._state
         if s.is_leader:
             return term <= s.term or s.now - s.last_contact < LEADER_LEASE_S
@@ -165,7 +155,6 @@ class Election:
         return s.leader is not None and is_connected and s.now - s.last_contact < LEADER_LEASE_S
 
     def on_vote_response(self, message: Envelope, response: VoteResponse) -> None:
-        """Count a vote; adopt the newer term of a refusal."""
         s = self._state
         if s.joining:
             return

@@ -22,8 +22,6 @@ SNAPSHOT_FETCH_TIMEOUT_S = 3600.0  # the driver reports stalled downloads itself
 
 
 class Follower:
-    """Handles the messages of the leader that this node follows."""
-
     def __init__(self, state: State) -> None:
         self._state = state
         self._fetch_started: float | None = None
@@ -113,7 +111,6 @@ class Follower:
     # --- snapshots
 
     def on_snapshot_offer(self, message: Envelope, offer: SnapshotOffer) -> None:
-        """Fetch a snapshot, because the leader's log no longer has the entries needed here."""
         s = self._state
         if s.joining or not self._accept_leader(message, offer.heartbeat_round):
             return
@@ -134,7 +131,6 @@ class Follower:
         )
 
     def on_snapshot_fetched(self, event: SnapshotFetched) -> None:
-        """Continue from the fetched snapshot if it is ahead of this node."""
         s = self._state
         self._fetch_started = None
         snapshot = event.snapshot

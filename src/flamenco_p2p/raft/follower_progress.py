@@ -59,7 +59,6 @@ class FollowerProgress(Struct):
         self.unanswered_since = min(self.unanswered_since, now)
 
     def can_send(self) -> bool:
-        """Return whether more may be sent before the member answers."""
         if self.probing:
             return not self.in_flight
         return (
@@ -75,7 +74,6 @@ class FollowerProgress(Struct):
             self.next_index = last + 1
 
     def record_match(self, match: int) -> None:
-        """Record that the member's log matches the leader's up to `match`."""
         self.match_index = max(self.match_index, match)
         self.next_index = max(self.next_index, self.match_index + 1)
         self.probing = False
@@ -89,12 +87,10 @@ class FollowerProgress(Struct):
         self.clear_in_flight()
 
     def clear_in_flight(self) -> None:
-        """Forget sent messages, which may be lost."""
         self.in_flight.clear()
         self.bytes_in_flight = 0
 
     def as_voter_candidate(self, now: float, commit_index: int) -> VoterCandidate:
-        """Return the member as a candidate for voter selection."""
         is_connected = self.disconnected_since == float("inf")
         return VoterCandidate(
             member_id=self.member_id,

@@ -64,7 +64,6 @@ def common_index(a: tuple[Segment, ...], b: tuple[Segment, ...]) -> int:
 
 
 def segments_up_to(segments: tuple[Segment, ...], index: int) -> tuple[Segment, ...]:
-    """Return the history up to an index."""
     return tuple(
         Segment(s.generation_id, s.term, s.first, min(s.last, index))
         for s in segments

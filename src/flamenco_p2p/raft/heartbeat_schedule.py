@@ -23,7 +23,6 @@ class HeartbeatSchedule:
         self.is_calm = False
 
     def start(self) -> None:
-        """Send the first heartbeat at once, because this node leads now."""
         self._busy_at = self.due = self._state.now
         self.is_calm = False
 

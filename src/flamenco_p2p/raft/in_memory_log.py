@@ -33,7 +33,6 @@ encode = msgspec.msgpack.Encoder().encode
 
 
 def apply_to_metadata(metadata: SnapshotMetadata, entry: Entry) -> SnapshotMetadata:
-    """Return a database's metadata after it has applied one more entry."""
     changes: dict[str, object] = {
         "index": entry.index,
         "segments": _extend_segments(metadata.segments, entry),
@@ -83,8 +82,6 @@ def _extend_segments(segments: tuple[Segment, ...], entry: Entry) -> tuple[Segme
 
 
 class EntryOrigin(NamedTuple):
-    """The generation and term in which an entry was written."""
-
     generation_id: GenerationId
     term: int
 
@@ -93,8 +90,6 @@ LOG_START = EntryOrigin(GenerationId(b""), 0)
 
 
 class InMemoryLog:
-    """The log of one node."""
-
     def __init__(self, snapshot: SnapshotMetadata, entries: tuple[Entry, ...], first: int) -> None:
         self._reset(snapshot, entries, first)
 
@@ -119,15 +114,12 @@ class InMemoryLog:
 
     @property
     def segments(self) -> tuple[Segment, ...]:
-        """All entries as runs of one term, from the first to the newest."""
         return tuple(self._segments)
 
     def segments_up_to(self, index: int) -> tuple[Segment, ...]:
-        """Return the runs of entries up to an index."""
         return segments_up_to(self.segments, index)
 
     def origin_of(self, index: int) -> EntryOrigin | None:
-        """Return the generation and term of the entry at an index; None if there is none."""
         if index == 0:
             return LOG_START
         segment = self._segment_at(index)
@@ -140,7 +132,6 @@ class InMemoryLog:
         return None
 
     def segment_start(self, index: int) -> int:
-        """Return the first index of the run that contains an index."""
         segment = self._segment_at(index)
         return 0 if segment is None else segment.first
 
@@ -155,7 +146,6 @@ class InMemoryLog:
         return self._voters[-1][0] if self._voters else 0
 
     def is_sealed(self, gid: GenerationId) -> bool:
-        """Return whether the log holds a seal of this generation."""
         snapshot = self.snapshot
         if snapshot.sealed > 0 and snapshot.lineage and snapshot.lineage[-1].generation_id == gid:
             return True
@@ -163,7 +153,6 @@ class InMemoryLog:
 
     @property
     def unused(self) -> bool:
-        """Whether nobody has used the farm yet."""
         return not self.snapshot.used and self._first_work_index is None
 
     def entries(
@@ -196,7 +185,6 @@ class InMemoryLog:
     # --- changes
 
     def append(self, entry: Entry) -> None:
-        """Append the next entry."""
         self._segments[-1:] = _extend_segments(tuple(self._segments[-1:]), entry)
         self._cache.append(entry)
         self._cached_bytes += len(entry.payload) + ENTRY_OVERHEAD
@@ -221,7 +209,6 @@ class InMemoryLog:
             self._first_work_index = None
 
     def mark_applied(self, entry: Entry) -> None:
-        """Record that the database holds an entry now."""
         self.snapshot = apply_to_metadata(self.snapshot, entry)
         if self.snapshot.used:
             self._first_work_index = None

@@ -43,8 +43,6 @@ MAX_FAILED_JOINS = 4
 
 
 class JoinClient:
-    """Moves this node into another generation when it should go there."""
-
     def __init__(
         self,
         state: State,
@@ -71,7 +69,6 @@ class JoinClient:
         self._failed_joins = 0  # in a row
 
     def on_elected(self) -> None:
-        """Restart the timers of a merge, because this node leads now."""
         self._last_better_seen = self._merge_progress_at = self._state.now
         self._transfer = None
 
@@ -157,7 +154,6 @@ class JoinClient:
         return s.now - s.last_contact > delay
 
     def on_rejoin_required(self, message: Envelope) -> None:
-        """Join the own generation again, because the leader removed this node meanwhile."""
         s = self._state
         if not s.is_leader and not s.joining and s.now - s.last_contact > 0.5:
             self._start_join(message.sender, message.generation_id)
@@ -219,7 +215,6 @@ class JoinClient:
     # --- answers of the other leader
 
     def on_rows_needed(self, message: Envelope, needed: JoinRowsNeeded) -> None:
-        """Send the rows that the other generation lacks."""
         s = self._state
         if (
             message.generation_id != self._target
@@ -238,12 +233,10 @@ class JoinClient:
             )
 
     def on_rows_read(self, event: RowsRead) -> None:
-        """Send a chunk that was read."""
         if self._transfer is not None:
             self._transfer.on_rows_read(event)
 
     def on_chunk_committed(self, committed: RowChunkCommitted) -> None:
-        """Record that the other generation has committed a chunk."""
         if self._transfer is not None:
             self._transfer.on_chunk_committed(committed)
 
@@ -280,7 +273,6 @@ class JoinClient:
         return self._fetching_since is not None
 
     def on_snapshot_fetched(self, event: SnapshotFetched) -> None:
-        """Switch to the other generation with its snapshot."""
         s = self._state
         accepted, to = self._accepted, self._target_leader
         snapshot = event.snapshot

@@ -48,8 +48,6 @@ class IncomingTransfer(Struct):
 
 
 class JoinServer:
-    """Accepts nodes and generations into the one that this node leads."""
-
     def __init__(self, state: State, replication: LogReplication, leadership: Leadership) -> None:
         self._state = state
         self._replication = replication
@@ -57,7 +55,6 @@ class JoinServer:
         self._incoming: dict[tuple[MemberId, int], IncomingTransfer] = {}
 
     def _can_accept(self, target: GenerationId) -> bool:
-        """Return whether this node leads `target`, unsealed and with a live quorum."""
         s = self._state
         return (
             s.is_leader
@@ -122,7 +119,6 @@ class JoinServer:
         s.add_effect(PrepareRows(source, rows.transfer, rows.number, rows.payload, is_newcomer))
 
     def on_rows_prepared(self, event: RowsPrepared) -> None:
-        """Propose a prepared chunk."""
         for (sender, transfer), incoming in self._incoming.items():
             if (
                 node_id_of(sender) == event.source
@@ -162,7 +158,6 @@ class JoinServer:
             self._accept_join(sender, self._common_index(rows.segments), rows.last, rows.ticket)
 
     def tick(self) -> None:
-        """Forget expired transfers."""
         now = self._state.now
         for key in [k for k, i in self._incoming.items() if now - i.started_at > TRANSFER_EXPIRY_S]:
             del self._incoming[key]

@@ -27,7 +27,6 @@ class KnownGeneration(NamedTuple):
 
     @property
     def generation_id(self) -> GenerationId:
-        """The generation's id."""
         return self.beacon.lineage[-1].generation_id
 
 
@@ -46,7 +45,6 @@ class KnownGenerations:
         self._seen.clear()
 
     def on_joined(self) -> None:
-        """Forget all beacons and failures, because this node has joined a generation."""
         self.clear()
         self._avoided.clear()
 
@@ -63,11 +61,9 @@ class KnownGenerations:
 
     @property
     def beacon_due(self) -> float:
-        """When a leader's next beacon is due."""
         return self._last_beacon + BEACON_INTERVAL_S
 
     def send_beacon(self, members: int, but: frozenset[NodeId] = frozenset()) -> None:
-        """As the leader, tell all other nodes that this generation is alive."""
         s = self._state
         if s.now < self.beacon_due or s.health.isolated:
             return
@@ -102,7 +98,6 @@ class KnownGenerations:
         return None
 
     def on_beacon_report(self, report: BeaconReport) -> None:
-        """Keep a beacon that a member has reported."""
         gid = report.beacon.lineage[-1].generation_id if report.beacon.lineage else None
         if gid is not None and gid != self._state.generation_id:
             self._seen[gid] = KnownGeneration(self._state.now, report.sender, report.beacon)
@@ -110,7 +105,6 @@ class KnownGenerations:
     # --- selection
 
     def best_to_join(self, *, only_better: bool = False) -> KnownGeneration | None:
-        """Return the best generation to join; with `only_better`, only one better than the own."""
         s = self._state
         best: KnownGeneration | None = None
         for gid, candidate in list(self._seen.items()):

@@ -39,7 +39,6 @@ class Leadership:
         self._replication.replicate_to_all()
 
     def tick(self) -> None:
-        """Send heartbeats and review the voters; step down without a quorum."""
         s = self._state
         if not self._quorum.check_quorum():
             self.step_down()
@@ -49,14 +48,12 @@ class Leadership:
         self._quorum.tick()
 
     def step_down(self) -> None:
-        """Become a follower, because the quorum is lost or another node leads."""
         s = self._state
         s.last_contact = min(s.last_contact, self._replication.last_quorum_contact())
         s.election_role, s.leader = ElectionRole.FOLLOWER, None
         self.stop()
 
     def stop(self) -> None:
-        """Fail pending reads and forget everything that only a leader needs."""
         s = self._state
         s.transferring_leadership = s.delay_answers = False
         for ticket, _, _ in self._pending_reads:
@@ -68,7 +65,6 @@ class Leadership:
     # --- the log
 
     def propose(self, event: Propose) -> None:
-        """Append a proposal if this node leads and accepts proposals."""
         s = self._state
         accepted = (
             s.is_leader
@@ -125,7 +121,6 @@ class Leadership:
         self._answer_reads()
 
     def on_append_response(self, message: Envelope, response: AppendResponse) -> None:
-        """Record a member's progress and answer the reads that it confirms."""
         if self._replication.on_append_response(message, response):
             self._state.last_contact = self._replication.last_quorum_contact()
             self._answer_reads()

@@ -44,7 +44,6 @@ class LogReplication:
         self._heartbeats = HeartbeatSchedule(state)
 
     def start(self) -> None:
-        """Track the voters, because this node leads now."""
         s = self._state
         self.followers.clear()
         self.seen_nodes = {node_id_of(s.member_id)}
@@ -53,13 +52,11 @@ class LogReplication:
         self.choose_live_followers()
 
     def stop(self) -> None:
-        """Forget all members, because this node no longer leads."""
         self.followers.clear()
 
     # --- members
 
     def add_voters(self, voters: Iterable[MemberId]) -> None:
-        """Replicate to these voters, too."""
         s = self._state
         for voter in voters:
             if voter != s.member_id and voter not in self.followers:
@@ -75,7 +72,6 @@ class LogReplication:
         )
 
     def remove(self, member: MemberId) -> None:
-        """Stop replicating to a member."""
         self.followers.pop(member, None)
 
     def extend_deadlines(self, gap_s: float) -> None:
@@ -96,7 +92,7 @@ class LogReplication:
         return float("inf") if peer is None else peer.disconnected_since
 
     def is_lost(self, member: MemberId) -> bool:
-        """Return whether a member is silent, or its connection has ended and not begun again."""
+        """Return whether a member is silent, or has disconnected and not reconnected."""
         return (
             self.silence_s(member) >= VOTER_SILENT_S
             or self._state.now - self.disconnected_since(member) > DISCONNECTED_TIMEOUT_S
@@ -137,10 +133,7 @@ class LogReplication:
         return self._heartbeats.is_calm
 
     def on_connection_changed(self, node: NodeId, *, connected: bool) -> None:
-        """Record whether a node is connected, and return to frequent heartbeats.
-
-        A newcomer waits for a beacon, which goes out with them.
-        """
+        """Return to frequent heartbeats: a newcomer waits for the beacon that goes with them."""
         self._heartbeats.on_busy()
         for peer in self.followers.values():
             if node_id_of(peer.member_id) == node:
@@ -148,11 +141,9 @@ class LogReplication:
 
     @property
     def heartbeat_due(self) -> float:
-        """When the next heartbeats are due."""
         return self._heartbeats.due
 
     def tick(self) -> None:
-        """Send heartbeats when they are due."""
         if self._state.now >= self.heartbeat_due:
             self._heartbeats.on_heartbeats(quiet=self._is_quiet())
             self.send_heartbeats()
@@ -200,7 +191,6 @@ class LogReplication:
         self._live_followers = [v for v in voters if v in self.followers] + standbys
 
     def replicate_to_all(self) -> None:
-        """Send new entries to the live followers."""
         self._heartbeats.on_busy()
         for mid in self._live_followers:
             if (peer := self.followers.get(mid)) is not None:
@@ -264,7 +254,6 @@ class LogReplication:
         s.send(peer.member_id, SnapshotOffer(index, self.heartbeat_round), skip_log_sync=True)
 
     def on_log_read(self, event: LogEntriesRead) -> None:
-        """Send entries that were read from the disk."""
         s = self._state
         peer = self.followers.get(event.to)
         if peer is None or not peer.reading_log:

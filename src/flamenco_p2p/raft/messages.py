@@ -219,8 +219,6 @@ class RowChunk(Message, frozen=True, array_like=True, tag=31):
 
 
 class RowChunkCommitted(Message, frozen=True, array_like=True, tag=32):
-    """Answers `RowChunk`: the chunk is committed."""
-
     transfer: int
     number: int
 
@@ -267,7 +265,6 @@ _decoder = msgspec.msgpack.Decoder(Envelope)
 
 
 def encode(envelope: Envelope) -> bytes:
-    """Return the bytes of a message."""
     return bytes([VERSION]) + _encoder.encode(envelope)
 
 

@@ -29,7 +29,6 @@ class Quorum:
         self._transfer_target: tuple[MemberId, float] | None = None
 
     def start(self) -> None:
-        """Start again, because this node leads now."""
         self._elected_at = self._state.now
         self._reviewed = float("-inf")
         self._transfer_target = None
@@ -37,7 +36,6 @@ class Quorum:
 
     @property
     def review_due(self) -> float:
-        """When the next review of the voters is due."""
         return self._reviewed + (
             CALM_VOTER_REVIEW_S if self._replication.is_calm else VOTER_REVIEW_S
         )
@@ -51,7 +49,6 @@ class Quorum:
         return not (is_new or s.delay_answers or self._transfer_target is not None)
 
     def tick(self) -> None:
-        """Review the voters when it is due."""
         s = self._state
         if s.now >= self.review_due:
             self._reviewed = s.now
@@ -119,7 +116,6 @@ class Quorum:
         self._replication.replicate_to_all()
 
     def _own_candidate(self) -> VoterCandidate:
-        """Return this node as a candidate for voter selection."""
         s = self._state
         return VoterCandidate(
             member_id=s.member_id, silence_s=0.0, reachable_s=s.now - self._elected_at,
@@ -129,7 +125,6 @@ class Quorum:
         )  # fmt: skip
 
     def _other_candidates(self) -> list[VoterCandidate]:
-        """Return the other members as candidates for voter selection."""
         s = self._state
         return [
             peer.as_voter_candidate(s.now, s.commit_index)

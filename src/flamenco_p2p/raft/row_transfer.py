@@ -45,7 +45,6 @@ class RowTransfer:
         state.add_effect(ReadRows(self._transfer, known_index, 0))
 
     def on_rows_read(self, event: RowsRead) -> None:
-        """Send a chunk that was read."""
         if event.transfer == self._transfer and self._chunk is None:
             self._chunk = event
             self._send(event)
@@ -61,7 +60,6 @@ class RowTransfer:
         s.send(self.target_leader, rows)
 
     def on_chunk_committed(self, committed: RowChunkCommitted) -> None:
-        """Request the next chunk."""
         chunk = self._chunk
         if chunk is None or committed != RowChunkCommitted(self._transfer, chunk.number):
             return
@@ -74,10 +72,7 @@ class RowTransfer:
             self._state.add_effect(ReadRows(self._transfer, self._known_index, chunk.number + 1))
 
     def tick(self) -> None:
-        """Send the chunk again if there was no answer.
-
-        Reading a million rows takes seconds; this does not mean that the other side is gone.
-        """
+        """Resend an unanswered chunk. Reading a million rows takes seconds; that is no timeout."""
         now = self._state.now
         if self._chunk is not None and now - self._sent > RESEND_S:
             self._send(self._chunk)

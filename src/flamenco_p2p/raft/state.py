@@ -46,8 +46,6 @@ NO_GENERATION_ID = GenerationId(b"")
 
 
 class ElectionRole(Enum):
-    """A node's role inside its generation."""
-
     NON_MEMBER = auto()
     FOLLOWER = auto()
     CANDIDATE = auto()
@@ -55,8 +53,6 @@ class ElectionRole(Enum):
 
 
 class State:
-    """One node's part in the consensus."""
-
     def __init__(self, node: NodeId, initial_state: InitialState, rng: Rng, now: float) -> None:
         self.node = node
         self.rng = rng
@@ -113,22 +109,18 @@ class State:
 
     @property
     def member_id(self) -> MemberId:
-        """This node's member id in its generation."""
         return self.hard_state.member_id
 
     @property
     def term(self) -> int:
-        """The newest term that this node knows."""
         return self.hard_state.term
 
     @property
     def is_leader(self) -> bool:
-        """Whether this node leads its generation."""
         return self.election_role is ElectionRole.LEADER
 
     @property
     def is_voter(self) -> bool:
-        """Whether this node is a voter."""
         return self.member_id in self.log.voters
 
     @property
@@ -187,7 +179,6 @@ class State:
         return self._token if self._token > self._persisted_token else 0
 
     def add_effect(self, effect: Effect) -> None:
-        """Add an effect for the driver."""
         self._effects.append(effect)
 
     def halt(self, reason: str) -> None:
@@ -197,17 +188,15 @@ class State:
     # --- durable changes
 
     def update_hard_state(self, **changes: Lineage | MemberId | int) -> None:
-        """Change the lineage, the member id, the term or the vote."""
         old, self.hard_state = self.hard_state, structs.replace(self.hard_state, **changes)
         self._hard_changed = self._hard_changed or self.hard_state != old
 
     def append(self, entry: Entry) -> None:
-        """Append an entry to the log."""
         self.log.append(entry)
         self._new_entries.append(entry)
 
     def append_as_leader(self, kind: EntryKind, payload: bytes = b"") -> int:
-        """As the leader, append an entry of this term; return its index."""
+        """Return the index of the new entry."""
         index = self.log.last_index + 1
         self.append(Entry(index, self.generation_id, self.term, kind, payload))
         return index
@@ -236,7 +225,6 @@ class State:
         hard_state: HardState | None,
         keep_tail: bool,
     ) -> None:
-        """Replace the database by a fetched snapshot."""
         self._flush_persist()
         if hard_state is not None:  # another generation, whose indexes mean something else
             self.hard_state, self.commit_index, self.leader_commit = hard_state, 0, 0
@@ -252,11 +240,9 @@ class State:
         )
 
     def is_hard_state_persisted(self) -> bool:
-        """Return whether the present hard state is durable."""
         return not self._hard_changed and self._hard_token <= self._persisted_token
 
     def on_persisted(self, token: int) -> None:
-        """Record that everything up to a token is durable."""
         self._persisted_token = max(self._persisted_token, token)
         while self._unpersisted and self._unpersisted[0][0] <= token:
             self.persisted_index = max(self.persisted_index, self._unpersisted.popleft()[1])
@@ -265,7 +251,6 @@ class State:
     # --- terms
 
     def become_follower(self, term: int, leader: MemberId | None = None) -> None:
-        """Become a follower; adopt the term if it is newer."""
         if term > self.term:
             self.update_hard_state(term=term, voted_for=NO_MEMBER)
         self.election_role = ElectionRole.FOLLOWER
@@ -273,7 +258,6 @@ class State:
         self.transferring_leadership = False
 
     def record_leader_contact(self, *, announced_pause_s: float = 0.0) -> None:
-        """Record that the leader of this generation is alive."""
         self.last_contact = self.now + announced_pause_s
         self.leader_disconnected = False
         self.discovery_deadline = min(self.discovery_deadline, self.now)  # it was found
@@ -336,7 +320,6 @@ class State:
         )  # fmt: skip
 
     def status(self) -> RaftStatus:
-        """Return this node's view of its generation."""
         log, leads, sealed = self.log, self.is_leader, self.sealed
         origin = log.snapshot.origin
         return RaftStatus(

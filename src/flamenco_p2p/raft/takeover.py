@@ -63,8 +63,6 @@ class SurvivorPoll(Struct):
 
 
 class Takeover:
-    """Founds a farm, or forks a generation whose quorum is lost."""
-
     def __init__(
         self, state: State, known_generations: KnownGenerations, become_leader: Callable[[], None]
     ) -> None:
@@ -78,7 +76,6 @@ class Takeover:
     # --- new generations
 
     def found_farm(self) -> None:
-        """Found a farm with this node alone."""
         s = self._state
         gid = GenerationId(s.rng.randbytes(16))
         weight = self._weight()
@@ -153,7 +150,6 @@ class Takeover:
         self._poll = None
 
     def tick(self) -> None:
-        """Continue the poll of survivors, or begin one when it is due."""
         s = self._state
         poll_s, grant_s = POLL_S + 1.5 * s.health.rtt_s, GRANT_WAIT_S + 1.5 * s.health.rtt_s
         if s.health.isolated:
@@ -193,7 +189,6 @@ class Takeover:
             s.election_role, s.leader = ElectionRole.NON_MEMBER, None
 
     def _can_take_over(self) -> bool:
-        """Return whether this node is fit to lead and not joining another generation."""
         s = self._state
         able = not (s.leaving or s.joining) and s.election_role is not ElectionRole.NON_MEMBER
         return able and s.health.weight != NEVER_VOTES and s.is_hard_state_persisted()
@@ -288,12 +283,10 @@ class Takeover:
         )
 
     def on_takeover_granted(self, message: Envelope) -> None:
-        """Record a grant."""
         if self._poll is not None and self._poll.collecting_grants:
             self._poll.grants.add(message.sender)
 
     def on_takeover_nudge(self) -> None:
-        """Start a takeover, because another survivor found this node the best."""
         s = self._state
         if (
             s.now - s.last_contact > TWO_VOTERS_DELAY_S
@@ -305,5 +298,5 @@ class Takeover:
 
 
 def new_member_id(state: State, node: NodeId) -> MemberId:
-    """Return a member id for a node that was never used before."""
+    """Return a member id that was never used before."""
     return MemberId(node + state.rng.randbytes(4))

@@ -19,8 +19,6 @@ RECENT_S = 0.3
 
 
 class TickSchedule:
-    """Plans the ticks of a core."""
-
     def __init__(
         self,
         state: State,
@@ -36,7 +34,6 @@ class TickSchedule:
         self._known_generations = known_generations
 
     def next_tick(self, last_tick: float) -> float:
-        """Return when the next tick is due."""
         s = self._state
         soon = last_tick + TICK_S
         if s.joining or s.leaving:

@@ -24,7 +24,6 @@ NEVER_VOTES = (
 
 
 def node_id_of(mid: MemberId) -> NodeId:
-    """Return the node to which a member id belongs."""
     return NodeId(mid[:NODE_BYTES])
 
 
@@ -117,8 +116,6 @@ class SnapshotMetadata(Struct, frozen=True, array_like=True):
 
 
 class GenesisPayload(Struct, frozen=True, array_like=True):
-    """Content of a GENESIS entry: the new generation, its first voters, and how it began."""
-
     generation: Generation
     voters: tuple[MemberId, ...]
     origin: GenerationOrigin = GenerationOrigin()

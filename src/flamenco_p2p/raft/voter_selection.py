@@ -38,7 +38,6 @@ class VoterCandidate(NamedTuple):
 
     @property
     def alive(self) -> bool:
-        """Whether it was heard lately."""
         return self.silence_s < ALIVE_S
 
     @property
@@ -53,7 +52,6 @@ class VoterCandidate(NamedTuple):
 
 
 def majority(count: int) -> int:
-    """Return how many of `count` voters are a majority."""
     return count // 2 + 1
 
 
@@ -65,7 +63,6 @@ def target_voter_count(nodes: int, good: int) -> int:
 
 
 def majority_value(values: Iterable[float], count: int) -> float:
-    """Return the greatest value that a majority of `count` voters has reached."""
     ordered = sorted(values, reverse=True)
     need = majority(count)
     return ordered[need - 1] if len(ordered) >= need else float("-inf")

@@ -42,7 +42,6 @@ _FICLONE: Final = 0x40049409  # of Linux
 
 
 def _error_numbers(*names: str) -> frozenset[int]:
-    """Return the numbers of the errors that exist on this system."""
     return frozenset(getattr(errno, name) for name in names if hasattr(errno, name))
 
 
@@ -144,10 +143,7 @@ def flush_open(descriptor: int) -> None:
 
 
 def link(source: str | Path, target: str | Path) -> bool:
-    """Give a file a second name; return False if the disk does not support links.
-
-    Raises `FileExistsError` if another file has that name.
-    """
+    """Return False if the disk has no hard links. Raises `FileExistsError` if the name is taken."""
     try:
         os.link(source, target)
     except OSError as error:
@@ -168,16 +164,11 @@ def _are_same(one: str | Path, other: str | Path) -> bool:
 
 
 def replace(source: str | Path, target: str | Path) -> None:
-    """Rename a file or folder, replacing the target.
-
-    Other programs always see one complete file or the other, unless this disk cannot rename; then
-    the file is copied.
-    """
+    """Rename a file or folder over the target; not atomic on disks that can only copy."""
     _rename(source, target, _replace_by_copy)
 
 
 def rename_if_free(source: str | Path, target: str | Path) -> bool:
-    """Rename a file if the target does not exist; otherwise return False."""
     try:
         if link(source, target):
             with suppress(OSError):  # then the file keeps its old name, too
@@ -330,10 +321,7 @@ def write_ids(path: Path, ids: Iterable[bytes]) -> None:
 
 
 def lock(file: IO[bytes]) -> bool:
-    """Lock an open file for this process; return False if another process has locked it.
-
-    Raises `OSError` if files cannot be locked.
-    """
+    """Return False if another process has the lock. Raises `OSError` if the disk has no locks."""
     if sys.platform == "win32":
         import msvcrt
 
@@ -350,11 +338,7 @@ def lock(file: IO[bytes]) -> bool:
 
 
 def unlock(file: IO[bytes]) -> None:
-    """Unlock and close a file, so that others can lock it at once.
-
-    Closing alone is not enough: a program that is just starting briefly has a copy of the open
-    file.
-    """
+    """Unlock and close. Closing is not enough: a starting child briefly shares the open file."""
     if sys.platform != "win32":
         import fcntl
 
@@ -404,6 +388,5 @@ def mounts() -> list[Mount]:
 
 
 def sqlite_side_files(path: Path) -> list[Path]:
-    """Return the additional files of a SQLite database."""
     sides = [path.with_name(path.name + suffix) for suffix in SQLITE_SUFFIXES]
     return [side for side in sides if side.exists()]

@@ -13,12 +13,12 @@ _DISK_FULL: Final = frozenset({errno.ENOSPC, getattr(errno, "EDQUOT", errno.ENOS
 
 
 def is_disk_full(error: Exception) -> bool:
-    """Return whether the disk is full, or the user's share of it."""
+    """An exhausted quota counts, too."""
     return isinstance(error, OSError) and error.errno in _DISK_FULL
 
 
 def has_too_many_files(folder: Path) -> bool:
-    """Return whether a disk has space, but no place in its list of files (inodes)."""
+    """Return whether a disk has free space, but no free inodes."""
     if sys.platform != "win32":
         with suppress(OSError):
             disk = os.statvfs(folder)

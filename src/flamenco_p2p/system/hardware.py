@@ -71,10 +71,7 @@ def hardware(data_dir: Path) -> Hardware:
 
 
 def load(data_dir: Path, *, of_graphics: bool = False) -> Load:
-    """Return the machine's load; for the processor, since the last call.
-
-    Graphics cards are only queried with `of_graphics`, because this wakes idle ones.
-    """
+    """The processor's load is since the last call. `of_graphics` wakes idle graphics cards."""
     busy, memory = graphics_load() if of_graphics else (None, None)
     return Load(
         processor=psutil.cpu_percent(),
@@ -153,13 +150,11 @@ def graphics() -> tuple[Graphics, ...]:
     """Return the graphics cards; those of NVIDIA with their memory."""
     if cards := parse_nvidia_cards(answer_of(*_NVIDIA)):
         return cards
-    match sys.platform:
-        case "win32":
-            return _cards_from_json(answer_of(*_WINDOWS), "Name")
-        case "darwin":
-            return _cards_from_json(answer_of(*_MAC), "sppci_model")
-        case _:
-            return tuple(Graphics(name=name) for name in _PCI.findall(answer_of("lspci", "-mm")))
+    if runs_on("win32"):
+        return _cards_from_json(answer_of(*_WINDOWS), "Name")
+    if runs_on("darwin"):
+        return _cards_from_json(answer_of(*_MAC), "sppci_model")
+    return tuple(Graphics(name=name) for name in _PCI.findall(answer_of("lspci", "-mm")))
 
 
 def parse_nvidia_cards(output: str) -> tuple[Graphics, ...]:
@@ -214,8 +209,7 @@ def card_memory_mib(name: str, device_id: str, root: Path = Path("/")) -> int:
         return next((size >> 20 for card, _, _, size in _windows_drivers() if card == name), 0)
     if (address := re.search(r"[0-9a-f]{4}:[0-9a-f]{2}:[0-9a-f]{2}", device_id)) is None:
         return 0
-    file = root / "sys/bus/pci/devices" / f"{address[0]}.0" / "mem_info_vram_total"
-    text = text_of(file)
+    text = text_of(root / "sys/bus/pci/devices" / f"{address[0]}.0" / "mem_info_vram_total")
     return int(text) >> 20 if text.isdecimal() else 0
 
 
@@ -223,10 +217,8 @@ def _pci_cards(root: Path) -> Iterator[tuple[str, str, str]]:
     """Yield address, vendor and model of the graphics cards."""
     for folder in (root / "sys/bus/pci/devices").glob("*"):
         if text_of(folder / "class").startswith(_DISPLAY_CLASS):
-            vendor, model = (
-                text_of(folder / part).removeprefix("0x") for part in ("vendor", "device")
-            )
-            yield folder.name, vendor, model
+            vendor, model = text_of(folder / "vendor"), text_of(folder / "device")
+            yield folder.name, vendor.removeprefix("0x"), model.removeprefix("0x")
 
 
 def _linux_drivers(root: Path) -> Iterator[tuple[str, object]]:
@@ -282,7 +274,6 @@ def _windows_drivers() -> Iterator[tuple[str, str, str, int]]:
 
 
 def machine_facts(folder: Path, interfaces: Sequence[Interface]) -> MachineTraits:
-    """Return this machine's traits as a voter, for its data folder and the interfaces in use."""
     chassis, free_bytes = text_of("/sys/class/dmi/id/chassis_type"), None
     with suppress(OSError):
         free_bytes = shutil.disk_usage(folder).free

@@ -114,15 +114,11 @@ def url_for_others(host: str, own_url: str) -> str:
 
 
 class Route(Struct, frozen=True):
-    """A default route through a gateway."""
-
     interface: str
     gateway: str
 
 
 class NearbyNetworks(Struct, frozen=True):
-    """The networks of this machine, each with its fingerprint."""
-
     seen: tuple[tuple[Interface, str], ...]
 
     def fingerprints(self) -> frozenset[str]:
@@ -130,10 +126,7 @@ class NearbyNetworks(Struct, frozen=True):
         return frozenset(fingerprint for _, fingerprint in self.seen)
 
     def fingerprint_for(self, host: str) -> str | None:
-        """Return the fingerprint of the network with this IP address; None if there is none.
-
-        This machine itself counts as a direct link.
-        """
+        """Return the fingerprint of an IP address's network; this machine is a direct link."""
         ip = rules.parse_ip(host)
         if ip.is_loopback or any(str(ip) == each.address for each, _ in self.seen):
             return DIRECT_LINK
@@ -143,17 +136,15 @@ class NearbyNetworks(Struct, frozen=True):
 def find_nearby_networks(host: str = "") -> NearbyNetworks:
     """Return the readable networks of a node that serves on `host`. Blocks for up to 0.3 s."""
     try:
-        interfaces_found = rules.select_interfaces(interfaces(), host)
+        selected = rules.select_interfaces(interfaces(), host)
     except OSError:
-        interfaces_found = ()
+        selected = ()
     if not runs_on("linux"):
-        return NearbyNetworks(tuple((each, f"? {each.network}") for each in interfaces_found))
+        return NearbyNetworks(tuple((each, f"? {each.network}") for each in selected))
     routes = parse_default_routes(text_of("/proc/net/route").splitlines())
     routes += parse_default_ipv6_routes(text_of("/proc/net/ipv6_route").splitlines())
     hardware = _gateway_mac_addresses({way.gateway for way in routes if ":" not in way.gateway})
-    return NearbyNetworks(
-        tuple((each, fingerprint(each, routes, hardware)) for each in interfaces_found)
-    )
+    return NearbyNetworks(tuple((each, fingerprint(each, routes, hardware)) for each in selected))
 
 
 def fingerprint(
@@ -184,7 +175,6 @@ def parse_default_routes(lines: Sequence[str]) -> tuple[Route, ...]:
 
 
 def parse_default_ipv6_routes(lines: Sequence[str]) -> tuple[Route, ...]:
-    """Return the default routes in Linux' routing table for IPv6."""
     routes = []
     for line in lines:
         target, prefix, _, _, gateway, *_, interface = line.split()
@@ -195,12 +185,12 @@ def parse_default_ipv6_routes(lines: Sequence[str]) -> tuple[Route, ...]:
 
 def parse_arp_table(lines: Sequence[str]) -> dict[tuple[str, str], str]:
     """Return the hardware addresses in Linux' ARP table, by (interface, IP address)."""
-    addresses_found = {}
+    found = {}
     for line in lines[1:]:
         ip, _, flags, address, _, interface = line.split()
         if int(flags, 16) & _COMPLETE and address != "00:00:00:00:00:00":
-            addresses_found[interface, ip] = address.lower()
-    return addresses_found
+            found[interface, ip] = address.lower()
+    return found
 
 
 def _gateway_mac_addresses(gateways: set[str]) -> dict[tuple[str, str], str]:

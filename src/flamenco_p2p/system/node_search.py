@@ -31,7 +31,6 @@ def read_address(folder: Path) -> str | None:
 
 
 def read_token(folder: Path) -> str | None:
-    """Return the token of the node with this data folder; None if it cannot be read."""
     try:
         text = (folder / TOKEN_FILE).read_text(encoding="ascii").strip()
         return text if len(bytes.fromhex(text)) == TOKEN_BYTES else None
@@ -128,7 +127,6 @@ def folder_name(system_id: str) -> str:
 
 
 def _mac_or_host_name() -> str:
-    """Return the hardware address of this machine, or its name if it has no network card."""
     card = uuid.getnode()
     is_random = card & 1 << 40  # then it differs in each process
     return platform.node() if is_random else f"{card:x}"

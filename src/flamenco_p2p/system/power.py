@@ -130,11 +130,8 @@ def parse_warning(line: str) -> str | None:
 
 
 def _warning_command() -> Sequence[str]:
-    """Return the command that warns on this system; empty if there is none."""
-    programs = ("systemd-inhibit", "gdbus")
-    if not runs_on("linux") or not Path("/run/systemd/inhibit").is_dir():
-        return ()
-    if any(shutil.which(program) is None for program in programs):
+    has_logind = runs_on("linux") and Path("/run/systemd/inhibit").is_dir()
+    if not (has_logind and shutil.which("systemd-inhibit") and shutil.which("gdbus")):
         return ()
     return (
         "systemd-inhibit", "--what=sleep:shutdown", "--mode=delay", "--who=flamenco-p2p",
@@ -161,12 +158,10 @@ def own_cards(host: str) -> tuple[NetworkCard, ...]:
 
 def send_magic_packets(cards: Iterable[NetworkCard], host: str) -> None:
     """Wake the machines with these cards on the networks of `host`. Blocks briefly."""
-    macs: dict[str, set[str]] = {}
-    for card in cards:
-        if _ETHERNET.fullmatch(card.mac):
-            macs.setdefault(card.network, set()).add(card.mac)
+    valid = [card for card in cards if _ETHERNET.fullmatch(card.mac)]
     for interface in _interfaces(host):
-        if interface.broadcast is None or not (here := macs.get(str(interface.network))):
+        here = {card.mac for card in valid if card.network == str(interface.network)}
+        if interface.broadcast is None or not here:
             continue
         with suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as out:
             out.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)

@@ -136,10 +136,7 @@ async def listen(
     on_datagram: Callable[[bytes, Address], None],
     on_error: Callable[[Exception], None] = lambda _: None,
 ) -> asyncio.DatagramTransport:
-    """Receive on a socket until the returned transport is aborted.
-
-    On Windows, its `close` leaves the socket open if a datagram is being sent.
-    """
+    """End it by `abort`: on Windows, `close` leaves the socket open while it sends a datagram."""
 
     class Receiver(asyncio.DatagramProtocol):
         def datagram_received(self, data: bytes, addr: tuple[str | object, int]) -> None:
@@ -154,14 +151,13 @@ async def listen(
 
 
 class RateLimit:
-    """Allows a limited number of calls per second."""
+    """`allows` is true for a limited number of calls per second."""
 
     def __init__(self, most: int) -> None:
         self._most = most
         self._second = self._count = 0
 
     def allows(self) -> bool:
-        """Count a call; return whether it is within the limit."""
         if (second := int(clock.steady_s())) != self._second:
             self._second, self._count = second, 0
         self._count += 1

@@ -21,7 +21,7 @@ def runs_on(system: Literal["linux", "darwin", "win32"]) -> bool:
 
 
 def user_id() -> int:
-    """Return the number of the user with whose rights this program runs; -1 on Windows."""
+    """Return the effective user id; -1 on Windows."""
     number = -1
     if sys.platform != "win32":
         number = os.geteuid()
@@ -45,7 +45,7 @@ def output_of(*command: str, limit_s: float = 30.0) -> str | None:
 
 
 def answer_of(*command: str) -> str:
-    """Return what a program prints that only reports something; "" if it does not soon."""
+    """Return the output of a quick query; "" if it fails or takes long."""
     return output_of(*command, limit_s=5.0) or ""
 
 
@@ -90,10 +90,7 @@ def user_name() -> str:
 
 
 def give_home() -> None:
-    """Set HOME if this user of Linux or macOS has no home folder, as in some containers.
-
-    Blender, and much of what this program uses, needs one.
-    """
+    """Set HOME if the user has none, as in some containers. Blender and libraries need it."""
     if runs_on("win32"):
         return  # every user has one
     try:

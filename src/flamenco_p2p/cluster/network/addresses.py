@@ -74,7 +74,6 @@ class AddressBook:
         self._problem_log = ProblemLog(log, f"Cannot write {self._path}")
 
     async def load(self) -> None:
-        """Read the file; ignore a damaged one."""
         file = await asyncio.to_thread(read_json, self._path, _File, warns=True)
         for peer in file.peers if file else ():
             node = NodeId(bytes.fromhex(peer.node))
@@ -84,7 +83,6 @@ class AddressBook:
         self._unsaved.clear()
 
     async def run(self) -> None:
-        """Keep the file up to date until cancelled."""
         try:
             while True:
                 await self._unsaved.wait()
@@ -121,10 +119,7 @@ class AddressBook:
             self._unsaved.set()
 
     def forget_absent(self, members: Set[NodeId], removed: Set[NodeId]) -> None:
-        """Remove the nodes that a farm has removed, and others that were not seen for long.
-
-        Members stay, and so do all while this node has no data of its farm.
-        """
+        """Forget removed nodes, and non-members not seen for long, if the members are known."""
         before_ms = clock.now_ms() - _STRANGERS_FOR_MS
         for node, entry in [*self._entries.items()]:
             seen_ms = max((times.seen_ms for times in entry.addresses), default=0)
@@ -137,14 +132,11 @@ class AddressBook:
         return tuple(sorted(latest, key=latest.__getitem__, reverse=True))
 
     def addresses(self, node: NodeId) -> tuple[Address, ...]:
-        """Return a node's addresses, the likeliest first; empty if it is unknown."""
+        """The likeliest comes first."""
         return tuple(Address(one.host, one.port) for one in self._entry(node).addresses)
 
     def cards(self, node: NodeId) -> tuple[NetworkCard, ...]:
         return self._entry(node).cards
-
-    def name(self, node: NodeId) -> str:
-        return self._entry(node).name
 
     def _entry(self, node: NodeId) -> _Peer:
         return self._entries.get(node) or _Peer(node.hex(), "", [])
@@ -201,10 +193,7 @@ def url_of(address: Address) -> str:
 
 
 async def resolve(address: Address) -> list[Address]:
-    """Return the IP addresses of a host name; none if it is unknown.
-
-    Nodes are addressed only by IP address, because they accept no host name but their own.
-    """
+    """Return a host's IP addresses, if any. Nodes accept no host name but their own."""
     if normalize_ip(address.host) is not None:
         return [address]
     try:

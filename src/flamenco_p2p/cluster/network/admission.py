@@ -18,17 +18,9 @@ import aiohttp
 from msgspec import structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.cluster.network import connection
 from flamenco_p2p.cluster.network.addresses import url_of
-from flamenco_p2p.cluster.network.connection import (
-    CloseReason,
-    Connection,
-    MembershipPolicy,
-    PeerConnections,
-    TransportListener,
-    WebSocket,
-    close_socket,
-    receive,
-)
+from flamenco_p2p.cluster.network.connection import Connection, WebSocket, close_socket
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.wire.cluster import peer_protocol as protocol
 from flamenco_p2p.wire.cluster.peer_protocol import Address, CloseCode, Greeting, KnownNode
@@ -42,9 +34,9 @@ DUPLICATE_PROBE_S: Final = 1.5
 @dataclass(eq=False)
 class PeerAdmission:
     own: NodeId
-    membership: MembershipPolicy
-    listener: TransportListener
-    peers: PeerConnections
+    membership: connection.MembershipPolicy
+    listener: connection.TransportListener
+    peers: connection.PeerConnections
     gossip_sample: Callable[[list[KnownNode]], tuple[KnownNode, ...]]
 
     def __post_init__(self) -> None:
@@ -59,10 +51,7 @@ class PeerAdmission:
         port: int | None = None,
         expected: NodeId | None = None,
     ) -> Greeting | HandshakeFailed:
-        """Return the peer's greeting, or why the connection failed.
-
-        `key`: what the peer has proved, if anything. `port`, `expected`: what was dialled.
-        """
+        """`key`: what the peer has proved, if anything. `port`, `expected`: what was dialled."""
         try:
             return await self._shake_hands(websocket, host, key, expected, dialled=port is not None)
         except HandshakeFailed as failure:
@@ -75,15 +64,8 @@ class PeerAdmission:
             raise
 
     async def _shake_hands(
-        self,
-        websocket: WebSocket,
-        remote: str,
-        key: bytes,
-        expected: NodeId | None,
-        *,
-        dialled: bool,
+        self, websocket: WebSocket, host: str, key: bytes, expected: NodeId | None, *, dialled: bool
     ) -> Greeting:
-        """Return the peer's greeting once both have admitted each other, or raise."""
         own_greeting = self.greeting()
         try:
             async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
@@ -96,7 +78,7 @@ class PeerAdmission:
                 if key not in (b"", peer_greeting.public_key):
                     raise HandshakeFailed(CloseCode.PROTOCOL_ERROR, "The greeting has another key.")
                 try:
-                    self._check_peer(own_greeting, peer_greeting, remote)
+                    self._check_peer(own_greeting, peer_greeting, host)
                 except HandshakeFailed:
                     own_greeting = _for_strangers(own_greeting)
                     raise
@@ -132,7 +114,6 @@ class PeerAdmission:
             self.listener.on_duplicate_id(self.own)
 
     def greeting(self) -> Greeting:
-        """Return this node's whole greeting."""
         return structs.replace(
             self.membership.greeting(),
             boot=self._run_id,
@@ -149,10 +130,10 @@ class PeerAdmission:
             raise HandshakeFailed(CloseCode.DUPLICATE_NODE, "Two nodes have the same id.", peer)
         if not protocol.is_compatible(own, peer):
             newer, older = ("this", "that") if own.oldest > peer.protocol else ("that", "this")
-            why = f"The program of {newer} node is too new for {older} node's"
-            raise HandshakeFailed(
-                CloseCode.INCOMPATIBLE_VERSION, f"{why}; update the older one.", peer
+            why = (
+                f"The program of {newer} node is too new for {older} node's; update the older one."
             )
+            raise HandshakeFailed(CloseCode.INCOMPATIBLE_VERSION, why, peer)
         if (rejection := self.membership.rejection_reason(peer, remote)) is not None:
             raise HandshakeFailed(CloseCode.OTHER_FARM, rejection, peer)
 
@@ -190,6 +171,6 @@ async def _send(websocket: WebSocket, frame: bytes) -> None:
 
 
 async def _receive(websocket: WebSocket, peer: Greeting | None = None) -> bytes:
-    if isinstance(frame := await receive(websocket), CloseReason):
+    if isinstance(frame := await connection.receive(websocket), connection.CloseReason):
         raise HandshakeFailed(frame.code, frame.reason, peer, by_peer=True)
     return frame

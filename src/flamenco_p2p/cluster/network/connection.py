@@ -41,10 +41,7 @@ class CloseReason(NamedTuple):
 
 @dataclass(eq=False)
 class Connection:
-    """A connection after the handshake. Call its methods on its event loop.
-
-    Times are steady seconds.
-    """
+    """A connection after the handshake. Not thread-safe. Times are steady seconds."""
 
     websocket: WebSocket
     peer_greeting: Greeting
@@ -79,11 +76,7 @@ class Connection:
         return self.relay_url or url_of(self.address)
 
     def enqueue(self, frame: bytes, *, droppable: bool) -> None:
-        """Queue a frame.
-
-        A full queue drops its droppable frames. If that is not enough, the peer does not read, and
-        the connection is aborted.
-        """
+        """A full queue drops droppable frames, or else aborts: the peer does not read."""
         if self._queued_bytes + len(frame) > MAX_QUEUED_BYTES:
             if droppable:
                 return
@@ -118,7 +111,6 @@ class Connection:
         self.enqueue(protocol.encode_heartbeat(heartbeat), droppable=False)
 
     def on_heartbeat(self, content: bytes) -> protocol.Heartbeat | None:
-        """Handle a heartbeat of the peer; return None if it is invalid."""
         if (heartbeat := protocol.decode_heartbeat(content)) is None:
             return None
         self._last_heartbeat = heartbeat.sent_s, self.heard_s
@@ -139,7 +131,6 @@ class Connection:
         return await clock.wait_for(self._heard, within_s) and not self._ended.is_set()
 
     def close(self, code: CloseCode, reason: str = "") -> None:
-        """Close the connection with a message to the peer."""
         self._goodbye = self._goodbye or (code, reason)
         self._ended.set()
 
@@ -184,7 +175,6 @@ class Connection:
 
 
 async def receive(websocket: WebSocket) -> bytes | CloseReason:
-    """Return the next frame, or why there is none."""
     while True:
         try:
             message = await websocket.receive()
@@ -237,16 +227,16 @@ class TransportListener(Protocol):
     def on_peer(self, peer: Connection, *, up: bool) -> None: ...
 
     def on_duplicate_id(self, node: NodeId) -> None:
-        """Handle that an older node has this node's id: this one needs another."""
+        """An older node has this node's id, so this one needs another."""
 
     def on_greeting(self, greeting: Greeting) -> None:
-        """Handle a later greeting, which is complete and may have changed."""
+        """A peer has greeted again, with all details; they may have changed."""
 
     def on_connection_refused(self, node: NodeId) -> None:
-        """Handle that a node's machine refused a connection at an address that worked before."""
+        """A node's machine has refused a connection at an address that worked before."""
 
     def on_locked_out(self, node: NodeId | None, at: Address) -> None:
-        """Handle that a locked node does not know this one. `node`: None if a person named it."""
+        """A locked node does not know this one. `node`: None if a person named the address."""
 
 
 class MembershipPolicy(Protocol):
@@ -261,10 +251,10 @@ class MembershipPolicy(Protocol):
         """Return why a node at an IP address is rejected, or None."""
 
     def on_foreign_node(self, greeting: Greeting, url: str) -> None:
-        """Handle a node that rejects this one or is rejected, as it belongs to another farm."""
+        """A node of another farm has rejected this one, or was rejected."""
 
     def on_join_refused(self, greeting: Greeting) -> None:
-        """Handle that a node that a person named belongs to another farm."""
+        """A node named by `--join` belongs to another farm."""
 
     def on_incompatible_version(self, greeting: Greeting, url: str) -> None: ...
 
@@ -295,18 +285,14 @@ class PeerConnections:
         return [connection for connections in self._peers.values() for connection in connections]
 
     def get(self, node: NodeId) -> Connection | None:
-        """Return the connection on which a node was last heard; None if it is not connected."""
+        """Return the connection on which a node was last heard."""
         return max(self._peers.get(node, ()), key=lambda each: each.heard_s, default=None)
 
     def best_connections(self) -> list[Connection]:
-        """Return one connection for each node."""
         return [*filter(None, map(self.get, self._peers))]
 
     def reachable_nodes(self) -> list[KnownNode]:
-        """Return the addresses of the connected nodes whose port is known.
-
-        Of temporary nodes only the newest: hundreds of them need some neighbours each, not all.
-        """
+        """Of temporary nodes only the newest: hundreds of them need only a few neighbours each."""
         best = self.best_connections()
         temporary = [c for c in best if c.peer_greeting.temporary]
         best = [c for c in best if not c.peer_greeting.temporary] + temporary[-GOSSIPED_TEMPORARY:]

@@ -50,20 +50,16 @@ UNREACHABLE_AFTER_FAILURES: Final = 30
 
 
 class Dialler:
-    """Tries each address of a node, and then a relay if this machine is outside.
-
-    `refusals`: why nodes that a person has named (`--join`) refuse this machine, with the remedy.
-    """
+    """Tries each address of a node, and then a relay if this machine is outside."""
 
     def __init__(self, admission: PeerAdmission, targets: DialTargets, relay: Relay) -> None:
         self._connector = lines_of(admission.own)
         self._admission = admission
         self._targets = targets
         self._relay = relay
-        self.refusals: dict[Address, str] = {}
+        self.refusals: dict[Address, str] = {}  # why nodes named by `--join` refuse this machine
 
     async def dial(self, session: aiohttp.ClientSession, target: DialTarget) -> Connection | None:
-        """Return a connection whose handshake is done; None if no address worked."""
         rejected, is_locked_out, refused_by = False, False, None
         for address in target.attempts():
             # A stranger at a former address says nothing about this node.
@@ -149,16 +145,12 @@ def _url(at: Address) -> URL:
 
 
 class DialTarget(Struct):
-    """A node to dial, or with `node` None an address whose node is not known yet.
-
-    `addresses`: when the node was last heard at each one, in steady seconds; 0.0: never. `reached`:
-    where dialling last succeeded. `host_name`: by which a person has named the node.
-    """
+    """A node to dial, or with `node` None an address whose node is not known yet."""
 
     node: NodeId | None
-    addresses: dict[Address, float] = field(default_factory=dict)
-    reached: Address | None = None
-    host_name: Address | None = None
+    addresses: dict[Address, float] = field(default_factory=dict)  # last heard, steady s; 0: never
+    reached: Address | None = None  # where dialling last succeeded
+    host_name: Address | None = None  # by which a person has named the node
     failures: int = 0
     rejected: bool = False
     due_s: float = 0.0
@@ -226,7 +218,6 @@ class DialTargets:
         self._nodes.pop(node, None)
 
     def set_urgent(self, *, urgent: bool) -> None:
-        """Set the pace. When it becomes urgent, dial all nodes at once except rejected ones."""
         if urgent and not self._urgent:
             for target in self._all_targets():
                 if not target.rejected:
@@ -234,27 +225,21 @@ class DialTargets:
         self._urgent = urgent
 
     def retry_rejected(self) -> None:
-        """Dial rejected nodes at once, because the reason may be gone."""
         for target in self._all_targets():
             if target.rejected:
                 target.rejected, target.due_s = False, 0.0
 
     def due(self, now_s: float, wanted: Callable[[NodeId], bool]) -> list[DialTarget]:
-        """Return the targets to dial now, those with the fewest failures first."""
         found = [target for target in self._waiting(wanted) if now_s >= target.due_s]
         return sorted(found, key=lambda target: target.failures)
 
     def next_due_s(self, wanted: Callable[[NodeId], bool]) -> float:
-        """Return when the next target is due; infinity if there is none."""
         return min((target.due_s for target in self._waiting(wanted)), default=math.inf)
 
     def _waiting(self, wanted: Callable[[NodeId], bool]) -> Iterator[DialTarget]:
         for target in self._all_targets():
-            if (
-                (target.addresses or target.host_name)
-                and not target.dialling
-                and (target.node is None or wanted(target.node))
-            ):
+            can_dial = (target.addresses or target.host_name) and not target.dialling
+            if can_dial and (target.node is None or wanted(target.node)):
                 yield target
 
     def on_connected(
@@ -284,7 +269,6 @@ class DialTargets:
             target.reached = None
 
     def on_failed(self, target: DialTarget, now_s: float, *, rejected: bool = False) -> None:
-        """Record that no address worked, and try again later."""
         target.failures += 1
         target.rejected = rejected
         if rejected:

@@ -48,11 +48,9 @@ class _End(NamedTuple):
 
 
 class Relay:
-    """`outside`: the nodes that only dial. `is_needed`: this node may be one of them."""
-
     def __init__(self, node: NodeId, peers: PeerConnections) -> None:
-        self.outside: frozenset[NodeId] = frozenset()
-        self.is_needed = False
+        self.outside: frozenset[NodeId] = frozenset()  # the nodes that only dial
+        self.is_needed = False  # this node may be one of them
         self.own_address = Address(_LOOPBACK, 0)
         self._connector = lines_of(node)
         self._peers = peers
@@ -66,7 +64,6 @@ class Relay:
         self._session: aiohttp.ClientSession
 
     async def run(self, session: aiohttp.ClientSession) -> None:
-        """Serve the ports and call back, until cancelled."""
         self._session = session
         try:
             async with asyncio.TaskGroup() as group:
@@ -119,9 +116,8 @@ class Relay:
             if self._is_direct(node):
                 await self._call(node, end)
             elif (relay := self.relay_to(node)) is not None:
-                async with self._connect(
-                    relay, routes.RELAY_CONNECTION.url(format_id(node))
-                ) as far:
+                path = routes.RELAY_CONNECTION.url(format_id(node))
+                async with self._connect(relay, path) as far:
                     await _pipe(end, far)
 
     async def serve(self, node: NodeId, websocket: WebSocket) -> None:

@@ -48,18 +48,14 @@ PLAINTEXT_GRACE_S: Final = 3.0  # after the lock, unless an encrypted one replac
 
 @dataclass(eq=False)
 class Transport:
-    """Exchanges messages with other nodes while `run` runs; a message may be lost.
-
-    `applied` and `disk_full` return this node's applied index and whether it cannot save changes,
-    which other nodes are told.
-    """
+    """Exchanges messages with other nodes while `run` runs; a message may be lost."""
 
     node: NodeId
     membership: MembershipPolicy
     listener: TransportListener
     rng: random.Random
-    applied: Callable[[], int] = lambda: 0
-    disk_full: Callable[[], bool] = lambda: False
+    applied: Callable[[], int] = lambda: 0  # this node's applied index, for its heartbeats
+    disk_full: Callable[[], bool] = lambda: False  # likewise
 
     def __post_init__(self) -> None:
         self._targets = DialTargets(self.node, self.rng)
@@ -92,7 +88,6 @@ class Transport:
         self.peers.send(node, protocol.encode_state_hash(hashed), droppable=True)
 
     def greet_again(self) -> None:
-        """Tell all connected nodes that this one's greeting has changed."""
         greeting = protocol.encode_greeting(self.admission.greeting())
         for connection in self.peers.all_connections():
             connection.enqueue(greeting, droppable=False)
@@ -116,7 +111,7 @@ class Transport:
                 self._wake.set()
 
     def connect_to(self, host: str, port: int) -> None:
-        """Connect with the node at an address; `host` may be a name."""
+        """`host` may be a name."""
         self._targets.add_unidentified(Address(normalize_ip(host) or host, port))
         self._wake.set()
 
@@ -131,9 +126,8 @@ class Transport:
 
     def on_access_changed(self) -> None:
         """Disconnect nodes that are not admitted, and dial those that are."""
-        self._locked_s = (
-            min(self._locked_s, clock.steady_s()) if self._connector.locked else math.inf
-        )
+        since_s = min(self._locked_s, clock.steady_s())
+        self._locked_s = since_s if self._connector.locked else math.inf
         for connection in self.peers.all_connections():
             self._check_key(connection)
         self.retry_rejected()
@@ -151,7 +145,6 @@ class Transport:
         return bool(ends) and ip is not None and (ip in ends or parse_ip(ip).is_loopback)
 
     async def run(self) -> None:
-        """Dial, watch and gossip until cancelled."""
         session = new_session(timeout=aiohttp.ClientTimeout(sock_connect=CONNECT_S))
         async with session, asyncio.TaskGroup() as group:
             self._running = True
@@ -168,9 +161,8 @@ class Transport:
     ) -> None:
         """Serve a WebSocket until it has ended. `key`, `port`: of the peer that has opened it."""
         if not self._running:
-            await close_socket(
-                websocket, (CloseCode.TRY_AGAIN_LATER, "This node is starting or stopping.")
-            )
+            why = "This node is starting or stopping."
+            await close_socket(websocket, (CloseCode.TRY_AGAIN_LATER, why))
             return
         remote = normalize_ip(remote) or remote
         greeting = await self.admission.admit(websocket, key, remote)
@@ -208,7 +200,6 @@ class Transport:
             await clock.wait_for(self._wake, None if due_s == math.inf else due_s - now_s)
 
     def _next_check_s(self) -> float:
-        """Return when there is something to do, unless this node is woken before."""
         can_dial = self._dials < MAX_CONCURRENT_DIALS
         dial_s = self._targets.next_due_s(self._should_dial) if can_dial else math.inf
         return min(dial_s, clock.aligned_end_s(CHECK_INTERVAL_S)) if self.peers.nodes() else dial_s
@@ -226,9 +217,7 @@ class Transport:
     def _check_own_addresses(self) -> None:
         """End connections from an address that this machine has lost; Linux keeps them open."""
         connections, is_lost_now = self.peers.all_connections(), cache(is_lost)
-        self._connector.cut_from(
-            is_lost_now
-        )  # their peer's connection may have been replaced already
+        self._connector.cut_from(is_lost_now)  # their peer may have reconnected already
         for lost in filter(is_lost_now, {connection.own_host for connection in connections}):
             self._targets.on_own_address_lost(Address(lost, self.relay.own_address.port))
             for connection in connections:
@@ -252,9 +241,8 @@ class Transport:
         known = tuple(n for n in new if self._targets.has(n.node, Address(n.host, n.port)))
         self._new_addresses.clear()
         for start in range(0, len(known), protocol.MAX_GOSSIP):
-            self.peers.send_to_all(
-                protocol.encode_gossip(known[start : start + protocol.MAX_GOSSIP])
-            )
+            gossip = protocol.encode_gossip(known[start : start + protocol.MAX_GOSSIP])
+            self.peers.send_to_all(gossip)
 
     def is_wanted(self, node: NodeId) -> bool:
         return self._wanted is None or node in self._wanted
@@ -265,12 +253,10 @@ class Transport:
         # This node's id at an unknown address may be a node with a copy of its data folder.
         if node == self.node or node not in self.peers:
             return node == self.node or self.is_wanted(node)
-        return self._connector.locked and not any(
-            one.key for one in self.peers.connections_to(node)
-        )
+        is_encrypted = any(one.key for one in self.peers.connections_to(node))
+        return self._connector.locked and not is_encrypted
 
     async def _dial(self, session: aiohttp.ClientSession, target: DialTarget) -> None:
-        """Dial a target's addresses, and serve the connection until it ends."""
         connected = None
         try:
             connected = await self.dialler.dial(session, target)
@@ -285,7 +271,7 @@ class Transport:
             await self._serve(connected)
 
     async def _serve(self, connection: Connection) -> None:
-        peer_greeting, address = connection.peer_greeting, connection.address
+        node, peer_greeting, address = connection.node, connection.peer_greeting, connection.address
         if not self._running:  # stopped during the handshake
             connection.close(CloseCode.GOING_AWAY)
             await connection.close_socket()
@@ -293,19 +279,16 @@ class Transport:
         try:
             self.peers.add(connection)
             self._check_key(connection)  # it may have been removed during the handshake
-            for other in self.peers.connections_to(peer_greeting.node):
+            for other in self.peers.connections_to(node):
                 if self._connector.locked and connection.key and not other.key:
                     other.close(CloseCode.DUPLICATE_CONNECTION)
             if connection.dialled:  # the first greeting may have left out what is not for strangers
-                connection.enqueue(
-                    protocol.encode_greeting(self.admission.greeting()), droppable=False
-                )
+                greeting = protocol.encode_greeting(self.admission.greeting())
+                connection.enqueue(greeting, droppable=False)
             if peer_greeting.temporary:  # it dials those that it needs
-                self._new_addresses.pop(peer_greeting.node, None)
+                self._new_addresses.pop(node, None)
             elif address.port:  # others that are connected may not know it yet
-                self._new_addresses[peer_greeting.node] = protocol.KnownNode(
-                    peer_greeting.node, *address
-                )
+                self._new_addresses[node] = protocol.KnownNode(node, *address)
             self._wake.set()  # it is checked from now on
             self._on_gossip(peer_greeting, peer_greeting.gossip)
             await connection.run(self._on_frame)
@@ -345,9 +328,8 @@ class Transport:
             case FrameKind.CALL_BACK:
                 self.relay.on_call(node, data[1:])
             case FrameKind.GREETING:
-                if (
-                    greeting := protocol.decode_greeting(data)
-                ) is not None and greeting.node == node:
+                greeting = protocol.decode_greeting(data)
+                if greeting is not None and greeting.node == node:
                     self._on_gossip(greeting, greeting.gossip)
                     self.listener.on_greeting(greeting)
             case _:

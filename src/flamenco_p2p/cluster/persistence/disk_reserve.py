@@ -36,9 +36,9 @@ class DiskReserve:
             _allocate(self._path, size)
         except OSError:
             self.release()
-        else:
-            self.is_released = False
-        return not self.is_released
+            return False
+        self.is_released = False
+        return True
 
     def make_room_for_start(self) -> None:
         """Give up a little of the space that an earlier run has kept, if the disk is full."""

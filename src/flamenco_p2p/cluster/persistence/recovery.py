@@ -52,8 +52,6 @@ POLL_S = 2.0
 
 
 class RecoveredState(InitialState, frozen=True, kw_only=True):
-    """The opened databases and their content."""
-
     files: tuple[RaftLog, FarmState]
     last_hlc: int
     from_snapshot_only: bool  # neither database was readable
@@ -75,7 +73,6 @@ def mark_untrusted(folder: Path, error: Exception | None = None) -> bool:
 
 
 def _read_mark(mark: Path) -> str | None:
-    """Return the text of a mark, which may be empty; None if the mark does not exist."""
     return mark.read_text(encoding="ascii") if mark.exists() else None
 
 
@@ -117,7 +114,6 @@ def open_databases(folder: Path, member_id: MemberId) -> RecoveredState:
 
 
 def _newest_decision_ms(opened: RecoveredState) -> int:
-    """Return when the newest decision in the databases was made; 0 if there is none."""
     stamps = [opened.last_hlc]
     for entry in opened.entries:
         if entry.kind in (EntryKind.WORK, EntryKind.SETUP):
@@ -127,9 +123,8 @@ def _newest_decision_ms(opened: RecoveredState) -> int:
 
 def _is_empty(path: Path) -> bool:
     """Return whether a database exists but is empty, as some disks leave it after a crash."""
-    return path.exists() and not any(
-        file.stat().st_size for file in (path, *disk.sqlite_side_files(path))
-    )
+    files = (path, *disk.sqlite_side_files(path))
+    return path.exists() and not any(file.stat().st_size for file in files)
 
 
 def _quarantined(folder: Path) -> set[str]:
@@ -140,17 +135,14 @@ def _quarantined(folder: Path) -> set[str]:
 def _open_databases(
     folder: Path, member_id: MemberId, distrust_reason: str | None
 ) -> RecoveredState:
-    """Check them first unless `distrust_reason` is None; a text is why a row is invalid."""
+    """Check both first unless `distrust_reason` is None; a text says why a row is invalid."""
     with ExitStack() as stack:
         raft_log, damaged_log = _open_log(folder)
         stack.enter_context(closing(raft_log))
         snapshots.finish_pending_swap(raft_log, folder)
         state = stack.enter_context(closing(_open_state(folder)))
-        if (
-            distrust_reason
-            and state.applied_index
-            and _is_rebuildable(state, raft_log, folder, member_id)
-        ):
+        has_invalid_row = distrust_reason and state.applied_index
+        if has_invalid_row and _is_rebuildable(state, raft_log, folder, member_id):
             state.close()
             _quarantine(folder / FARM_DB, DamagedDatabase(distrust_reason))
             state = stack.enter_context(closing(_open_state(folder)))
@@ -240,9 +232,7 @@ def _is_rebuildable(state: FarmState, raft_log: RaftLog, folder: Path, member_id
         whole = raft_log.hard is not None and raft_log.last >= state.applied_index
     except DamagedLog:
         whole = False
-    if whole and (
-        raft_log.first == 1 or next(_valid_snapshots(folder, raft_log), None) is not None
-    ):
+    if whole and (raft_log.first == 1 or any(_valid_snapshots(folder, raft_log))):
         return True
     others = {node_id_of(voter) for voter in state.base.voters} - {node_id_of(member_id)}
     if others and database.damage_in_text(folder / FARM_DB) is not None:
@@ -278,7 +268,6 @@ def _valid_snapshots(folder: Path, raft_log: RaftLog) -> Iterator[Snapshot]:
 
 
 def _restore_from_snapshot(folder: Path, raft_log: RaftLog, state: FarmState) -> FarmState | None:
-    """Replace lost tables by the newest suitable snapshot; return None if there is none."""
     path = folder / FARM_DB
     if (snapshot := next(_valid_snapshots(folder, raft_log), None)) is None:
         return None
@@ -309,7 +298,7 @@ def rebuild_tables(
     if received is not None:
         _adopt(received, folder, raft_log)
     snapshot_needed = raft_log.first > 1 or received is not None
-    if snapshot_needed and next(_valid_snapshots(folder, raft_log), None) is None:
+    if snapshot_needed and not any(_valid_snapshots(folder, raft_log)):
         raise DamagedDatabase(damage)
     _quarantine(folder / FARM_DB, DamagedDatabase(damage))
     state = FarmState(folder / FARM_DB)

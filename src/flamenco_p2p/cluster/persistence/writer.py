@@ -38,6 +38,7 @@ from flamenco_p2p.store.payloads import collect_changes, record_in
 from flamenco_p2p.store.quarantine import prune
 from flamenco_p2p.store.raft_log import RaftLog
 from flamenco_p2p.store.reads.farm import ReaderLock
+from flamenco_p2p.store.rows import level_of
 from flamenco_p2p.store.snapshots import FARM_DB, DamagedDatabase, install_snapshot, is_in_lineage
 from flamenco_p2p.store.tables import state_hash
 
@@ -48,18 +49,14 @@ BYTES_PER_CHECKPOINT = 4 * 1024 * 1024
 DISK_FULL_RETRY_S = 1.0
 SLOW_FSYNC_S = 0.2
 FSYNC_SAMPLES = 20
-
-T = TypeVar("T")
-
 MAX_APPLY_GROUP = 200
-
-WriterAnswer = e.Persisted | e.LogEntriesRead | e.RowsRead | e.LogCompacted
-
 SNAPSHOT_AFTER_LOG_BYTES = 64 * 1024 * 1024
 SNAPSHOT_AFTER_ENTRIES = 50_000
 MAX_LOG_FOR_SLOW_MEMBERS_BYTES = 256 * 1024 * 1024
-
 HASH_PAUSE_S = 0.0005
+
+T = TypeVar("T")
+WriterAnswer = e.Persisted | e.LogEntriesRead | e.RowsRead | e.LogCompacted
 
 
 def disk_full(
@@ -73,15 +70,12 @@ def disk_full(
 
 @dataclass(eq=False)
 class DatabaseWriter:
-    """Owns `raft.db` and `farm.db` in a folder. `report` is called in the writing thread.
-
-    `close_readers` closes the readers' connections when nobody reads (see `ReaderLock`).
-    """
+    """Owns `raft.db` and `farm.db` in a folder."""
 
     folder: Path
     reader_lock: ReaderLock
-    report: Callable[[WriteResult], None]
-    close_readers: Callable[[], None]
+    report: Callable[[WriteResult], None]  # called in the writing thread
+    close_readers: Callable[[], None]  # called while nobody reads
 
     def __post_init__(self) -> None:
         self._queue = WriterQueue()
@@ -98,6 +92,7 @@ class DatabaseWriter:
             lambda index, hash_: self.report(WriteResult(state_hash=(index, hash_))),
         )
         self._is_open = False
+        self.level = 0  # of the tables; the event loop reads it
         self.reserve = DiskReserve(self.folder)
 
     def open(self, member_id: MemberId) -> recovery.RecoveredState:
@@ -116,6 +111,7 @@ class DatabaseWriter:
             ) from error
         self._log, self._state = opened.files
         self._is_open = True
+        self.level = level_of(self._state.db)
         self._checkpoint_if_due(ENTRIES_PER_CHECKPOINT, 0)
         self.reserve.fill()
         prune(self.folder, clock.now_ms() / 1000)
@@ -126,7 +122,6 @@ class DatabaseWriter:
 
     @property
     def is_disk_slow(self) -> bool:
-        """Whether the disk is so slow that this node is a poor voter."""
         times = sorted(self._fsyncs)
         return len(times) == FSYNC_SAMPLES and times[-2] > SLOW_FSYNC_S
 
@@ -151,30 +146,24 @@ class DatabaseWriter:
             except Exception as error:  # whatever it is, those who wait need an answer
                 log.critical("a request failed; the writer has stopped", exc_info=error)
                 self._mark_untrusted(error)
-                why = (
-                    f"This node can no longer write its data ({errors.name_error(error)}),"
-                    " so it restarts."
-                )
-                remedy = (
-                    f"Try again in a moment; nothing accepted is lost. {errors.how_to_report()}"
-                )
-                self.report(WriteResult(error=errors.NodeRestarting(why, remedy=remedy)))
+                cause = errors.name_error(error)
+                why = f"This node can no longer write its data ({cause}), so it restarts."
+                remedy = "Try again in a moment; nothing accepted is lost."
+                restart = errors.NodeRestarting(why, remedy=f"{remedy} {errors.how_to_report()}")
+                self.report(WriteResult(error=restart))
                 return
         if self._queue.halted:
             self._mark_untrusted()
 
     def _mark_untrusted(self, error: Exception | None = None) -> None:
-        """Make the next start check what this run wrote last."""
         with suppress(OSError):
             recovery.mark_untrusted(self.folder, error)
 
     def _execute(self, requests: list[WriterRequest]) -> WriteResult:
         match first := requests[0]:
             case e.Persist():
-                writes, began_s = (
-                    [o for o in requests if isinstance(o, e.Persist)],
-                    clock.steady_s(),
-                )
+                writes = [one for one in requests if isinstance(one, e.Persist)]
+                began_s = clock.steady_s()
                 self._retry_while_full(lambda: self._log.save(writes))
                 self._fsyncs.append(clock.steady_s() - began_s)
                 return WriteResult([e.Persisted(writes[-1].token)])
@@ -195,7 +184,6 @@ class DatabaseWriter:
                 return self._handle_rebuild(first)
 
     def _apply_or_rebuild(self, entries: list[Entry]) -> WriteResult:
-        """Apply entries; if the tables turn out damaged, rebuild them and try again."""
         before = self._state.applied_index
         try:
             return self._apply(entries)
@@ -212,6 +200,7 @@ class DatabaseWriter:
             result.events += events
             result.last_hlc = self._state.last_hlc
             if not self._state.hash_requested:
+                self.level = level_of(self._state.db)
                 return result
             self._state_hasher.start()
 
@@ -251,7 +240,6 @@ class DatabaseWriter:
             yield
 
     def _retry_while_full(self, action: Callable[[], T]) -> T:
-        """Run an action that needs disk space; use the reserve first, then wait and retry."""
         reported = False
         while True:
             try:
@@ -275,12 +263,11 @@ class DatabaseWriter:
                 raise disk_full()
 
     def _checkpoint_if_due(self, count: int, size: int) -> list[WriterAnswer]:
-        """Now and then make the tables durable, and compact the log up to there."""
         self._new_entries += count
         self._new_bytes += size
         if self._new_entries < ENTRIES_PER_CHECKPOINT and self._new_bytes < BYTES_PER_CHECKPOINT:
             return []
-        self._new_entries = self._new_bytes = 0  # since the last checkpoint
+        self._new_entries = self._new_bytes = 0
         if self.reserve.is_released:
             self.reserve.fill()
         try:
@@ -320,6 +307,7 @@ class DatabaseWriter:
         with self._tables_closed():
             self._retry_while_full(install)
             state = self._state = self._retry_while_full(lambda: FarmState(self.folder / FARM_DB))
+        self.level = level_of(state.db)
         self.compaction.newest_snapshot = None
         prune(self.folder, clock.now_ms() / 1000)
         answers: list[WriterAnswer] = [e.Persisted(request.token), e.LogCompacted(self._log.first)]
@@ -353,17 +341,13 @@ class WriteResult(Struct):
 
 
 class WriterQueue:
-    """Waiting requests. `halted`: no request is done any more.
-
-    While one group is written the next one gathers, so a slow disk means larger groups, not a
-    longer queue.
-    """
+    """While one group is written the next gathers, so a slow disk only makes groups larger."""
 
     def __init__(self) -> None:
         self._waiting: deque[WriterRequest] = deque()
         self._wake = threading.Condition()
         self._stopping = False
-        self.halted = False
+        self.halted = False  # no request is done any more
 
     def put(self, request: WriterRequest) -> None:
         with self._wake:
@@ -396,37 +380,22 @@ class WriterQueue:
     def next_group(self) -> list[WriterRequest]:
         """Wait; return requests of one kind that can be done together; empty at the end."""
         with self._wake:
-            while not (self._waiting or self._stopping or self.halted):
-                self._wake.wait()
-            if self.halted or not self._waiting:
-                return []
-            return self._take_group()
+            self._wake.wait_for(lambda: self._waiting or self._stopping or self.halted)
+            return [] if self.halted or not self._waiting else self._take_group()
 
     def _take_group(self) -> list[WriterRequest]:
         # Persist goes before Apply, because other nodes wait for it. Requests that change both
         # databases keep their place.
-        kind = type(self._waiting[0])
-        others = (one for one in self._waiting if not isinstance(one, e.Apply | e.ReadLog))
-        if kind is e.Apply and isinstance(next(others, None), e.Persist):
-            kind = e.Persist
-        group: list[WriterRequest] = []
-        remaining: deque[WriterRequest] = deque()
-        while self._waiting:
-            request = self._waiting.popleft()
-            full = kind is not e.Persist and len(group) >= (
-                MAX_APPLY_GROUP if kind is e.Apply else 1
-            )
-            if type(request) is kind and not full:
-                group.append(request)
-                continue
-            remaining.append(request)
-            if type(request) not in (e.Persist, e.Apply, e.ReadLog) or kind not in (
-                e.Persist,
-                e.Apply,
-            ):
-                break
-        remaining.extend(self._waiting)
-        self._waiting = remaining
+        if not isinstance(self._waiting[0], e.Persist | e.Apply):
+            return [self._waiting.popleft()]
+        movable: list[WriterRequest] = []
+        while self._waiting and isinstance(self._waiting[0], e.Persist | e.Apply | e.ReadLog):
+            movable.append(self._waiting.popleft())
+        group: list[WriterRequest] = [one for one in movable if isinstance(one, e.Persist)]
+        if not group:
+            group += [one for one in movable if isinstance(one, e.Apply)][:MAX_APPLY_GROUP]
+        taken = {*map(id, group)}
+        self._waiting.extendleft(one for one in reversed(movable) if id(one) not in taken)
         return group
 
 
@@ -437,7 +406,6 @@ class LogCompaction:
     keep_from = 0  # the first index that members still need; 0: none
 
     def is_snapshot_due(self, raft_log: RaftLog, state: FarmState) -> bool:
-        """Return whether the log has grown much since the newest snapshot."""
         new = raft_log.last - max(self._snapshot_index(state), raft_log.first)
         return new > SNAPSHOT_AFTER_ENTRIES or (
             raft_log.size_bytes * new > SNAPSHOT_AFTER_LOG_BYTES * len(raft_log)
@@ -451,11 +419,7 @@ class LogCompaction:
         return raft_log.compact(before)
 
     def _snapshot_index(self, state: FarmState) -> int:
-        """Return the last index in the newest snapshot, or 0.
-
-        A snapshot may be reported only after the tables were replaced. If it belongs to another
-        generation, it does not count.
-        """
+        """0 for another generation's snapshot, which may be reported after new tables came."""
         newest = self.newest_snapshot
         return newest.index if newest and is_in_lineage(newest, state.base.lineage) else 0
 
@@ -468,7 +432,6 @@ class RowSpool:
     """
 
     def __init__(self, folder: Path) -> None:
-        """`folder`: on whose disk the rows are kept; the file has no name there."""
         self._folder = folder
         self._transfer: int | None = None
         self._file: IO[bytes] | None = None
@@ -485,15 +448,12 @@ class RowSpool:
         self._transfer = transfer
 
     def read_chunk(self, transfer: int, number: int) -> tuple[bytes, bool] | None:
-        """Return a chunk, and whether it is the last one; without any rows, one empty chunk.
-
-        Return None if another transfer has begun since.
-        """
+        """Return a chunk and whether it is the last; None if another transfer has begun since."""
         count = len(self._offsets) - 1
         if self._file is None or transfer != self._transfer or number >= max(1, count):
             return None
         if not count:
-            return b"", True
+            return b"", True  # no rows: one empty chunk
         start = self._file.seek(self._offsets[number])
         return self._file.read(self._offsets[number + 1] - start), number == count - 1
 
@@ -509,10 +469,7 @@ class _Cancelled(Exception):
 
 @dataclass(eq=False)
 class StateHasher:
-    """Hashes the tables as they were after one entry, and calls `report(index, hash)`.
-
-    A million tasks take seconds, so a thread of its own does both, in small steps with pauses.
-    """
+    """Hashes the tables at one index, in a thread with pauses: a million tasks take seconds."""
 
     farm_db: Path
     reader_lock: ReaderLock
@@ -558,7 +515,6 @@ class StateHasher:
         self.report(index, hash_)
 
     def cancel(self) -> None:
-        """Stop hashing and release the tables very soon."""
         self._cancelled.set()
 
     def close(self) -> None:

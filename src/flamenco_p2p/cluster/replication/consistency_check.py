@@ -39,19 +39,12 @@ NO_HASH = StateHash(0, b"")
 
 @dataclass(eq=False)
 class ConsistencyCheck:
-    """Compares this node's rows with those of the others.
-
-    `send` sends a node a hash; `connected` returns the connected nodes. `hand_over` lets another
-    node manage. `replace_tables` replaces this node's rows by those that the manager has at an
-    index or later; it raises `FarmError`. `problem`: what people should know; empty if nothing.
-    """
-
     node: NodeId
     replica: Replica
     send: Callable[[NodeId, StateHash], None]
     connected: Callable[[], frozenset[NodeId]]
-    hand_over: Callable[[], Awaitable[None]]
-    replace_tables: Callable[[int], Awaitable[None]]
+    hand_over: Callable[[], Awaitable[None]]  # lets another node manage
+    replace_tables: Callable[[int], Awaitable[None]]  # see `SnapshotSchedule.replace_tables`
 
     def __post_init__(self) -> None:
         self._own_hash = NO_HASH
@@ -60,7 +53,7 @@ class ConsistencyCheck:
         self._hash_received = asyncio.Event()
         self._mismatch = asyncio.Event()
         self._checked: frozenset[NodeId] = frozenset()  # present at the last check
-        self.problem = ""
+        self.problem = ""  # shown to people
 
     def on_own_hash(self, index: int, hash_: bytes) -> None:
         self._own_hash = StateHash(index, hash_)
@@ -104,7 +97,6 @@ class ConsistencyCheck:
         self._mismatch.set()
 
     async def run(self) -> None:
-        """Check regularly while this node manages; replace wrong rows. Runs until cancelled."""
         due_s = float("inf")
         while True:
             if await clock.aligned_wait(self._mismatch, POLL_S):
@@ -126,7 +118,6 @@ class ConsistencyCheck:
                     self._checked = frozenset()  # this manager or the next one checks again soon
 
     async def _replace_wrong_rows(self) -> None:
-        """Get the manager's rows; if this is impossible now, try again later."""
         index = self._own_hash.index
         try:
             if self.replica.status.role is MemberRole.LEADER:
@@ -158,7 +149,6 @@ class ConsistencyCheck:
             await self.replica.propose(CheckConsistency(index=index, hash=self._own_hash.hash))
 
     async def _wait_for_hashes(self, index: int) -> None:
-        """Wait for the hashes of this node and all connected voters, but not for ever."""
         until_s = clock.steady_s() + HASH_TIMEOUT_S
         while self.replica.status.accepts_proposals and clock.steady_s() < until_s:
             self._hash_received.clear()
@@ -176,10 +166,7 @@ class ConsistencyCheck:
 
 
 def reference_hash(own: bytes, others: Iterable[bytes]) -> bytes:
-    """Return the most frequent hash; the own one if no other is more frequent.
-
-    Hashes that cannot be compared with the own one do not count.
-    """
+    """Return the most frequent of the hashes comparable with `own`, which wins a tie."""
     counts = Counter(hash_ for hash_ in others if hash_ == own or hashes_conflict(hash_, own))
     counts[own] += 1
     best, count = counts.most_common(1)[0]

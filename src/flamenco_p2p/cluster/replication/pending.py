@@ -15,14 +15,12 @@ from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import errors
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.decisions import Applied
 from flamenco_p2p.farm.errors import FarmError, NotManager
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import NodeId, RequestId
 from flamenco_p2p.farm.journal import CURRENT_REQUESTER, Requester
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
-from flamenco_p2p.raft.effects import Propose, Proposed
 from flamenco_p2p.raft.types import Entry, EntryKind, GenerationId, MemberId, SnapshotMetadata
 from flamenco_p2p.store.farm_state import DecisionResult
 from flamenco_p2p.wire.cluster.decisions import encode_batch, encode_decision
@@ -35,13 +33,12 @@ PROPOSAL_TIMEOUT_S = 10.0
 
 SETUP_DECISIONS: Final = (
     d.CreateFarm, d.AdmitNode, d.AddTrustedNetwork, d.RegisterWorker, d.SignOnWorker,
-    d.SetWorkerStatus,
-    d.SignOffWorker, jd.HandBackTasks, d.ForgetRequests, d.CheckConsistency,
+    d.SetWorkerStatus, d.SignOffWorker, jd.HandBackTasks, d.ForgetRequests, d.CheckConsistency,
     d.RaiseLevel,
 )  # fmt: skip
 """Decisions that leave a farm unused: it may still join any other farm by itself."""
 
-Answer = asyncio.Future[Applied]
+Answer = asyncio.Future[d.Applied]
 
 
 class _PendingProposal(NamedTuple):
@@ -53,26 +50,22 @@ class _PendingProposal(NamedTuple):
 
 @dataclass(eq=False)
 class Proposals:
-    """The decisions that this node proposes while it manages the farm.
-
-    A group of them is one log entry and needs one fsync; while it is written, the next one gathers.
-    `append` calls `on_proposed` before it returns. `can_propose`: whether to try now.
-    """
+    """A group of decisions is one log entry and one fsync; the next one gathers meanwhile."""
 
     node: NodeId
     hybrid_clock: clock.HybridClock
-    append: Callable[[Propose], None]
+    append: Callable[[e.Propose], None]  # calls `on_proposed` before it returns
     can_propose: Callable[[], bool]
 
     def __post_init__(self) -> None:
         self._queue: deque[_PendingProposal] = deque()
         self._ticket = 0
         self._sent: dict[int, list[_PendingProposal]] = {}
-        self._appended: dict[int, tuple[Proposed, list[_PendingProposal]]] = {}  # by index
+        self._appended: dict[int, tuple[e.Proposed, list[_PendingProposal]]] = {}  # by index
         self._delayed: list[tuple[_PendingProposal, DecisionResult]] | None = None
         self._sending_scheduled = self._refused = False
 
-    async def propose(self, decision: d.AnyDecision, request: RequestId | None) -> Applied:
+    async def propose(self, decision: d.AnyDecision, request: RequestId | None) -> d.Applied:
         """Raises `TemporarilyUnavailable` if too many decisions wait, or this one too long."""
         answer: Answer = asyncio.get_running_loop().create_future()
         self.enqueue(decision, request, answer)
@@ -87,7 +80,6 @@ class Proposals:
             ) from None
 
     def enqueue(self, decision: d.AnyDecision, request: RequestId | None, answer: Answer) -> None:
-        """Queue a decision. Raises `TemporarilyUnavailable` if too many are waiting."""
         if len(self._queue) >= MAX_QUEUED:
             raise errors.TemporarilyUnavailable(
                 "There are more changes at present than this machine's disk can save.",
@@ -96,27 +88,19 @@ class Proposals:
         self._queue.append(_PendingProposal(decision, request, answer, CURRENT_REQUESTER.get()))
 
     def schedule_sending(self) -> None:
-        """Propose the queued decisions soon, because it may be possible now."""
         if self._queue and not self._sending_scheduled:
             self._sending_scheduled = True
             asyncio.get_running_loop().call_soon(self._send_queued)
 
     def _send_queued(self) -> None:
-        """Propose the queued decisions while this is possible.
-
-        A group that is refused, because too many are uncommitted, is retried after the next commit.
-        """
+        """A group refused because too many are uncommitted is retried after the next commit."""
         self._sending_scheduled = self._refused = False
-        while (
-            self._queue
-            and self.can_propose()
-            and not self._refused
-            and (proposal := self.next_entry()) is not None
-        ):
+        while self._queue and self.can_propose() and not self._refused:
+            if (proposal := self.next_entry()) is None:
+                return
             self.append(proposal)
 
-    def next_entry(self) -> Propose | None:
-        """Return the next queued decisions as one log entry, ready to be proposed."""
+    def next_entry(self) -> e.Propose | None:
         group: list[_PendingProposal] = []
         parts: list[msgspec.Raw] = []
         size = 0
@@ -135,7 +119,7 @@ class Proposals:
         self._ticket += 1
         self._sent[self._ticket] = group
         payload = encode_batch(self.node, parts)
-        return Propose(self._ticket, EntryKind.SETUP if is_setup else EntryKind.WORK, payload)
+        return e.Propose(self._ticket, EntryKind.SETUP if is_setup else EntryKind.WORK, payload)
 
     def _encode(self, pending: _PendingProposal) -> msgspec.Raw | None:
         """Return a decision as stored in the log; None if it is invalid or nobody waits for it."""
@@ -162,7 +146,7 @@ class Proposals:
         pending.answer.set_exception(problem)
         return None
 
-    def on_proposed(self, proposed: Proposed) -> bool:
+    def on_proposed(self, proposed: e.Proposed) -> bool:
         """Record a group's place in the log; queue it again and return False if it was refused."""
         group = self._sent.pop(proposed.ticket)
         self._refused = not proposed.index
@@ -216,7 +200,7 @@ def _answer(answer: Answer, outcome: DecisionResult) -> None:
     if outcome.refusal is not None:
         answer.set_exception(outcome.refusal)
     else:
-        answer.set_result(Applied(outcome.index, outcome.assignment))
+        answer.set_result(d.Applied(outcome.index, outcome.assignment))
 
 
 def _fail(group: Iterable[_PendingProposal], error: Callable[[], FarmError]) -> None:
@@ -249,10 +233,7 @@ class PendingMessages:
             self._member_id = write.hard_state.member_id
 
     def on_persisted(self, token: int) -> None:
-        """Send the messages that waited for writes up to this token.
-
-        Drop messages of an earlier member id of this node: it may have ended with this write.
-        """
+        """Release held messages, except those of an earlier member id, which may have ended now."""
         self._persisted_token = token
         held, self._held = self._held, []
         for send in held:
@@ -277,10 +258,7 @@ class PendingMessages:
 
 @dataclass(eq=False)
 class AppliedTables:
-    """The farm's tables, as far as the log was applied to them.
-
-    `index`: of the last applied entry. `spawn` starts a background task.
-    """
+    """The farm's tables, as far as the log was applied to them: up to `index`."""
 
     bus: EventBus
     spawn: Callable[[Coroutine[None, None, None]], asyncio.Task[None] | None]
@@ -310,14 +288,12 @@ class AppliedTables:
     def on_replaced(
         self, snapshot: SnapshotMetadata, reload_state: Callable[[], Awaitable[None]]
     ) -> None:
-        """Reload everything that depends on the tables, because a snapshot has replaced them."""
         self._log_end = 0
         self._pending_reloads += 1
         self._advance_to_snapshot(snapshot)
         self._is_reloading = self.spawn(self._reload(reload_state)) is not None
 
     async def _reload(self, reload_state: Callable[[], Awaitable[None]]) -> None:
-        """Reload what depends on the new tables, then publish the deferred events."""
         try:
             await reload_state()
             self._pending_reloads -= 1
@@ -340,7 +316,6 @@ class AppliedTables:
                 reached.set()
 
     async def wait(self, index: int, timeout_s: float) -> bool:
-        """Wait until an index is applied; return False after the time-out."""
         if self.index >= index:
             return True
         self._waiters[reached := asyncio.Event()] = index

@@ -102,9 +102,8 @@ class Replica:
         self._clock.observe(opened.last_hlc)
         if opened.last_hlc:
             self._offline_s = max(0.0, (clock.now_ms() - (opened.last_hlc >> 16)) / 1000)
-        self.tables.on_opened(
-            opened.snapshot, log_end=opened.entries[-1].index if opened.entries else 0
-        )
+        log_end = opened.entries[-1].index if opened.entries else 0
+        self.tables.on_opened(opened.snapshot, log_end)
         return opened
 
     def start(
@@ -113,7 +112,7 @@ class Replica:
         sender: pending.RaftMessageSender,
         listener: ReplicaListener,
     ) -> None:
-        """Take part in the farm, or only observe it after that error of `open`. Then call `run`."""
+        """Take part in the farm, or only observe it if `open` has raised. Then call `run`."""
         self._messages, self._listener = pending.PendingMessages(sender), listener
         if isinstance(state, ProgramTooOld):
             self._observe(state)
@@ -127,7 +126,6 @@ class Replica:
         self.status = self._core.status
 
     async def run(self) -> None:
-        """Pass the time to the core, until cancelled."""
         try:
             async with asyncio.TaskGroup() as self._group:
                 await self.ticker.run()
@@ -135,14 +133,13 @@ class Replica:
             self._group = None
 
     async def close(self) -> None:
-        """Finish all writes and close the databases."""
         self._proposals.fail_all()
         await asyncio.to_thread(self._writer.stop)
 
     async def propose(self, decision: AnyDecision, *, request: RequestId | None = None) -> Applied:
         """See `Proposer.propose`. Raises `NotManager` on a node that does not manage."""
-        if type(decision) in released.DECISION_FIELDS:
-            decision = released.write_decision(decision, await self.reads.level())
+        if type(decision) in released.DECISION_FIELDS:  # no await: later proposals would overtake
+            decision = released.write_decision(decision, self._writer.level)
         if self._broken is not None:
             raise self._broken
         if self.disk_full:
@@ -156,7 +153,7 @@ class Replica:
         return await self._proposals.propose(decision, request)
 
     def _can_propose(self) -> bool:
-        """Return whether to propose now; not before earlier proposals are durable here."""
+        """Not before earlier proposals are durable here."""
         return self.status.accepts_proposals and self._messages.all_persisted
 
     async def read_index(self, timeout_s: float) -> int | None:
@@ -175,7 +172,6 @@ class Replica:
             del self._pending_reads[ticket]
 
     async def wait_applied(self, index: int, timeout_s: float) -> bool:
-        """Wait until an index is applied here; return False after the time-out."""
         if self._is_observer:
             is_applied = self.applied_index >= index
         else:
@@ -211,7 +207,6 @@ class Replica:
         return max(0, self._core.known_commit_index - self.applied_index)
 
     def leader_silence_s(self) -> float:
-        """Return how long the leader of this generation has not been heard."""
         source = self._leader_observer if self._is_observer else self._core
         return source.leader_silence_s(clock.steady_s())
 
@@ -224,7 +219,6 @@ class Replica:
 
     @property
     def _is_observer(self) -> bool:
-        """Whether this node takes no part in consensus at present."""
         return self.too_old is not None or self.disk_full
 
     def members(self) -> tuple[e.Member, ...]:
@@ -233,7 +227,6 @@ class Replica:
 
     @property
     def disk_is_slow(self) -> bool:
-        """Whether the disk is full, or so slow that this node is a poor voter."""
         return self._writer.is_disk_slow or self.disk_full
 
     async def rebuild_tables(self, damage: str, received: Path | None = None) -> bool:
@@ -279,7 +272,6 @@ class Replica:
             self.step(e.Tick(clock.now_ms()))
 
     def step(self, event: e.Event) -> None:
-        """Pass an event to the core and carry out the effects."""
         if self._broken is not None or self.too_old is not None:
             return
         for effect in self._core.step(event, clock.steady_s()):
@@ -316,12 +308,9 @@ class Replica:
                 self._on_status(status)
             case e.Halt(reason=reason):
                 self._writer.halt()
-                self._fail(
-                    InternalError(
-                        f"This machine's copy of the farm's data contradicts the others: {reason}.",
-                        remedy="The node restarts and gets a new copy; the old files are kept.",
-                    )
-                )
+                why = f"This machine's copy of the farm's data contradicts the others: {reason}."
+                remedy = "The node restarts and gets a new copy; the old files are kept."
+                self._fail(InternalError(why, remedy=remedy))
             case _:
                 assert_never(effect)
 
@@ -436,15 +425,12 @@ class Replica:
 
 
 class ReplicaListener(Protocol):
-    """What the replica needs from its node."""
-
     def on_status(self, status: e.RaftStatus) -> None: ...
 
     async def on_snapshot_installed(self) -> None:
         """Reload everything, because this node's copy of the farm's data was replaced."""
 
-    def on_snapshot_due(self) -> None:
-        """Make a snapshot of the tables soon."""
+    def on_snapshot_due(self) -> None: ...
 
     def on_own_state_hash(self, index: int, state: bytes) -> None: ...
 
@@ -505,9 +491,8 @@ class Ticker:
 class LeaderObserver:
     """Finds the leader by its beacons, for a node that takes no part in consensus."""
 
-    def __init__(self) -> None:
-        self.leader: NodeId | None = None
-        self._heard_s = float("-inf")
+    leader: NodeId | None = None
+    _heard_s = float("-inf")
 
     def on_beacon(self, leader: NodeId, now_s: float) -> None:
         """Handle a leader's beacon; of several leaders, keep to one while it is heard."""

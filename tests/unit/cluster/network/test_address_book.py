@@ -56,7 +56,7 @@ async def test_addresses_are_kept_over_a_restart(
     await book.write()
     reloaded = await reload_book(tmp_path)
     assert reloaded.nodes() == book.nodes() == (ANNA, BERT)
-    assert reloaded.name(ANNA) == "anna"
+    assert reloaded._entry(ANNA).name == "anna"
     assert (reloaded.cards(ANNA), reloaded.cards(BERT)) == ((card,), ())
     assert reloaded.addresses(ANNA) == book.addresses(ANNA) == (HOME, AWAY)
     assert reloaded.addresses(BERT) == (AWAY,)
@@ -142,9 +142,9 @@ def test_reached_addresses_come_before_announced_ones(book: AddressBook, time: T
 def test_the_name_of_a_renamed_node_is_updated(book: AddressBook) -> None:
     book.record_announced(ANNA, "anna", HOME)
     book.record_announced(ANNA, "", HOME)
-    assert book.name(ANNA) == "anna"
+    assert book._entry(ANNA).name == "anna"
     book.record_announced(ANNA, "anneliese", HOME)
-    assert book.name(ANNA) == "anneliese"
+    assert book._entry(ANNA).name == "anneliese"
 
 
 def test_the_number_of_nodes_and_addresses_is_limited(book: AddressBook, time: Time) -> None:
@@ -152,7 +152,7 @@ def test_the_number_of_nodes_and_addresses_is_limited(book: AddressBook, time: T
     for number in range(MAX_NODES + 10):
         book.record_announced(NodeId(number.to_bytes(16, "big")), "n", AWAY)
     assert len(book.nodes()) == MAX_NODES
-    assert book.name(ANNA) == "anna"
+    assert book._entry(ANNA).name == "anna"
     for port in range(1, 100):
         time.now_ms += 1
         book.record_announced(ANNA, "anna", Address("192.168.9.20", port))
@@ -164,7 +164,7 @@ def test_the_own_node_and_unknown_nodes_are_not_in_the_book(book: AddressBook) -
     book.record_reached(ME, "me", HOME)
     assert book.nodes() == ()
     assert book.addresses(ANNA) == ()
-    assert book.name(ANNA) == ""
+    assert book._entry(ANNA).name == ""
 
 
 def test_removed_nodes_and_strangers_of_long_ago_are_forgotten_but_not_members(
