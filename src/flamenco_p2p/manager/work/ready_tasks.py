@@ -68,7 +68,8 @@ class ReadyTasks(ManagerPart):
         if failed:
             queues = sorted(queues, key=lambda one: one.job.id in failed)
         for queue in queues:
-            if not self._images.would_save_time(worker.id, queue.job):
+            is_image = queue.job.spec.type == IMAGE_JOB_TYPE
+            if is_image and not self._images.would_save_time(worker.id, queue.job):
                 continue
             if (queue.gates or queue.job.conditions.after) and not await self._update_gates(queue):
                 continue
@@ -81,13 +82,15 @@ class ReadyTasks(ManagerPart):
             chosen = await self._repeated(queue, worker, types) if is_doubted else None
             chosen = chosen or await queue.take(worker.id, types)
             chosen = chosen or await self._repeated(queue, worker, types)
-            if chosen is None or await self._leaves_to_others(worker.id, queue, chosen):
+            if chosen is None or (
+                is_image and await self._leaves_to_others(worker.id, queue, chosen)
+            ):
                 continue
             self._fair_queue.choose(worker.id, chosen.task, queue.job)
             if job not in (None, chosen.job):
                 self.put_back(chosen)
                 return None
-            purpose = Range if queue.job.spec.type == IMAGE_JOB_TYPE else Hold
+            purpose = Range if is_image else Hold
             hold = purpose(worker.id, chosen.task, clock.fresh_attempt_id(), chosen=chosen)
             self._holds.add(hold)
             return hold
@@ -95,10 +98,9 @@ class ReadyTasks(ManagerPart):
 
     async def _leaves_to_others(self, worker: WorkerId, queue: Queue, chosen: Candidate) -> bool:
         """Return whether a faster machine should get a task, which is then put back."""
-        is_left = queue.job.spec.type == IMAGE_JOB_TYPE  # stays so if the request ends meanwhile
+        is_left = True  # also if the request ends meanwhile
         try:
-            if is_left:
-                is_left = await self._images.waits_for_faster(worker, queue.job, chosen.task)
+            is_left = await self._images.waits_for_faster(worker, queue.job, chosen.task)
         finally:
             if is_left:
                 queue.windows[chosen.type].add(chosen.position)

@@ -9,13 +9,15 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections import Counter
-from collections.abc import Iterable, Sequence
+from bisect import bisect_left, insort
+from collections import Counter, OrderedDict
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import dropwhile, groupby, islice, takewhile
 from typing import Final
 
 import msgspec
-from msgspec import UNSET
+from msgspec import UNSET, Struct
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError
@@ -27,10 +29,9 @@ from flamenco_p2p.farm.jobs import Assignment, Job, Task
 from flamenco_p2p.farm.levels import SECOND_ATTEMPTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.files.artifacts.previews import Thumbnails, read_look
+from flamenco_p2p.files.artifacts.previews import Thumbnail, Thumbnails, read_look
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
-from flamenco_p2p.manager.work.frame_checks import FrameChecks, Picture
 from flamenco_p2p.manager.work.holds import Extra, Hold, Range
 from flamenco_p2p.manager.work.updates import assignment_note, completion_of, files_of, message_of
 from flamenco_p2p.manager.workers.availability import CapableWorkers
@@ -57,6 +58,16 @@ DECISION_TIMEOUT_MS: Final = 30_000
 _ENDED: Final = (TaskStatus.COMPLETED, TaskStatus.FAILED, TaskStatus.CANCELED)
 
 Frames = tuple[int, ...]
+
+MAX_FRAMES: Final = 100_000
+"""How many frames are kept in memory; each takes 0.7 KB. The job used last is always kept."""
+
+_REACH: Final = 2  # neighbours may be so many steps away
+_FAR_REACH: Final = 4
+_LONGEST_END: Final = 300  # frames
+_TOLERANCE: Final = 2.0  # for the farther ones
+
+Picture = tuple[TaskKey, int, bytes]  # a task, its frame, and the thumbnail
 
 
 class SecondAttempt(Extra, eq=False, kw_only=True):
@@ -347,3 +358,221 @@ class SecondAttempts(ManagerPart):
 
 def _is_given_up(job: Job) -> bool:
     return job.is_deleted or job.status in (JobStatus.CANCELED, JobStatus.FAILED)
+
+
+class SeenFrame(Struct, frozen=True):
+    """A rendered frame. `worker`: None if it was rendered before this node managed the farm."""
+
+    task: int
+    worker: WorkerId | None
+    look: rules.FrameLook
+
+
+@dataclass
+class _JobFrames:
+    """The frames of a job.
+
+    `accepted`: those that a second attempt has confirmed. `bad_workers`: all of their frames are
+    doubtful.
+    """
+
+    frames: dict[int, SeenFrame] = field(default_factory=dict)
+    order: list[int] = field(default_factory=list)
+    faults: dict[int, str] = field(default_factory=dict)
+    accepted: set[int] = field(default_factory=set)
+    bad_workers: set[WorkerId] = field(default_factory=set)
+    step: int = 0  # the smallest distance of two frames
+
+    def add(self, frame: int, seen: SeenFrame) -> None:
+        if frame not in self.frames:
+            at = bisect_left(self.order, frame)
+            gaps = [abs(frame - one) for one in self.order[max(0, at - 1) : at + 1]]
+            self.step = min(filter(None, (self.step, *gaps)), default=0)
+            insort(self.order, frame)
+        self.frames[frame] = seen
+
+    def around(self, frame: int) -> list[int]:
+        at = bisect_left(self.order, frame)
+        return self.order[max(0, at - _FAR_REACH) : at + _FAR_REACH + 1]
+
+    def check(self, frame: int) -> None:
+        """Update what is wrong with a frame."""
+        if frame in self.accepted:
+            return
+        seen = self.frames[frame]
+        fault = rules.find_fault(seen.look, *self._nearest(frame)) or rules.find_fault(
+            seen.look, *self._independent(frame), _TOLERANCE
+        )
+        if not fault and self._has_black_end(frame):
+            fault = "black"
+        if fault or seen.worker in self.bad_workers:
+            self.faults[frame] = fault or "rendered by a machine that makes bad frames"
+        else:
+            self.faults.pop(frame, None)
+
+    def _has_black_end(self, frame: int) -> bool:
+        """Return whether one machine has made all frames black from here to an end of the job.
+
+        The film may really end black; a second attempt tells.
+        """
+        seen = self.frames[frame]
+        if seen.worker is None or not rules.is_black(seen.look):
+            return False
+
+        def is_alike(one: int) -> bool:
+            other = self.frames[one]
+            is_confirmed = one in self.accepted
+            return not is_confirmed and other.worker == seen.worker and rules.is_black(other.look)
+
+        for outer in (0, 1):
+            sides = self.sides(frame)
+            end = list(islice(sides[outer], _LONGEST_END + 1))
+            if len(end) <= _LONGEST_END and all(map(is_alike, end)):
+                others = dropwhile(is_alike, islice(sides[1 - outer], _LONGEST_END))
+                near = [self.frames[one] for one in islice(others, 2)]
+                is_elsewhere = bool(near) and near[0].worker != seen.worker
+                if is_elsewhere and rules.is_suddenly_black(seen.look, [one.look for one in near]):
+                    return True
+        return False
+
+    def sides(self, frame: int) -> tuple[Iterator[int], Iterator[int]]:
+        """Yield the frames before and after one, the nearest first."""
+        order = self.order
+        at = bisect_left(order, frame)
+        after = at + 1 if order[at : at + 1] == [frame] else at
+        return (order[n] for n in range(at - 1, -1, -1)), (
+            order[n] for n in range(after, len(order))
+        )
+
+    def _nearest(self, frame: int) -> rules.Neighbours:
+        """Return the neighbours; those of a black frame come before and after all black ones."""
+        is_dark = rules.is_black(self.frames[frame].look)
+
+        def neighbours(side: Iterator[int]) -> Sequence[rules.FrameLook]:
+            if is_dark:
+                side = dropwhile(lambda one: rules.is_black(self.frames[one].look), side)
+            else:
+                side = takewhile(lambda one: abs(one - frame) <= _REACH * self.step, side)
+            return [self.frames[one].look for one in islice(side, 2)]
+
+        return rules.Neighbours(*map(neighbours, self.sides(frame)))
+
+    def _independent(self, frame: int) -> rules.Neighbours:
+        """Return near neighbours of other tasks and machines: one fault may spoil many frames."""
+        seen = self.frames[frame]
+
+        def near_ones(side: Iterator[int]) -> Iterator[rules.FrameLook]:
+            for one in takewhile(lambda one: abs(one - frame) <= _FAR_REACH * self.step, side):
+                other = self.frames[one]
+                if other.task != seen.task and other.worker != seen.worker:
+                    yield other.look
+
+        return rules.Neighbours(*(list(islice(near_ones(side), 2)) for side in self.sides(frame)))
+
+
+class FrameChecks:
+    """Compares the frames of each job with their neighbours, and remembers the doubtful ones.
+
+    The thumbnails of a job that is not in memory are read again, so a new manager knows the same.
+    """
+
+    def __init__(self, thumbnails: Thumbnails) -> None:
+        self._thumbnails = thumbnails
+        self._jobs: OrderedDict[JobId, _JobFrames] = OrderedDict()
+        self._loading = asyncio.Lock()
+
+    def reset(self) -> None:
+        """Forget all frames, as this node begins to manage the farm: it has missed some."""
+        self._jobs.clear()
+
+    async def add(self, frames: Iterable[Picture], worker: WorkerId) -> None:
+        """Check frames that a worker has rendered, and their neighbours."""
+        for job_id, of_job in groupby(frames, key=lambda one: one[0].job):
+            looks = [(task, frame, read_look(picture)) for task, frame, picture in of_job]
+            seen = {frame: SeenFrame(task.no, worker, look) for task, frame, look in looks if look}
+            if seen:
+                job = await self._load(job_id)
+                job.accepted -= seen.keys()
+                for frame, one in seen.items():
+                    job.add(frame, one)
+                for frame in sorted({near for new in seen for near in job.around(new)}):
+                    job.check(frame)
+
+    async def faults(self, job_id: JobId) -> dict[int, str]:
+        """Return what is wrong with the doubtful frames of a job."""
+        return dict(sorted((await self._load(job_id)).faults.items()))
+
+    def doubtful(self) -> Iterator[tuple[TaskKey, int, SeenFrame]]:
+        """Yield the doubtful frames of all jobs in memory."""
+        for job_id, job in list(self._jobs.items()):
+            for frame in sorted(job.faults.keys() - job.accepted):
+                seen = job.frames[frame]
+                yield TaskKey(job_id, seen.task), frame, seen
+
+    def accept(self, job_id: JobId, frame: int, fault: str = "") -> None:
+        """Try a frame no more. `fault`: what people should know about it."""
+        if (job := self._jobs.get(job_id)) is not None:
+            job.accepted.add(frame)
+            job.faults.pop(frame, None)
+            if fault:
+                job.faults[frame] = fault
+            for one in job.around(frame):
+                job.check(one)  # it may resemble a frame that is right
+
+    def distrust(self, job_id: JobId, worker: WorkerId) -> None:
+        """Doubt all frames of a worker, as some of them were wrong."""
+        if (job := self._jobs.get(job_id)) is not None:
+            job.bad_workers.add(worker)
+            for frame, seen in job.frames.items():
+                if seen.worker == worker:
+                    job.check(frame)
+
+    def frame(self, job_id: JobId, frame: int) -> SeenFrame | None:
+        """Return a frame that is in memory."""
+        job = self._jobs.get(job_id)
+        return None if job is None else job.frames.get(frame)
+
+    def neighbours(
+        self, job_id: JobId, frame: int, by: Collection[WorkerId], *, others: bool = False
+    ) -> rules.Neighbours:
+        """Return the neighbours that these workers, or all `others`, have rendered."""
+        job = self._jobs.get(job_id)
+        if job is None:
+            return rules.Neighbours((), ())
+
+        def neighbours(side: Iterator[int]) -> Sequence[rules.FrameLook]:
+            seen = (job.frames[one] for one in side)
+            return [one.look for one in islice(filter(fits, seen), 2)]
+
+        def fits(seen: SeenFrame) -> bool:
+            return (seen.worker in by) is not others
+
+        return rules.Neighbours(*map(neighbours, job.sides(frame)))
+
+    def on_event(self, event: JobRemoved) -> None:
+        self._jobs.pop(event.job, None)
+
+    async def _load(self, job_id: JobId) -> _JobFrames:
+        if job_id not in self._jobs:
+            async with self._loading:
+                if job_id not in self._jobs:  # else another request was faster
+                    known = await self._thumbnails.beginnings(job_id)
+                    # This takes seconds for large jobs.
+                    self._jobs[job_id] = await asyncio.to_thread(_check_all, known)
+        job = self._jobs[job_id]
+        self._jobs.move_to_end(job_id)
+        while (
+            len(self._jobs) > 1 and sum(len(one.order) for one in self._jobs.values()) > MAX_FRAMES
+        ):
+            self._jobs.popitem(last=False)
+        return job
+
+
+def _check_all(thumbnails: Iterable[tuple[Thumbnail, bytes]]) -> _JobFrames:
+    job = _JobFrames()
+    for thumbnail, beginning in thumbnails:
+        if (look := read_look(beginning)) is not None:
+            job.add(thumbnail.frame, SeenFrame(thumbnail.task, None, look))
+    for frame in job.order:
+        job.check(frame)
+    return job

@@ -17,7 +17,7 @@ from flamenco_p2p.farm.ids import format_task_id
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.files.images import pixel_digests
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S, with_frames
-from flamenco_p2p.rules.frames.image_slices import image_part, with_slices
+from flamenco_p2p.rules.frames.image_slices import with_slices
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
 from flamenco_p2p.system.disk import delete_file
@@ -46,14 +46,6 @@ LAST_FRAME_S: Final = 1.0
 _MOST_REMARKS: Final = 32 * 1024  # characters; one report has them twice, and must fit a request
 
 _BETWEEN_FRAMES_S: Final = 0.03  # that Blender's times leave out; very short frames gain less
-
-
-def purpose_of(run: TaskRun) -> Purpose:
-    if run.task.compared_frames:
-        return Comparison(run, *run.task.compared_frames)
-    if run.task.batch and any(image_part(one.parameters) for one in run.task.commands):
-        return Range(run)
-    return Batch(run, run.files) if run.task.batch and run.files else Purpose(run)
 
 
 class _Frame(Struct):

@@ -19,6 +19,7 @@ from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.rules.frames.image_slices import image_part
 from flamenco_p2p.system.background import background
 from flamenco_p2p.worker import state_machine
 from flamenco_p2p.worker.capacity import FramesAtOnce
@@ -26,11 +27,11 @@ from flamenco_p2p.worker.giving_way import GivingWay, KeepAwake
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.state_machine import Event
-from flamenco_p2p.worker.tasks.purposes import purpose_of
+from flamenco_p2p.worker.tasks.purposes import Batch, Comparison, Range
 from flamenco_p2p.worker.tasks.reports import Outbox
 from flamenco_p2p.worker.tasks.slot import Slot
 from flamenco_p2p.worker.tasks.task_files import PreviewUploader
-from flamenco_p2p.worker.tasks.task_run import ReservedRun, Stage, TaskRun
+from flamenco_p2p.worker.tasks.task_run import Purpose, ReservedRun, Stage, TaskRun
 
 log = logging.getLogger(__name__)
 
@@ -103,7 +104,7 @@ class TaskRunner:
         return kind(
             task, self.programs, self.outbox, slot, self._previews,
             self._options.file_provider, self._options.oom_score_adjust,
-            purpose_of, self._programs_ended, self._commands_ended,
+            _purpose_of, self._programs_ended, self._commands_ended,
         )  # fmt: skip
 
     def _hold(self, run: TaskRun, running: asyncio.Task[bool]) -> None:
@@ -319,3 +320,11 @@ class TaskRunner:
         """Close the Blenders that no task uses."""
         for slot in list(self._more_slots.values()):
             await slot.resident_blender.close()
+
+
+def _purpose_of(run: TaskRun) -> Purpose:
+    if run.task.compared_frames:
+        return Comparison(run, *run.task.compared_frames)
+    if run.task.batch and any(image_part(one.parameters) for one in run.task.commands):
+        return Range(run)
+    return Batch(run, run.files) if run.task.batch and run.files else Purpose(run)

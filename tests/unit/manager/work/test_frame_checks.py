@@ -9,8 +9,8 @@ import pytest
 
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.files.artifacts.previews import Thumbnail, format_look
-from flamenco_p2p.manager.work import frame_checks
-from flamenco_p2p.manager.work.frame_checks import FrameChecks
+from flamenco_p2p.manager.work import second_attempts
+from flamenco_p2p.manager.work.second_attempts import FrameChecks
 from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, FrameLook
 
 JOB, OTHER, ANNA = JobId(b"j" * 16), JobId(b"o" * 16), WorkerId(b"anna")
@@ -58,7 +58,7 @@ async def test_earlier_frames_are_read_once_and_checked(
 async def test_the_jobs_used_last_stay_in_memory(
     checks: FrameChecks, thumbnails: Thumbnails, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(frame_checks, "MAX_FRAMES", 15)
+    monkeypatch.setattr(second_attempts, "MAX_FRAMES", 15)
     for job in (JOB, OTHER, OTHER, JOB):
         await checks.faults(job)
     assert thumbnails.read == [JOB, OTHER, JOB]
