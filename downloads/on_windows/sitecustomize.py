@@ -1,6 +1,6 @@
 """Lets the contained Python import the version that its node has got from another machine.
 
-This Python ignores `PYTHONPATH`, which is meant for others, unless `updates.python_for` has set it.
+This Python ignores `PYTHONPATH`, which is meant for others, unless `updates.command_for` set it.
 """
 
 import os

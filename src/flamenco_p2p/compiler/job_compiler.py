@@ -19,7 +19,7 @@ import psutil
 from msgspec import structs
 
 from flamenco_p2p.compiler import messages
-from flamenco_p2p.compiler.messages import Compiled, CompileRequest, Failed, JobType, Limits
+from flamenco_p2p.compiler.messages import FRAME_HEADER, Compiled, Failed, JobType, Limits
 from flamenco_p2p.farm.errors import Outdated, Refused, Unknown
 
 log = logging.getLogger(__name__)
@@ -27,14 +27,11 @@ log = logging.getLogger(__name__)
 _MAX_CHILDREN: Final = 2
 _MAX_TASKS_FOR_REUSE: Final = 10_000
 _VIDEO_FORMATS: Final = ("FFMPEG", "AVI_RAW", "AVI_JPEG")
-_LEVELS: Final = {"info": logging.INFO, "warning": logging.WARNING}
 _answers: Final = msgspec.msgpack.Decoder[messages.Answer](messages.Answer)
 _MAX_WAITS: Final = 10  # times the CPU time that a script may use
 
 
 class UnknownJobType(Unknown):
-    """No script has this name."""
-
     def __init__(self, name: str) -> None:
         super().__init__(
             f"There is no job type {name!r}.",
@@ -43,10 +40,7 @@ class UnknownJobType(Unknown):
 
 
 class ScriptFailed(Refused):
-    """The job type's script failed, for these settings or for all.
-
-    The problem begins with the script's own message, which is written for artists.
-    """
+    """The problem begins with the script's own message, which is written for artists."""
 
 
 class CompiledJob(Compiled, frozen=True, kw_only=True):
@@ -94,13 +88,12 @@ class JobCompiler:
 
     async def job_type(self, name: str) -> JobType:
         """Return one job type. Raises `UnknownJobType` or `ScriptFailed`."""
-        fingerprint = (await self._fingerprints()).get(name)
-        if fingerprint is None:
+        if (fingerprint := (await self._fingerprints()).get(name)) is None:
             raise UnknownJobType(name)
         return await self._describe(name, fingerprint)
 
     @asynccontextmanager
-    async def compile(self, request: CompileRequest) -> AsyncIterator[CompiledJob]:
+    async def compile(self, request: messages.CompileRequest) -> AsyncIterator[CompiledJob]:
         """Compile a submission. Its pages can be read while the context is open.
 
         Raises `UnknownJobType`, `ScriptFailed`, or `Outdated` for another `type_etag`.
@@ -197,7 +190,8 @@ class JobCompiler:
 
     def _log_printed(self, job_type: str, answer: Compiled | Failed) -> None:
         for level, text in answer.printed:
-            log.log(_LEVELS.get(level, logging.INFO), "Job type %s says: %s", job_type, text)
+            write = log.warning if level == "warning" else log.info
+            write("Job type %s says: %s", job_type, text)
 
     def _warn_once(self, fingerprint: str, text: str) -> None:
         if (fingerprint, text) not in self._logged_warnings:
@@ -216,14 +210,13 @@ def _remedy_for(problem: str) -> str:
     )
 
 
-class RunnerProcess:
+class RunnerProcess(msgspec.Struct, eq=False):
     """A running child. Use it from one task at a time."""
 
-    def __init__(self, process: asyncio.subprocess.Process, grace_s: float) -> None:
-        self._process = process
-        self._grace_s = grace_s
-        self._head: tuple[int, bytes] | None = None  # of a partly received answer
-        self._has_answered = True
+    _process: asyncio.subprocess.Process
+    _grace_s: float
+    _head: tuple[int, bytes] | None = None  # of a partly received answer
+    _has_answered: bool = True
 
     @classmethod
     async def start(cls, start_up: messages.StartUp) -> RunnerProcess:
@@ -240,7 +233,6 @@ class RunnerProcess:
 
     @property
     def is_idle(self) -> bool:
-        """Whether the child runs and waits for a request."""
         return self._has_answered and self._process.returncode is None
 
     async def ask(self, question: messages.Question, *, work_s: float) -> messages.Answer | bytes:
@@ -276,17 +268,13 @@ class RunnerProcess:
             stdin.write(messages.frame(messages.DropJob()))
 
     async def end(self) -> None:
-        """Kill the child and wait for its end."""
         if self._process.returncode is None:
             with contextlib.suppress(ProcessLookupError):
                 self._process.kill()
         await self._process.communicate()
 
     async def _exchange(self, question: messages.Question, work_s: float) -> tuple[bytes, bytes]:
-        """Send a request; return the kind and payload of the answer.
-
-        Raises `TimeoutError` if the child has used `work_s` of CPU time, or does not answer.
-        """
+        """Return the answer's kind and payload. Raises `TimeoutError`, also if the child hangs."""
         stdin, stdout = self._process.stdin, self._process.stdout
         if stdin is None or stdout is None:
             raise BrokenPipeError
@@ -304,9 +292,7 @@ class RunnerProcess:
     async def _next_frame(self, stdout: asyncio.StreamReader) -> tuple[bytes, bytes]:
         """Return a frame's kind and payload. After a cancelled call, the next one continues."""
         if self._head is None:
-            self._head = messages.FRAME_HEADER.unpack(
-                await stdout.readexactly(messages.FRAME_HEADER.size)
-            )
+            self._head = FRAME_HEADER.unpack(await stdout.readexactly(FRAME_HEADER.size))
         size, kind = self._head
         if size > messages.MAX_FRAME_BYTES:
             raise BrokenPipeError
@@ -316,7 +302,6 @@ class RunnerProcess:
 
 
 def _cpu_time_s(pid: int) -> float:
-    """Return how much CPU time a process has used."""
     try:
         process = psutil.Process(pid)
         # On Windows, the Python of a virtual environment only starts the real one.

@@ -26,14 +26,11 @@ class UnreadableScript(Exception):
 
 
 class Script(Struct, frozen=True):
-    """A script file: its name, and its text as the engine needs it."""
-
     file: str
     text: str
 
     @property
     def uses_require(self) -> bool:
-        """Whether the script may use `require`."""
         return "require" in self.text.replace("required", "")  # which most settings are
 
 
@@ -59,7 +56,6 @@ def find_scripts(folders: Sequence[Path]) -> dict[str, list[Path]]:
 
 
 def read_script(path: Path) -> Script:
-    """Return a script. Raises `UnreadableScript` if it is missing or not text."""
     try:
         return Script(file=path.name, text=_source_text(path.read_bytes()))
     except OSError as error:

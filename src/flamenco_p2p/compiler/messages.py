@@ -35,22 +35,15 @@ class Limits(Struct, frozen=True, kw_only=True):
 
 
 class CompileRequest(Struct, frozen=True, kw_only=True):
-    """One submission.
-
-    `job_id` ends in six zeros: its last 24 bits number the tasks. An empty `type_etag` is not
-    checked. `settings` is the JSON text of an object. `created` has a time zone. `time_zone` is an
-    IANA name; "" means that of this machine.
-    """
-
-    job_id: str
+    job_id: str  # ends in six zeros: its last 24 bits number the tasks
     name: str
     type: str
     priority: int
-    type_etag: str
-    settings: bytes
+    type_etag: str  # "" is not checked
+    settings: bytes  # the JSON text of an object
     metadata: dict[str, str]
-    created: datetime
-    time_zone: str
+    created: datetime  # with a time zone
+    time_zone: str  # an IANA name; "": that of this machine
     shaman_checkout_id: str
     worker_tag: str
 
@@ -87,30 +80,20 @@ class DropJob(Struct, tag=True, frozen=True):
 
 
 class JobTypeNames(Struct, tag=True, frozen=True):
-    """Every job type, with a fingerprint of its script."""
-
-    fingerprints: dict[str, str]
+    fingerprints: dict[str, str]  # of the scripts, by job type
 
 
 class JobType(Struct, tag="Described", frozen=True):
-    """A valid job type. `raw` is the JSON text of Flamenco's AvailableJobType, with the etag.
-
-    `warnings` are for the script's author.
-    """
-
     name: str
     label: str
     description: str
     etag: str
-    raw: bytes
-    warnings: tuple[str, ...] = ()
+    raw: bytes  # the JSON text of Flamenco's AvailableJobType, with the etag
+    warnings: tuple[str, ...] = ()  # for the script's author
 
 
 class Compiled(Struct, tag=True, frozen=True):
-    """A compiled job without its tasks.
-
-    `settings`, `conditions`: JSON text. `printed`: the script's output: (level, text).
-    """
+    """A compiled job without its tasks. `settings` and `conditions` are JSON text."""
 
     name: str
     priority: int
@@ -119,7 +102,7 @@ class Compiled(Struct, tag=True, frozen=True):
     task_count: int
     steps_total: int
     warnings: tuple[str, ...]
-    printed: list[tuple[str, str]] = []
+    printed: list[tuple[str, str]] = []  # the script's output: (level, text)
     conditions: bytes = b"{}"
 
 
@@ -136,12 +119,10 @@ class EtagDiffers(Struct, tag=True, frozen=True):
 
 
 class Failed(Struct, tag=True, frozen=True):
-    """The script failed. `exceeded_limit`: it ran into a limit, so another try is expensive."""
-
-    problem: str
-    remedy: str
-    exceeded_limit: bool
-    printed: list[tuple[str, str]]
+    problem: str  # begins with the script's own message, if it has one
+    remedy: str = ""
+    exceeded_limit: bool = False  # so another try is expensive
+    printed: list[tuple[str, str]] = []
 
 
 Question = ListNames | Describe | Compile | NextPage | DropJob

@@ -52,17 +52,10 @@ _RANGES_PER_ENTRY = 4000
 
 
 class ScriptError(Exception):
-    """The script failed. The problem begins with the script's own message, if it has one.
-
-    `exceeded_limit`: it ran into a limit. `parsed`: it was parsed and started.
-    """
-
     def __init__(self, problem: str, *, remedy: str = "", exceeded_limit: bool = False) -> None:
         super().__init__(problem)
-        self.problem = problem
-        self.remedy = remedy
-        self.exceeded_limit = exceeded_limit
-        self.parsed = True
+        self.answer = messages.Failed(problem, remedy, exceeded_limit)
+        self.parsed = True  # the script was parsed and started
 
 
 class ScriptRunner:
@@ -78,13 +71,11 @@ class ScriptRunner:
         try:
             answer = self._answer(question)
         except ScriptError as error:
-            answer = _failure(error)
+            answer = error.answer
         except UnreadableScript as error:
-            answer = _failure(ScriptError(f"{error}."))
+            answer = messages.Failed(f"{error}.")
         except MemoryError:
-            answer = _failure(
-                ScriptError("The script needed too much memory.", exceeded_limit=True)
-            )
+            answer = messages.Failed("The script needed too much memory.", exceeded_limit=True)
         return b"" if answer is None else messages.frame(answer)
 
     def _answer(self, question: messages.Question) -> Answer | bytes | None:
@@ -122,7 +113,7 @@ class ScriptRunner:
             try:
                 header = engine.compile(request)
             except ScriptError as error:
-                return _failure(error, engine.printed())
+                return replace(error.answer, printed=engine.printed())
         self._pages = pack_pages(engine.task_texts(), self._limits)
         return replace(header, warnings=(*warnings, *header.warnings), printed=engine.printed())
 
@@ -234,7 +225,7 @@ class Engine:
         try:
             self._within_limits(lambda: self._context.eval(padding + source))
         except ScriptError as error:
-            error.parsed = error.exceeded_limit or self._call("begun")
+            error.parsed = error.answer.exceeded_limit or self._call("begun")
             raise
 
     def _call(self, what: str, argument: str = "") -> Any:
@@ -263,9 +254,8 @@ class Engine:
         text, stack = (parts["text"], parts["stack"] or "") if parts else (message.rstrip(), "")
         if self._is_out_of_memory(text):
             return self._memory_limit_error()  # too little is left to ask for the sources
-        return self._error_with_location(
-            text.removeprefix("GoError: "), stack, self._call("sources")
-        )
+        sources = self._call("sources")
+        return self._error_with_location(text.removeprefix("GoError: "), stack, sources)
 
     def _time_limit_error(self) -> ScriptError:
         return ScriptError(
@@ -297,10 +287,6 @@ class Engine:
                 first, file = max(source for source in sources if source[0] <= line)
                 return ScriptError(f"{text} ({file}, line {line - first + 1})")
         return ScriptError(f"{text} ({sources[0][1]})")
-
-
-def _failure(error: ScriptError, printed: list[tuple[str, str]] | None = None) -> messages.Failed:
-    return messages.Failed(error.problem, error.remedy, error.exceeded_limit, printed or [])
 
 
 def pack_pages(texts: Iterator[str], limits: Limits) -> Iterator[bytes]:
@@ -341,12 +327,9 @@ def switched_time_zone(name: str) -> Iterator[bool]:
     Yields False if the name is unknown, so that this machine's zone applies. Windows cannot switch;
     there the engine puts only `job.created` into the zone.
     """
-    if not name:
-        yield True
-        return
-    file = _zone_file(name)
+    file = _zone_file(name) if name else None
     if file is None or not hasattr(time, "tzset"):
-        yield file is not None
+        yield file is not None or not name
         return
     previous = os.environ.get("TZ")
     _set_time_zone(f":{file}")
@@ -411,7 +394,6 @@ def _runtime_sources() -> list[str]:
 
 
 def main() -> None:
-    """Answer requests until stdin is closed."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C the node ends, and kills this process
     start_up = msgspec.json.decode(sys.argv[1], type=messages.StartUp)
     gc.disable()  # reference counts free all large objects; a collection takes up to a second

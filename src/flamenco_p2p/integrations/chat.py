@@ -29,8 +29,6 @@ REFUSED_CONTENT_STATUSES: Final = (400, 413, 415, 422)
 
 
 class ChatChannel(Struct):
-    """The chat room of the webhook in the settings; a `Channel`."""
-
     settings: Settings
 
     name = "chat"
@@ -84,7 +82,7 @@ def _request(
     message = service.encode_message(text)
     if not picture:
         return message, {"Content-Type": f"{service.content_type}; charset=utf-8"}
-    if service.picture is notifications.PicturePlace.BODY:
+    if service.picture == "body":
         line = text.replace("\n", "\\n")
         encoded = f"=?utf-8?b?{b64encode(line.encode()).decode()}?="
         return picture, {"Message": encoded, "Filename": PICTURE_NAME}
@@ -95,7 +93,6 @@ def _request(
 
 
 def _refusal(service: ChatService, status: int, reply: str, redirect_host: str) -> str:
-    """Return why the service refused a message, and what to do."""
     problem = f"{service.name} answers with status {status}{f', “{reply}”' if reply else ''}."
     if status < HTTPStatus.BAD_REQUEST:
         where = f" to {redirect_host}" if redirect_host else " elsewhere"
@@ -108,7 +105,6 @@ def _refusal(service: ChatService, status: int, reply: str, redirect_host: str) 
 
 
 def _requested_pause_s(header: str, body: bytes) -> float:
-    """Return the delay that the service requests, from a reply's header or its body."""
     with suppress(ValueError):
         return max(0.0, float(header))
     with suppress(DecodeError):

@@ -57,15 +57,13 @@ class Duty:
         self.wake()
 
     def wake(self) -> None:
-        """Look for changes soon."""
         self._wake.set()
 
 
 class Runner(Duty, ABC):
     """Delivers the farm's events to one receiver: a hook, the chat room or the mail server.
 
-    Each stores its position in the farm, so that another node can continue. A hook's position is a
-    log index, and a notifier's a time; released versions read and write both.
+    Each stores its position in the farm, so that another node can continue.
     """
 
     def __init__(self, name: str) -> None:
@@ -78,7 +76,6 @@ class Runner(Duty, ABC):
         """Why events are not delivered, as a sentence; or ""."""
 
     async def run(self) -> None:
-        """Deliver events, until cancelled."""
         while True:
             try:
                 await self._step()
@@ -114,11 +111,7 @@ async def post(
         async with (
             new_session(timeout=aiohttp.ClientTimeout(total=timeout_s)) as session,
             session.post(
-                address,
-                data=data,
-                headers=headers,
-                allow_redirects=False,
-                proxy=proxy,
+                address, data=data, headers=headers, allow_redirects=False, proxy=proxy
             ) as response,
         ):
             yield response
@@ -129,14 +122,12 @@ async def post(
 
 
 async def _proxy_for(address: str) -> str | None:
-    """Return the proxy for an address; None if it is reached directly."""
     parts = urlsplit(address)
-    host = parts.hostname or ""
     proxies = await asyncio.to_thread(getproxies)
     proxy = proxies.get(parts.scheme) or proxies.get("all")
     if not proxy or await asyncio.to_thread(proxy_bypass, parts.netloc.rpartition("@")[2]):
         return None
-    if await _is_on_local_network(host):
+    if await _is_on_local_network(parts.hostname or ""):
         return None
     return proxy if "://" in proxy else f"http://{proxy}"
 

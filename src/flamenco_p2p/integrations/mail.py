@@ -19,17 +19,8 @@ from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.integrations.delivery import DeliveryFailed
 from flamenco_p2p.integrations.notifier import Audience, PartlyDelivered
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.rules.notifications import (
-    WELCOME_MESSAGE,
-    JobNews,
-    job_owner_address,
-    mail_subject,
-    notification_text,
-    parse_mail_addresses,
-    parse_mail_server,
-    refusal_remedy,
-    sender_address,
-)
+from flamenco_p2p.rules import notifications as rules
+from flamenco_p2p.rules.notifications import WELCOME_MESSAGE, JobNews
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.system.background import run_cancellable
 
@@ -40,15 +31,10 @@ PERMANENT_FAILURE: Final = 500  # SMTP status codes from here on are permanent
 
 
 class MailChannel(Struct):
-    """Mail through the server in the settings; a `Channel`.
-
-    `machines`: returns the names of the farm's machines.
-    """
-
     settings: Settings
     reads: FarmReads
     threads: Executor
-    machines: Callable[[], Collection[str]]
+    machines: Callable[[], Collection[str]]  # the names of the farm's machines
 
     name = "mail"
     problem = "Mail about jobs does not arrive"
@@ -61,9 +47,10 @@ class MailChannel(Struct):
     async def send(self, news: Sequence[JobNews], url: str, *, is_new: bool, to: Audience) -> None:
         """Raises `DeliveryFailed` if all must be sent again, `PartlyDelivered` if some must."""
         now = self.settings.now
-        server, mail_to = parse_mail_server(now.mail_server), parse_mail_addresses(now.mail_to)
+        server = rules.parse_mail_server(now.mail_server)
+        mail_to = rules.parse_mail_addresses(now.mail_to)
         by_recipient = await self._by_recipient(news, mail_to, is_new=is_new)
-        sender = sender_address(now.mail_from, server)
+        sender = rules.sender_address(now.mail_from, server)
         messages = {
             address: _build_message(sender, address, entries, url)
             for address, entries in by_recipient.items()
@@ -83,7 +70,7 @@ class MailChannel(Struct):
             failures.append(str(error))
         missed = messages.keys() - session.accepted
         for address, (code, why) in session.refused.items():
-            remedy = refusal_remedy(code, why)
+            remedy = rules.refusal_remedy(code, why)
             refusal = f"{server.host} refuses mail for {address}: “{code} {why}”. {remedy}".strip()
             if code < PERMANENT_FAILURE or remedy:
                 failures.append(refusal)
@@ -104,7 +91,7 @@ class MailChannel(Struct):
         by_recipient: dict[str, list[JobNews]] = {address: [] for address in mail_to if is_new}
         for one in news:
             job = await self.reads.job(JobId(one.entry.about))
-            owner = "" if job is None else job_owner_address(job.spec, self.machines())
+            owner = "" if job is None else rules.job_owner_address(job.spec, self.machines())
             for address in (owner,) if owner else mail_to:
                 by_recipient.setdefault(address, []).append(one)
         return by_recipient
@@ -113,16 +100,15 @@ class MailChannel(Struct):
 def _build_message(sender: str, to: str, news: Sequence[JobNews], url: str) -> EmailMessage:
     message = EmailMessage(policy=policy.SMTP.clone(cte_type="7bit"))  # all servers accept it
     message["From"], message["To"] = sender, to
-    message["Subject"] = (
-        mail_subject([one.entry for one in news]) if news else "This farm sends mail about jobs"
-    )
+    entries = [one.entry for one in news]
+    message["Subject"] = rules.mail_subject(entries) if news else "This farm sends mail about jobs"
     message["Date"] = format_datetime(clock.local_now())
     # Equal messages have the same id: mail programs may hide one that two managers sent.
     contents = b"".join([to.encode(), *(one.entry.id for one in news)])
     digest = hashlib.sha256(contents).hexdigest()[:32]
     message["Message-ID"] = f"<{digest}@{sender.partition('@')[2]}>"
     message["Auto-Submitted"] = "auto-generated"  # prevents automatic replies
-    message.set_content(notification_text(news, url) if news else WELCOME_MESSAGE)
+    message.set_content(rules.notification_text(news, url) if news else WELCOME_MESSAGE)
     for number, one in enumerate(news, start=1):
         if one.picture:
             message.add_attachment(

@@ -49,10 +49,7 @@ class _ConnectionSettings(NamedTuple):
 
 
 class Mqtt(Duty):
-    """Sends events while this node is the manager.
-
-    Subscribers see one manager that starts and stops, whichever machine it is.
-    """
+    """Runs on the manager. Subscribers see one manager, whichever machine it is."""
 
     def __init__(self, bus: EventBus, settings: Settings, live_state: LiveState) -> None:
         super().__init__()
@@ -67,8 +64,7 @@ class Mqtt(Duty):
         self._filled, self._emptied = asyncio.Event(), asyncio.Event()
         self._closing, self._ended = asyncio.Event(), asyncio.Event()
         self._dropped = 0
-        self.problem = ""
-        """Why events do not reach the broker, as a sentence; empty if there is no problem."""
+        self.problem = ""  # why events do not reach the broker, as a sentence
         bus.subscribe(self.on_event)
         settings.listen(self.wake)
 
@@ -98,9 +94,8 @@ class Mqtt(Duty):
                         if settings is None:
                             self._queue.clear()
                         else:
-                            self._connection_task = group.create_task(
-                                self._stay_connected(settings, version)
-                            )
+                            connecting = self._stay_connected(settings, version)
+                            self._connection_task = group.create_task(connecting)
                     await self._wake.wait()
                 await self._disconnect()
         finally:
@@ -114,18 +109,15 @@ class Mqtt(Duty):
         self.wake()
         await self._ended.wait()
 
-    def _read_settings(self) -> _ConnectionSettings | None:
-        now = self._settings.now
-        if not (self._is_managing and now.mqtt_enabled):
-            return None
-        return _ConnectionSettings(
-            now.mqtt_broker, now.mqtt_client_id, now.mqtt_topic_prefix,
-            now.mqtt_username, now.mqtt_password,
-        )  # fmt: skip
-
     def _refresh_settings(self) -> int:
         """Return the version of the current settings."""
-        if (settings := self._read_settings()) != self._current_settings:
+        now, settings = self._settings.now, None
+        if self._is_managing and now.mqtt_enabled:
+            settings = _ConnectionSettings(
+                now.mqtt_broker, now.mqtt_client_id, now.mqtt_topic_prefix,
+                now.mqtt_username, now.mqtt_password,
+            )  # fmt: skip
+        if settings != self._current_settings:
             self._current_settings, self._settings_version = settings, self._settings_version + 1
         return self._settings_version
 
@@ -145,7 +137,6 @@ class Mqtt(Duty):
             self._dropped += 1
 
     async def _stay_connected(self, settings: _ConnectionSettings, version: int) -> None:
-        """Connect, again after each failure, until cancelled."""
         while True:
             try:
                 await self._connect_once(settings, version)
@@ -224,6 +215,7 @@ async def _connection(settings: _ConnectionSettings) -> AsyncIterator[aiomqtt.Cl
         ) from None
     import aiomqtt
 
+    tls = await asyncio.to_thread(ssl.create_default_context) if broker.encrypted else None
     async with aiomqtt.Client(
         broker.host,
         broker.port,
@@ -234,9 +226,7 @@ async def _connection(settings: _ConnectionSettings) -> AsyncIterator[aiomqtt.Cl
         keepalive=KEEP_ALIVE_S,
         transport="websockets" if broker.websocket else "tcp",
         websocket_path=broker.path or None,
-        tls_context=(
-            await asyncio.to_thread(ssl.create_default_context) if broker.encrypted else None
-        ),
+        tls_context=tls,
     ) as client:
         yield client
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 import hashlib
 import logging
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
 from typing import Final, Protocol
 
 import msgspec
@@ -38,9 +39,7 @@ log = logging.getLogger(__name__)
 MAX_DECISION_MS: Final = 60_000
 """The longest time that a decision takes, and so the longest delay of a journal entry."""
 
-MAX_NEWS_AGE_MS: Final = 7 * 24 * 3_600_000
-"""Older notifications are not sent any more."""
-
+MAX_NEWS_AGE_MS: Final = 7 * 24 * 3_600_000  # older notifications are not sent
 MAX_PICTURES: Final = 3  # in a message
 GATHER_S: Final = 2.0  # jobs that end together share a message
 CHECK_INTERVAL_S: Final = 60.0
@@ -64,12 +63,8 @@ Audience = Callable[[str], bool]
 
 
 class Channel(Protocol):
-    """One way to send notifications."""
-
-    name: str
-    """The setting `NAME.told` stores the delivery state."""
-    problem: str
-    """The problem when delivery fails, as the beginning of a sentence."""
+    name: str  # the setting `NAME.told` stores the delivery state
+    problem: str  # begins the sentence about a failed delivery
 
     def destination(self) -> str:
         """Return the address from the settings; "" if there is none."""
@@ -103,37 +98,25 @@ class DeliveryState(Position, frozen=True):
     problem: str = ""
 
 
+@dataclass(eq=False)
 class Notifier(Runner):
-    """Sends notifications through a channel while this node is the manager.
+    _channel: Channel
+    _bus: EventBus
+    _settings: Settings
+    _reads: FarmReads
+    _proposer: Proposer
+    _url: Callable[[], str]  # of the farm's page
+    _find_picture: Callable[[JobId], Awaitable[bytes]]  # a job's newest frame as JPEG, or b""
 
-    `url`: returns the address of the farm's page, for links. `find_picture`: returns a job's newest
-    frame as JPEG, or b"".
-    """
-
-    def __init__(
-        self,
-        channel: Channel,
-        bus: EventBus,
-        settings: Settings,
-        reads: FarmReads,
-        proposer: Proposer,
-        url: Callable[[], str],
-        find_picture: Callable[[JobId], Awaitable[bytes]],
-    ) -> None:
-        super().__init__(channel.name)
-        self._channel = channel
-        self._reads = reads
-        self._find_picture = find_picture
-        self._settings = settings
-        self._journal = Journal(reads)
-        self._proposer = proposer
-        self._url = url
+    def __post_init__(self) -> None:
+        super().__init__(self._channel.name)
+        self._journal = Journal(self._reads)
         self._state = DeliveryState()
         self._silent_until_s = 0.0
-        self._key = f"{channel.name}.told"
-        self._known_settings = settings.now
-        bus.subscribe(self._on_event)
-        settings.listen(self._on_settings_changed)
+        self._key = f"{self.name}.told"
+        self._known_settings = self._settings.now
+        self._bus.subscribe(self._on_event)
+        self._settings.listen(self._on_settings_changed)
 
     @property
     def problem(self) -> str:
@@ -150,7 +133,6 @@ class Notifier(Runner):
         self._state = DeliveryState()
 
     def _on_event(self, event: JobChanged) -> None:
-        """Wake up when a job has ended, or waits for approval of its test frames."""
         if not event.previous:
             return
         if event.job.status in JOB_END_ACTIONS or event.job.cause is Cause.TEST_FRAMES:

@@ -7,6 +7,7 @@ import socket
 import ssl
 from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import dataclass, field
 from email.message import EmailMessage
 from typing import Any, Final
 
@@ -39,20 +40,16 @@ class _TlsConnection(_Connection, smtplib.SMTP_SSL):
     pass
 
 
+@dataclass(eq=False)
 class SmtpSession:
-    """One session with a mail server.
+    """`accepted` and `refused` show its progress, even if it breaks."""
 
-    `accepted` and `refused` (code and reason by address) show its progress, even if it breaks.
-    """
-
-    def __init__(self, server: MailServer, messages: Mapping[str, EmailMessage]) -> None:
-        """`messages`: by the address of the recipient."""
-        self.server = server
-        self.connection: smtplib.SMTP | None = None
-        self.is_aborted = False
-        self.accepted: set[str] = set()
-        self.refused: dict[str, tuple[int, str]] = {}
-        self._messages = messages
+    server: MailServer
+    messages: Mapping[str, EmailMessage]  # by recipient
+    connection: smtplib.SMTP | None = None
+    is_aborted: bool = False
+    accepted: set[str] = field(default_factory=set)
+    refused: dict[str, tuple[int, str]] = field(default_factory=dict)  # code and reason
 
     def send_all(self) -> None:
         """Send all messages. Blocks. Raises `DeliveryFailed`."""
@@ -64,16 +61,13 @@ class SmtpSession:
     def _send_all(self) -> None:
         server = self.server
         tls = ssl.create_default_context() if server.encrypted or server.user else None
-        with (
-            _TlsConnection(self, context=tls)
-            if server.encrypted
-            else _Connection(self) as connection
-        ):
+        connection = _TlsConnection(self, context=tls) if server.encrypted else _Connection(self)
+        with connection:
             if server.user:
                 if not server.encrypted:
                     connection.starttls(context=tls)
                 connection.login(server.user, server.password)
-            for address, message in self._messages.items():
+            for address, message in self.messages.items():
                 try:
                     _send(connection, address, message)
                 except smtplib.SMTPRecipientsRefused as error:

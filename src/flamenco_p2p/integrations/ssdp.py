@@ -12,16 +12,13 @@ import logging
 import socket
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final
 
 from flamenco_p2p import clock
 from flamenco_p2p.integrations.delivery import Duty
-from flamenco_p2p.rules.cluster.network_interfaces import (
-    Interface,
-    node_urls,
-    select_interfaces,
-    urls_for_caller,
-)
+from flamenco_p2p.rules.cluster import network_interfaces
+from flamenco_p2p.rules.cluster.network_interfaces import Interface, node_urls, select_interfaces
 from flamenco_p2p.system import networks
 from flamenco_p2p.system.sockets import Address, RateLimit, listen, udp_socket
 from flamenco_p2p.wire.cluster import ssdp
@@ -34,43 +31,30 @@ MAX_SEARCHES_PER_S: Final = 100  # a worker sends one
 MULTICAST_TTL: Final = 2  # the number of networks that a datagram may cross
 
 
+@dataclass(eq=False, kw_only=True)
 class SsdpResponder(Duty):
-    """Answers searches while this node is the manager."""
+    host: str  # with `port`: where the node listens
+    port: Callable[[], int]
+    is_enabled: Callable[[], bool]
+    may_call: Callable[[str], bool]  # whether the API would answer this IP address, too
+    software: str
 
-    def __init__(
-        self,
-        *,
-        host: str,
-        port: Callable[[], int],
-        is_enabled: Callable[[], bool],
-        may_call: Callable[[str], bool],
-        software: str,
-    ) -> None:
-        """`host`, `port`: where the node listens. `is_enabled`: whether discovery is on.
-
-        `may_call`: whether the API would answer an IP address, too.
-        """
+    def __post_init__(self) -> None:
         super().__init__()
-        self._host = host
-        self._port = port
-        self._is_enabled = is_enabled
-        self._may_call = may_call
-        self._software = software
         self._socket: socket.socket | None = None
         self._transport: asyncio.DatagramTransport | None = None
         self._joined: dict[str, Interface] = {}
         self._urls: tuple[str, ...] = ()
         self._next_alive_s = 0.0
         self._search_limit = RateLimit(MAX_SEARCHES_PER_S)
-        self.problem = ""
-        """Why workers cannot find the farm, as a sentence; empty if there is no problem."""
+        self.problem = ""  # why workers cannot find the farm, as a sentence
 
     async def run(self) -> None:
         """Answer searches until cancelled. A problem is logged once, and retried."""
         try:
             while True:
                 self._wake.clear()
-                if self._is_managing and self._is_enabled():
+                if self._is_managing and self.is_enabled():
                     await self._serve()
                     await clock.wait_for(self._wake, CHECK_INTERVAL_S)
                 else:
@@ -81,9 +65,9 @@ class SsdpResponder(Duty):
 
     async def _serve(self) -> None:
         try:
-            interfaces = select_interfaces(await asyncio.to_thread(networks.interfaces), self._host)
+            interfaces = select_interfaces(await asyncio.to_thread(networks.interfaces), self.host)
             addresses = await asyncio.to_thread(networks.addresses)
-            self._urls = node_urls(addresses, interfaces, self._host, self._port())
+            self._urls = node_urls(addresses, interfaces, self.host, self.port())
             if self._transport is None or self._transport.is_closing():
                 await self._open()
         except OSError as error:
@@ -123,7 +107,7 @@ class SsdpResponder(Duty):
         if self._next_alive_s <= clock.steady_s():
             self._next_alive_s = clock.steady_s() + ALIVE_INTERVAL_S
             for url in self._urls:
-                self._multicast(ssdp.alive_notification(url, self._software))
+                self._multicast(ssdp.alive_notification(url, self.software))
 
     def _report_problem(self, reason: str) -> None:
         urls = " or ".join(self._urls) or "this node's address"
@@ -143,7 +127,6 @@ class SsdpResponder(Duty):
         self._transport = self._socket = None
 
     def _multicast(self, datagram: bytes) -> None:
-        """Send a datagram to the group on every network."""
         if self._transport is None or self._socket is None:
             return
         for address in self._joined:
@@ -155,13 +138,13 @@ class SsdpResponder(Duty):
 
     def _answer_search(self, datagram: bytes, caller: Address) -> None:
         """Answer a search at once: workers use the first address that works."""
-        if self._transport is None or not ssdp.is_search(datagram) or not self._may_call(caller[0]):
+        if self._transport is None or not ssdp.is_search(datagram) or not self.may_call(caller[0]):
             return
         if not self._search_limit.allows():
             return
         now = clock.utc_datetime(clock.now_ms())
-        for url in urls_for_caller(caller[0], self._urls, self._joined.values()):
-            self._transport.sendto(ssdp.search_response(url, self._software, now), caller)
+        for url in network_interfaces.urls_for_caller(caller[0], self._urls, self._joined.values()):
+            self._transport.sendto(ssdp.search_response(url, self.software, now), caller)
 
 
 def _set_membership(shared: socket.socket, option: int, address: str) -> None:

@@ -7,8 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Sequence
-from enum import Enum
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 from urllib.parse import unquote, urlsplit
 
 from msgspec import Struct, json
@@ -19,7 +18,7 @@ from flamenco_p2p.farm.journal import JournalEntry
 from flamenco_p2p.rules.units import describe_duration
 
 MAX_JOBS_PER_MESSAGE: Final = 20
-_WORTH_TELLING_MS: Final = 1000
+_MIN_DURATION_MS: Final = 1000
 WELCOME_MESSAGE: Final = "From now on this farm reports its finished and failed jobs here."
 
 _HOURS: Final = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)\s*[-–]\s*([01]?\d|2[0-3]):([0-5]\d)")  # noqa: RUF001 -- people type both
@@ -67,17 +66,11 @@ def is_quiet_time(hours: str, minute: int) -> bool:
 
 
 class JobNews(Struct, frozen=True, kw_only=True):
-    """What happened to a job, with what people want to know about it.
-
-    `submitter`: a person's name. `took_ms`: since it was submitted. `reason`: why it failed.
-    `picture`: its newest frame as JPEG.
-    """
-
     entry: JournalEntry
-    submitter: str = ""
-    took_ms: int = 0
-    reason: str = ""
-    picture: bytes = b""
+    submitter: str = ""  # a person's name
+    took_ms: int = 0  # since the job was submitted
+    reason: str = ""  # why it failed
+    picture: bytes = b""  # its newest frame as JPEG
 
 
 def notification_text(news: Sequence[JobNews], url: str, escape: Callable[[str], str] = str) -> str:
@@ -91,39 +84,25 @@ def notification_text(news: Sequence[JobNews], url: str, escape: Callable[[str],
 def _sentences(news: JobNews, url: str, escape: Callable[[str], str]) -> str:
     if news.entry.deed == "provider":
         return f"The farm {escape(news.entry.what)} {url}/machines"
-    after = f" after {describe_duration(news.took_ms)}" if news.took_ms >= _WORTH_TELLING_MS else ""
+    after = f" after {describe_duration(news.took_ms)}" if news.took_ms >= _MIN_DURATION_MS else ""
     who = f", submitted by {escape(news.submitter)}" if news.submitter else ""
     why = f" {escape(news.reason)}" if news.reason else ""
     link = f"{url}/jobs/{format_id(news.entry.about)}"
     return f"The farm {escape(news.entry.what)}{after}{who}.{why} {link}"
 
 
-class PicturePlace(Enum):
-    """How a chat service takes a picture with a message."""
-
-    FORM = "form"  # as a file in a form that also has the message
-    BODY = "body"  # as the request's body, with the message in a header
-
-
 class ChatService(NamedTuple):
-    """A chat service.
-
-    `escape`: turns names into plain text. `encode_message`: returns the request body. `count`:
-    measures a text as the service does; it accepts `max_length`. `picture`: None if it takes no
-    picture from a webhook.
-    """
-
     name: str
-    escape: Callable[[str], str]
-    encode_message: Callable[[str], bytes]
+    escape: Callable[[str], str]  # turns names into plain text
+    encode_message: Callable[[str], bytes]  # returns the request's body
     max_length: int = 4000
-    count: Callable[[str], int] = len
+    count: Callable[[str], int] = len  # measures a text as the service does
     content_type: str = "application/json"
-    picture: PicturePlace | None = None
+    picture: Literal["form", "body"] | None = None
+    """Where a picture goes: into a form beside the message, or the body with that in a header."""
 
 
 def parse_webhook_url(text: str) -> str:
-    """Return a valid webhook URL. Raises `ValueError`."""
     text = text.strip()
     if "://" not in text and re.match(r"[\w-]+(\.[\w-]+)+(:\d+)?/.", text):
         text = f"https://{text}"  # browsers hide the scheme
@@ -199,8 +178,7 @@ def _slack_body(text: str) -> bytes:
 
 def _discord_body(text: str) -> bytes:
     no_previews = 4
-    message = {"content": text, "allowed_mentions": {"parse": []}, "flags": no_previews}
-    return json.encode(message)
+    return json.encode({"content": text, "allowed_mentions": {"parse": []}, "flags": no_previews})
 
 
 def _hookshot_body(text: str) -> bytes:
@@ -236,7 +214,7 @@ _DEFAULT_SERVICE: Final = ChatService("the chat", escape_html, _text_body)
 _SERVICES: Final = (
     (None, r"/api(/v\d+)?/webhooks/\d+/[\w-]+/?$",
      ChatService("Discord", _escape_markdown, _discord_body, max_length=2000,
-     count=_count_utf16, picture=PicturePlace.FORM)),
+     count=_count_utf16, picture="form")),
     (None, r"^/services/T\w+/B\w+/\w+/?$", ChatService("Slack", escape_html, _slack_body)),
     (r"(\.logic\.azure\.com|\.powerplatform\.com|\.webhook\.office\.com|^outlook\.office\.com)$",
      r"/workflows/[0-9a-f]{32}/triggers/|/webhookb2/", ChatService("Teams",
@@ -244,7 +222,7 @@ _SERVICES: Final = (
     (r"^chat\.googleapis\.com$", r"^/v1/spaces/[^/]+/messages$",
      ChatService("Google Chat", _defuse_markup, _text_body)),
     (r"^ntfy\.", None, ChatService("ntfy", _defuse_links_and_mentions, str.encode,
-    max_length=4096, count=_count_bytes, content_type="text/plain", picture=PicturePlace.BODY)),
+    max_length=4096, count=_count_bytes, content_type="text/plain", picture="body")),
     (None, r"/hooks/[a-z0-9]{26}$", ChatService("Mattermost", _escape_mattermost, _text_body)),
     (None, rf"/{UUID}/?$", ChatService("Matrix", _defuse_links_and_mentions, _hookshot_body)),
 )  # fmt: skip
@@ -252,11 +230,9 @@ _SERVICES: Final = (
 
 
 class MailServer(Struct, frozen=True):
-    """The server to which mail is sent. `encrypted`: from the first byte on."""
-
     host: str
     port: int
-    encrypted: bool
+    encrypted: bool  # from the first byte on
     user: str = ""
     password: str = ""
 
@@ -285,7 +261,6 @@ def parse_mail_server(text: str) -> MailServer:
 
 
 def parse_mail_address(text: str) -> str:
-    """Return a valid mail address. Raises `ValueError`."""
     if not _ADDRESS.fullmatch(text.strip()):
         raise ValueError("it must look like ana@studio.example")
     return text.strip()
@@ -293,9 +268,8 @@ def parse_mail_address(text: str) -> str:
 
 def parse_mail_addresses(text: str) -> tuple[str, ...]:
     """Return mail addresses that are separated by commas or spaces. Raises `ValueError`."""
-    addresses = tuple(
-        dict.fromkeys(parse_mail_address(one) for one in re.split(r"[\s,;]+", text) if one)
-    )
+    words = re.findall(r"[^\s,;]+", text)
+    addresses = tuple(dict.fromkeys(map(parse_mail_address, words)))
     if len(addresses) > MAX_ADDRESSES:
         raise ValueError(f"it has more than {MAX_ADDRESSES} addresses; use a mailing list")
     return addresses
@@ -356,20 +330,16 @@ def mail_subject(entries: Sequence[JournalEntry]) -> str:
     if len(entries) != 1:
         failed = sum(entry.deed == "failed" for entry in entries)
         return f"News about {len(entries)} jobs" + (f", {failed} failed" if failed else "")
-    text = "".join(
-        character if character.isprintable() else " " for character in f"The farm {entries[0].what}"
-    )
+    text = "".join(char if char.isprintable() else " " for char in f"The farm {entries[0].what}")
     return text if len(text) <= 150 else f"{text[:149]}…"
 
 
 class MqttAddress(Struct, frozen=True):
-    """The address of a broker. `path`: only for a WebSocket."""
-
     host: str
     port: int
     websocket: bool = False
     encrypted: bool = False
-    path: str = ""
+    path: str = ""  # only for a WebSocket
 
 
 def parse_mqtt_address(text: str) -> MqttAddress:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import secrets
 from pathlib import Path
+from typing import TypedDict, Unpack
 
 import click
 import msgspec
@@ -33,6 +34,13 @@ timeout_option = click.option(
 header_option = click.option(
     "--header", "headers", multiple=True, metavar="'NAME: VALUE'", help="Send this header, too."
 )
+
+
+class ReceiverOptions(TypedDict):
+    receiver: tuple[str, ...]
+    machine: str | None
+    headers: tuple[str, ...]
+    timeout: str | None
 
 
 @click.group(invoke_without_command=True)
@@ -76,42 +84,27 @@ def hooks(context: click.Context, /) -> None:
 @header_option
 @timeout_option
 @farm_options
-def add(
-    *,
-    name: str,
-    receiver: tuple[str, ...],
-    events: tuple[str, ...],
-    machine: str | None,
-    headers: tuple[str, ...],
-    timeout: str | None,
-) -> None:
+def add(*, name: str, events: tuple[str, ...], **options: Unpack[ReceiverOptions]) -> None:
     """Send events to ADDRESS, or run COMMAND for them on this machine.
 
     ADDRESS gets a POST with JSON. COMMAND gets the JSON as its input, and runs in the current
     folder. A hook with the same NAME is replaced, and its waiting events go to the new one.
     """
-    hook = hook_for(check_name(name), receiver, machine=machine, headers=headers, timeout=timeout)
     chosen = tuple(dict.fromkeys(map(HookEvent, events))) or DEFAULT_EVENTS
-    hook = replace(hook, events=chosen)
+    hook = replace(hook_for(check_name(name), options), events=chosen)
     call_farm(FarmClient.save_hook, name, msgspec.to_builtins(hook))
     listed = call_farm(FarmClient.hooks)
     saved = next((one for one in listed if as_record(one, ShownHook).name == name), {})
     place = as_record(saved, ShownHook).machine or "whichever machine is the manager"
-    text = f"The hook “{name}” gets {', '.join(hook.events)}, on {place}."
-    print_result(saved, text)
+    print_result(saved, f"The hook “{name}” gets {', '.join(hook.events)}, on {place}.")
 
 
-def hook_for(
-    name: str,
-    receiver: tuple[str, ...],
-    *,
-    machine: str | None,
-    headers: tuple[str, ...],
-    timeout: str | None,
-) -> Hook:
+def hook_for(name: str, options: ReceiverOptions) -> Hook:
     """Return the hook for an address, or for a command, which this stores. Raises `Refused`."""
+    receiver, machine = options["receiver"], options["machine"]
     node = "" if machine is None else call_farm(find_node, machine).id
-    hook = Hook(node=node, headers=dict(map(_header, headers)), timeout_s=_seconds(timeout))
+    headers = dict(map(_header, options["headers"]))
+    hook = Hook(node=node, headers=headers, timeout_s=_seconds(options["timeout"]))
     if len(receiver) == 1 and "://" in receiver[0] and " " not in receiver[0]:
         return check_hook(replace(hook, address=receiver[0]))
     return _with_command(hook, name, receiver, target_node())

@@ -39,13 +39,11 @@ def command_file(data_dir: Path, hook: str) -> Path:
 
 
 def save_command(data_dir: Path, hook: str, command: HookCommand) -> None:
-    """Store a hook's command. Raises `OSError`."""
     text = msgspec.json.format(msgspec.json.encode(command), indent=2)
     write_atomically(command_file(data_dir, hook), text, private=True)
 
 
 def load_command(data_dir: Path, hook: str) -> HookCommand | None:
-    """Return a hook's command; None if it cannot be read."""
     return read_json(command_file(data_dir, hook), HookCommand)
 
 

@@ -13,26 +13,21 @@ from flamenco_p2p.features.hooks.wire import HookList, HookReport
 
 async def fetch_hooks(request: web.Request, farm: Farm) -> HookList:
     hooks = await farm.manager.hooks.shown()
-    return HookList(
-        hooks=[replace(one, trouble=failure_for(request, one.trouble)) for one in hooks]
-    )
+    shown = [replace(one, trouble=failure_for(request, one.trouble)) for one in hooks]
+    return HookList(hooks=shown)
 
 
 async def save_hook(request: web.Request, farm: Farm, body: Hook) -> None:
-    await farm.manager.hooks.save(_name(request), body, request_id(request))
+    await farm.manager.hooks.save(request.match_info["name"], body, request_id(request))
 
 
 async def delete_hook(request: web.Request, farm: Farm) -> None:
-    await farm.manager.hooks.delete(_name(request), request_id(request))
+    await farm.manager.hooks.delete(request.match_info["name"], request_id(request))
 
 
 async def skip_hook_events(request: web.Request, farm: Farm) -> None:
-    await farm.manager.hooks.skip(_name(request), request_id(request))
+    await farm.manager.hooks.skip(request.match_info["name"], request_id(request))
 
 
 async def report_hook_progress(request: web.Request, farm: Farm, body: HookReport) -> None:
-    await farm.manager.hooks.report(_name(request), body)
-
-
-def _name(request: web.Request) -> str:
-    return request.match_info["name"]
+    await farm.manager.hooks.report(request.match_info["name"], body)

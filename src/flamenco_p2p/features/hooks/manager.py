@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
 from functools import partial
 from typing import Final
@@ -18,14 +17,11 @@ from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.features.hooks import rules
 from flamenco_p2p.features.hooks.records import HOOK_PREFIX, Hook, HookProgress
 from flamenco_p2p.features.hooks.wire import HookReport, ShownHook
+from flamenco_p2p.features.lock.manager import require_level
 from flamenco_p2p.manager.context import ManagerPart
-from flamenco_p2p.manager.jobs.control import OlderMembers
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.hooks import log_state, next_events, stored_progress
 
 MAX_HOOKS: Final = 50
-_LEVEL_WAIT_S: Final = 5.0
-_LEVEL_POLL_S: Final = 0.05
 _MAX_COUNTED: Final = 1000
 _MAX_CLOCK_ERROR_MS: Final = 24 * 3_600_000
 
@@ -37,7 +33,7 @@ class Hooks(ManagerPart):
     async def save(self, name: str, hook: Hook, request: RequestId) -> None:
         """Add a hook for the events from now on, or replace one, which keeps its waiting events."""
         name, hook, known = rules.check_name(name), rules.check_hook(hook), self.all()
-        await require_level(self._reads)
+        await require_level(self._reads, FAIR_FAILURES)
         if hook.node and hook.node not in {format_id(node.id) for node in self._nodes()}:
             raise Refused("The farm has no such machine.", remedy="See `flamenco-p2p nodes`.")
         if name not in known and len(known) >= MAX_HOOKS:
@@ -68,10 +64,8 @@ class Hooks(ManagerPart):
         stored = await self._reads.ask(partial(stored_progress, hook=name))
         if stored is None or not stored[1].trouble:
             raise Conflict(f"The hook “{name}” does not fail at any event.")
-        progress = _text(rules.with_skipped(stored[1]))
-        await self._proposer.propose(
-            SaveHookProgress(hook=name, progress=progress), request=request
-        )
+        change = SaveHookProgress(hook=name, progress=_text(rules.with_skipped(stored[1])))
+        await self._proposer.propose(change, request=request)
 
     async def report(self, name: str, report: HookReport) -> None:
         """Store a hook's progress. Raises `Conflict` if another node has advanced it."""
@@ -89,7 +83,6 @@ class Hooks(ManagerPart):
         )  # fmt: skip
 
     async def shown(self) -> list[ShownHook]:
-        """Return all hooks with their state."""
         nodes, shown = {format_id(node.id): node for node in self._nodes()}, []
         for name, hook in self.all().items():
             waiting, trouble = await self._reads.ask(partial(_state, name, hook, clock.now_ms()))
@@ -112,15 +105,6 @@ class Hooks(ManagerPart):
             raise Unknown(
                 f"There is no hook “{name[:50]}”.", remedy="List them with `flamenco-p2p hooks`."
             )
-
-
-async def require_level(reads: FarmReads) -> None:
-    """Raise `OlderMembers` if the farm's level is too low; a new farm gets time to raise it."""
-    until_s = clock.steady_s() + _LEVEL_WAIT_S
-    while await reads.level() < FAIR_FAILURES:
-        if clock.steady_s() > until_s:
-            raise OlderMembers("Update them first.")
-        await asyncio.sleep(_LEVEL_POLL_S)
 
 
 def _state(name: str, hook: Hook, now_ms: int, db: sqlite3.Connection) -> tuple[int, str]:

@@ -104,7 +104,6 @@ def _quoted(text: str) -> str:
 async def _run_command(
     name: str, hook: Hook, context: HookContext, body: bytes, variables: Mapping[str, str]
 ) -> None:
-    """Run a command with a message as its input."""
     data_dir = context.data_dir
     command = await asyncio.to_thread(load_command, data_dir, name)
     if command is None or command.id != hook.command_id or not command.argv:

@@ -56,7 +56,7 @@ class Position(NamedTuple):
     id: str
 
 
-class Happening(NamedTuple):
+class StoredEvent(NamedTuple):
     """An event, as the farm's tables have it. `task`: its number; 0 for an event of the job."""
 
     position: Position
@@ -73,19 +73,13 @@ class JobProgress(Struct, frozen=True, array_like=True):
 
 
 class HookProgress(Struct, frozen=True, kw_only=True):
-    """All events up to the log index `scanned` are delivered, except the later ones of `jobs`.
+    """All events up to the log index `scanned` are delivered, except the later ones of `jobs`."""
 
-    `serial` grows with each change. `lineage`: the generations whose log the indexes refer to, each
-    with the index at which it began. Events before `since_ms` are left out; those until `doubt_ms`
-    may have been delivered by another part of the farm. `newest_ms`: the time of the newest event
-    that was found. `trouble`: why the last try has failed.
-    """
-
-    serial: int = 0
+    serial: int = 0  # grows with each change
     scanned: int
-    lineage: tuple[tuple[str, int], ...]
-    since_ms: int
-    doubt_ms: int = 0
-    newest_ms: int = 0
+    lineage: tuple[tuple[str, int], ...]  # that log's generations, and the index where each began
+    since_ms: int  # earlier events are left out
+    doubt_ms: int = 0  # another part of the farm may have delivered the events until then
+    newest_ms: int = 0  # the time of the newest event that was found
     jobs: dict[str, JobProgress] = {}
-    trouble: str = ""
+    trouble: str = ""  # why the last try has failed

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Final
 from urllib.parse import unquote, urlsplit
 
@@ -13,7 +14,13 @@ from msgspec import structs
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import format_id, parse_id
-from flamenco_p2p.features.hooks.records import Happening, Hook, HookProgress, JobProgress, Position
+from flamenco_p2p.features.hooks.records import (
+    Hook,
+    HookProgress,
+    JobProgress,
+    Position,
+    StoredEvent,
+)
 from flamenco_p2p.rules.notifications import parse_webhook_url
 
 MAX_OPEN_JOBS: Final = 50
@@ -57,8 +64,7 @@ def check_hook(hook: Hook) -> Hook:
         address = hook.address and parse_webhook_url(hook.address)
     except ValueError:
         raise Refused(
-            "The address is invalid.",
-            remedy="Write it as https://HOST/PATH, in plain letters.",
+            "The address is invalid.", remedy="Write it as https://HOST/PATH, in plain letters."
         ) from None
     if "@" in urlsplit(address).netloc and "authorization" in map(str.lower, hook.headers):
         raise Refused(
@@ -83,14 +89,12 @@ def parse_hooks(texts: Mapping[str, str]) -> dict[str, Hook]:
     """Return the stored hooks by name, without those that only a newer version knows."""
     hooks = {}
     for name, text in sorted(texts.items()):
-        try:
+        with suppress(msgspec.DecodeError, Refused):
             hooks[check_name(name)] = msgspec.json.decode(text, type=Hook)
-        except (msgspec.DecodeError, Refused):
-            continue
     return hooks
 
 
-def event_id(event: Happening) -> str:
+def event_id(event: StoredEvent) -> str:
     """Return the UUID of an event: the same with each delivery, on any node."""
     return format_id(hashlib.sha256(f"{event.job}{event.position.id}".encode()).digest()[:16])
 
@@ -137,7 +141,7 @@ def _shared_index(one: Lineage, other: Lineage) -> int | None:
 
 
 def with_found(
-    progress: HookProgress, found: Mapping[str, Sequence[Happening]], applied: int
+    progress: HookProgress, found: Mapping[str, Sequence[StoredEvent]], applied: int
 ) -> HookProgress:
     """Return the progress after a scan up to the log index `applied`.
 
@@ -164,22 +168,20 @@ def after_merge(progress: HookProgress, index: int, at_ms: int) -> HookProgress:
     return structs.replace(progress, doubt_ms=max(progress.doubt_ms, at_ms))
 
 
-def is_repetition(progress: HookProgress, event: Happening) -> bool:
+def is_repetition(progress: HookProgress, event: StoredEvent) -> bool:
     """Return whether the receiver may have got an event before."""
     tried = progress.jobs[event.job].tried
-    return event.position.at_ms <= progress.doubt_ms or (
-        tried is not None and event.position <= tried
-    )
+    was_tried = tried is not None and event.position <= tried
+    return was_tried or event.position.at_ms <= progress.doubt_ms
 
 
-def with_tried(progress: HookProgress, event: Happening) -> HookProgress:
+def with_tried(progress: HookProgress, event: StoredEvent) -> HookProgress:
     """Return the progress that must be saved before an event is sent."""
     job = JobProgress(progress.jobs[event.job].delivered, event.position)
     return structs.replace(progress, jobs=progress.jobs | {event.job: job})
 
 
-def with_delivered(progress: HookProgress, event: Happening) -> HookProgress:
-    """Return the progress after the receiver has accepted an event."""
+def with_delivered(progress: HookProgress, event: StoredEvent) -> HookProgress:
     jobs = progress.jobs | {event.job: JobProgress(event.position)}
     has_trouble = any(one.tried for one in jobs.values())
     return structs.replace(progress, jobs=jobs, trouble=progress.trouble if has_trouble else "")

@@ -28,7 +28,7 @@ from flamenco_p2p.farm.ids import JobId, TaskKey, format_id, format_task_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.features.hooks import rules
 from flamenco_p2p.features.hooks.receivers import send
-from flamenco_p2p.features.hooks.records import Happening, Hook, HookEvent, HookProgress
+from flamenco_p2p.features.hooks.records import Hook, HookEvent, HookProgress, StoredEvent
 from flamenco_p2p.features.hooks.service import HookContext
 from flamenco_p2p.features.hooks.wire import EventFile, EventJob, EventTask, HookMessage, HookReport
 from flamenco_p2p.integrations.delivery import DeliveryFailed, Runner
@@ -56,25 +56,19 @@ _PROBLEM_AFTER_S: Final = 10.0
 
 
 class _Tries(Struct):
-    """What has happened with the next event of a job.
-
-    `forgiven`: failures that do not lengthen the pause, as the receiver may have been away.
-    `is_noted`: the journal has a failure.
-    """
+    """The attempts to send the next event of a job."""
 
     began_s: float
     due_s: float = 0.0
     failures: int = 0
-    forgiven: int = 0
-    is_noted: bool = False
+    forgiven: int = 0  # failures that do not lengthen the pause: the receiver may have been away
+    is_noted: bool = False  # the journal has a failure
 
 
 class _Scan(NamedTuple):
-    """`adopted`: the text of the stored progress, if that is newer than the runner's."""
-
-    adopted: str | None
+    adopted: str | None  # the text of the stored progress, if that is newer than the runner's
     progress: HookProgress
-    found: dict[str, list[Happening]]
+    found: dict[str, list[StoredEvent]]
 
 
 class HookRunner(Runner):
@@ -86,18 +80,16 @@ class HookRunner(Runner):
         self._progress: HookProgress | None = None  # None: take the stored one
         self._saved: HookProgress | None = None
         self._saved_text = ""
-        self._queues: dict[str, deque[Happening]] = {}
+        self._queues: dict[str, deque[StoredEvent]] = {}
         self._tries: dict[str, _Tries] = {}
         self._scanned_s = self._noted_s = -math.inf
         self._scan_took_s = 0.0
 
     @property
     def problem(self) -> str:
-        """Why it has been failing for a while, as a sentence; or ""."""
         since_s = clock.steady_s() - _PROBLEM_AFTER_S
-        if self._progress is None or not any(
-            one.failures and one.began_s < since_s for one in self._tries.values()
-        ):
+        keeps_failing = any(one.failures and one.began_s < since_s for one in self._tries.values())
+        if self._progress is None or not keeps_failing:
             return ""
         return f"The hook “{self.name}” fails, and is tried again: {self._progress.trouble}"
 
@@ -125,7 +117,7 @@ class HookRunner(Runner):
         saved = self._saved
         return saved is None or (progress.jobs, progress.lineage) != (saved.jobs, saved.lineage)
 
-    def _due_event(self) -> Happening | None:
+    def _due_event(self) -> StoredEvent | None:
         """Return the oldest event that need not wait."""
         if self._progress is None:
             return None
@@ -170,7 +162,7 @@ class HookRunner(Runner):
         applied = max(tables.applied, progress.scanned)
         return _Scan(adopted, rules.with_found(progress, found, applied), found)
 
-    async def _deliver(self, progress: HookProgress, event: Happening) -> None:
+    async def _deliver(self, progress: HookProgress, event: StoredEvent) -> None:
         tries = self._tries[event.job]
         try:
             message = await self._messages.about(
@@ -205,7 +197,7 @@ class HookRunner(Runner):
             await self._save(progress, event, f"“{self.name}” got {event.event}{late}.")
 
     async def _record_failure(
-        self, progress: HookProgress, event: Happening, tries: _Tries, error: DeliveryFailed
+        self, progress: HookProgress, event: StoredEvent, tries: _Tries, error: DeliveryFailed
     ) -> None:
         now_s = clock.steady_s()
         tries.failures += 1
@@ -220,7 +212,7 @@ class HookRunner(Runner):
             await self._save(progress)
 
     async def _save(
-        self, progress: HookProgress, event: Happening | None = None, note: str = ""
+        self, progress: HookProgress, event: StoredEvent | None = None, note: str = ""
     ) -> HookProgress:
         """Store the progress, with a `note` for the journal. Raises `FarmError`."""
         progress = structs.replace(progress, serial=progress.serial + 1)
@@ -245,13 +237,11 @@ class ResultsPending(Exception):
 
 
 class Messages(Struct):
-    """Makes the messages of a hook."""
-
     name: str
     hook: Hook
     context: HookContext
 
-    async def about(self, event: Happening, *, repeated: bool, may_wait: bool) -> HookMessage:
+    async def about(self, event: StoredEvent, *, repeated: bool, may_wait: bool) -> HookMessage:
         """Return the message about an event. Raises `ResultsPending`, if it `may_wait`."""
         context, job_id = self.context, JobId(bytes.fromhex(event.job))
         job = await context.reads.job(job_id)
@@ -299,7 +289,7 @@ class Messages(Struct):
         return path if path and not path.startswith("{") else None
 
     async def _with_task(
-        self, message: HookMessage, event: Happening, output: str, *, may_wait: bool
+        self, message: HookMessage, event: StoredEvent, output: str, *, may_wait: bool
     ) -> HookMessage:
         attempt = await self.context.reads.ask(lambda db: queries.ended_attempt(db, event))
         task = format_task_id(TaskKey(JobId(bytes.fromhex(event.job)), event.task))

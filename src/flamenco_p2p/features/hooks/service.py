@@ -25,25 +25,19 @@ if TYPE_CHECKING:
 
 
 class HookContext(Struct, frozen=True, kw_only=True):
-    """What hooks and the provider need of their node.
-
-    `url`: its address on this machine; `public_url`: that of the farm for other machines.
-    `commands`: their running processes.
-    """
+    """What hooks and the provider need of their node."""
 
     node: NodeId
     data_dir: Path
     reads: FarmReads
     settings: Settings
     output_folders: Callable[[], OutputFolders]
-    url: Callable[[], str]
-    public_url: Callable[[], str]
-    commands: ProcessRegistry
+    url: Callable[[], str]  # the node's address on this machine
+    public_url: Callable[[], str]  # the farm's address for other machines
+    commands: ProcessRegistry  # their running processes
 
 
 class HookService(Duty):
-    """Starts and stops a runner for each hook."""
-
     def __init__(self, context: HookContext, bus: EventBus) -> None:
         super().__init__()
         self._context = context
@@ -61,7 +55,6 @@ class HookService(Duty):
             runner.wake()
 
     async def run(self) -> None:
-        """Run the hooks, until cancelled."""
         await self._context.commands.kill_orphans()
         async with asyncio.TaskGroup() as group:
             group.create_task(self._context.commands.save_changes())

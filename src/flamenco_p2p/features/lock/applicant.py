@@ -91,10 +91,8 @@ class Applicant:
         """Ask to join the locked farms that this node has met, until cancelled."""
         while True:
             self._found.clear()
-            at = next(
-                (at for at, node in self._locked_nodes.items() if self._wants(node, at)), None
-            )
-            if at is None:
+            wanted = (at for at, node in self._locked_nodes.items() if self._wants(node, at))
+            if (at := next(wanted, None)) is None:
                 self._set_note("")
                 await self._found.wait()
                 continue
@@ -249,16 +247,13 @@ class Applicant:
         )  # fmt: skip
 
     async def _send(self, at: Address, key: bytes, path: str, body: Application) -> _Answer:
-        options = self._lock.connector.options(
-            URL(url_of(at) + path), key, {"Content-Type": "application/json"}
-        )
-        content = bytearray()
+        headers = {"Content-Type": "application/json"}
+        options = self._lock.connector.options(URL(url_of(at) + path), key, headers)
+        data, content = msgspec.json.encode(body), bytearray()
         async with (
             asyncio.timeout(ANSWER_TIMEOUT_S),
             new_session() as session,
-            session.post(
-                **options, data=msgspec.json.encode(body), allow_redirects=False
-            ) as answer,
+            session.post(**options, data=data, allow_redirects=False) as answer,
         ):
             while len(content) < MAX_ANSWER_BYTES and (chunk := await answer.content.readany()):
                 content += chunk

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Final, TypeVar
 
 import click
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.cli import output
+from flamenco_p2p.cli import farm_requests, output
 from flamenco_p2p.cli.farm_requests import call, call_farm, call_for_result
 from flamenco_p2p.cli.options import farm_options, yes_option
 from flamenco_p2p.cli.output import confirm, print_line, print_note, short_id
@@ -19,19 +19,19 @@ from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.text import normalize_name
-from flamenco_p2p.features.lock import wire
+from flamenco_p2p.features.lock import rules, wire
 from flamenco_p2p.features.lock.records import LinkRole
 
 _JOIN_WAIT_S: Final = 60.0
 _POLL_S: Final = 0.25
 _PLAIN_LINK: Final = "Whoever has it, or records the traffic of this network, can use it."
 
-_Machine = wire.ShownMachine | wire.ShownWorker | wire.JoinRequest
-Named = TypeVar("Named", bound=_Machine | wire.ShownLink)
+_Entry = wire.ShownMachine | wire.ShownWorker | wire.JoinRequest | wire.ShownLink
+Named = TypeVar("Named", bound=_Entry)
 
 
 @click.command()
-@yes_option
+@farm_requests.yes_option
 @node_options
 def lock(*, yes: bool) -> None:
     """Lock the farm: only its machines and people with an access link can use it.
@@ -55,7 +55,7 @@ def lock(*, yes: bool) -> None:
 
 
 @click.command()
-@yes_option
+@farm_requests.yes_option
 @node_options
 def unlock(*, yes: bool) -> None:
     """Unlock the farm: everybody on its network can use it again."""
@@ -87,7 +87,7 @@ def access() -> None:
 @click.command()
 @click.argument("machine", metavar="[MACHINE]", required=False)
 @click.option("--decline", is_flag=True, help="Decline its request instead.")
-@yes_option
+@farm_requests.yes_option
 @node_options
 def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
     """Approve MACHINE's request to join the locked farm.
@@ -98,13 +98,12 @@ def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
     while state.more_requests and not _matches(machine, state.requests):
         time.sleep(_POLL_S)
         state = _locked_access()
-    requests = state.requests
-    if not requests:
+    if not state.requests:
         raise Refused(
             "No machine asks to join.",
             remedy="Start flamenco-p2p there, or get a code for it: `flamenco-p2p invite`.",
         )
-    one = _find(machine, requests, "machine that asks to join", _label)
+    one = _find(machine, state.requests, "machine that asks to join")
     if decline:
         call_farm(FarmClient.decline, one.id)
         print_line(f"“{one.name}” stays out.")
@@ -194,7 +193,7 @@ def _has_joined() -> bool:
 
 @click.command()
 @click.argument("machine", metavar="MACHINE")
-@yes_option
+@farm_requests.yes_option
 @node_options
 def remove(*, machine: str, yes: bool) -> None:
     """Remove MACHINE from the locked farm, at once and permanently.
@@ -202,8 +201,8 @@ def remove(*, machine: str, yes: bool) -> None:
     MACHINE is its name or fingerprint, or one of Flamenco's workers. Its frames are requeued.
     """
     state = _locked_access()
-    admitted: list[_Machine] = [*state.machines, *state.workers]
-    one = _find(machine, admitted, "admitted machine", _label)
+    admitted: list[_Entry] = [*state.machines, *state.workers]
+    one = _find(machine, admitted, "admitted machine")
     confirm(f"Remove {_label(one)} for good?", yes=yes)
     if not isinstance(one, wire.ShownMachine):
         call_farm(FarmClient.delete_worker, one.id)
@@ -255,13 +254,13 @@ def add(*, name: str, role: LinkRole) -> None:
 @node_options
 def revoke(*, name: str) -> None:
     """Revoke the access link with this NAME or id, at once."""
-    link = _find(name, _locked_access().links, "link", lambda one: f"“{one.name}”")
+    link = _find(name, _locked_access().links, "link")
     call_farm(FarmClient.revoke_link, link.id)
     print_line(f"The link “{link.name}” is revoked.")
 
 
 def _access() -> wire.FarmAccess:
-    """Return who is let in. Raises `Refused` unless the caller may change that."""
+    """Raises `Refused` unless the caller may change who has access."""
     state = call(routes.FETCH_ACCESS)
     if state.role != "everything":
         raise Refused(
@@ -274,23 +273,18 @@ def _access() -> wire.FarmAccess:
 def _locked_access() -> wire.FarmAccess:
     state = _access()
     if not state.locked:
-        raise Refused(
-            "This farm is not locked, so everybody on its network is let in.",
-            remedy="To lock it, run `flamenco-p2p lock`.",
-        )
+        raise Refused(rules.NOT_LOCKED, remedy=rules.HOW_TO_LOCK)
     return state
 
 
-def _find(
-    text: str | None, candidates: Sequence[Named], noun: str, label: Callable[[Named], str]
-) -> Named:
+def _find(text: str | None, candidates: Sequence[Named], noun: str) -> Named:
     """Return the one with this name, fingerprint or beginning of an id. Raises `Refused`."""
     matches = _matches(text, candidates)
     if len(matches) == 1:
         return matches[0]
     if not matches:
         raise Refused(f"There is no {noun} “{text}”.", remedy="See `flamenco-p2p access`.")
-    listed = ", ".join(f"{short_id(one.id)}: {label(one)}" for one in matches)
+    listed = ", ".join(f"{short_id(one.id)}: {_label(one)}" for one in matches)
     raise Refused(f"There are several: {listed}.", remedy="Give the id of one.")
 
 
@@ -302,14 +296,16 @@ def _matches(text: str | None, candidates: Sequence[Named]) -> list[Named]:
     return named or [one for one in candidates if len(text) > 3 and one.id.startswith(text)]
 
 
-def _label(one: _Machine) -> str:
+def _label(one: _Entry) -> str:
+    if isinstance(one, wire.ShownLink):
+        return f"“{one.name}”"
     where = _state_of(one) if isinstance(one, wire.ShownMachine) else one.address
     is_worker = not isinstance(one, wire.ShownMachine) and not _fingerprint(one)
     details = ("Flamenco's worker" if is_worker else _fingerprint(one), where)
     return f"“{one.name}” ({', '.join(filter(None, details))})"
 
 
-def _fingerprint(one: _Machine | wire.ShownLink) -> str:
+def _fingerprint(one: _Entry) -> str:
     return one.fingerprint if isinstance(one, wire.ShownMachine | wire.JoinRequest) else ""
 
 

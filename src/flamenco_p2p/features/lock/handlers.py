@@ -12,19 +12,9 @@ from typing import Final
 from aiohttp import web
 from msgspec import structs
 
+from flamenco_p2p.api import request_context as api
 from flamenco_p2p.api.access import READ_ONLY_VISITORS, is_from_this_machine
-from flamenco_p2p.api.request_context import (
-    FARM,
-    Farm,
-    caller_of,
-    client_disconnected,
-    context_of,
-    empty_response,
-    entry_node_of,
-    json_response,
-    read_id,
-    read_record,
-)
+from flamenco_p2p.api.request_context import FARM, Farm, caller_of, context_of
 from flamenco_p2p.config import parse_host
 from flamenco_p2p.farm import errors
 from flamenco_p2p.farm.decisions import is_removed
@@ -153,12 +143,11 @@ async def lock_farm(request: web.Request, farm: Farm, body: wire.Locking) -> wir
     address, caller = context.client_address, caller_of(request)
     if context.forwarded and not caller.checked:
         caller = wire.parse_caller(request.headers.get(wire.CALLER_HEADER, ""), via=b"")
-    stays_in = caller.role >= Role.EVERYTHING
     await farm.manager.access.lock(farm.lock.own_key, body.machines, farm.cluster.view().farm)
-    link = (
-        None if stays_in else await _new_link(request, farm, f"Locked from {address}", "everything")
-    )
-    return wire.LockedFarm(link=link)
+    if caller.role >= Role.EVERYTHING:
+        return wire.LockedFarm(link=None)
+    wanted = wire.LinkWanted(name=f"Locked from {address}", role="everything")
+    return wire.LockedFarm(link=await add_link(request, farm, wanted))
 
 
 async def unlock_farm(request: web.Request, farm: Farm) -> None:
@@ -176,7 +165,7 @@ async def remove_machine(request: web.Request, farm: Farm) -> None:
     if (machine := access.machines.get(key)) is None:
         return
     node = NodeId(parse_id(machine.node) or b"")
-    if node == entry_node_of(request):
+    if node == api.entry_node_of(request):
         raise Conflict(
             f"“{machine.name}” cannot remove itself.",
             remedy="Do it on another machine, or run `flamenco-p2p leave` on this one.",
@@ -195,17 +184,13 @@ async def remove_machine(request: web.Request, farm: Farm) -> None:
 
 
 async def add_link(request: web.Request, farm: Farm, body: wire.LinkWanted) -> wire.NewLink:
-    return await _new_link(request, farm, body.name, body.role)
-
-
-async def _new_link(request: web.Request, farm: Farm, name: str, role: LinkRole) -> wire.NewLink:
-    link, key = await farm.manager.access.add_link(name, role)
+    link, key = await farm.manager.access.add_link(body.name, body.role)
     return wire.NewLink(id=link, key=key, url=f"{entry_url(request)}{LINK_PREFIX}{key}")
 
 
 def entry_url(request: web.Request) -> str:
     """Return the address for other machines of the node that first got a request."""
-    farm, entry = request.app[FARM], entry_node_of(request)
+    farm, entry = request.app[FARM], api.entry_node_of(request)
     others = (node for node in farm.cluster.view().nodes if node.id != farm.node_id and node.url)
     url = next((node.url for node in others if node.id == entry and not node.relayed), "")
     return (url or url_for_others(farm.config.host, farm.url())).rstrip("/")
@@ -222,11 +207,11 @@ async def record_link_use(request: web.Request, farm: Farm) -> None:
 async def ask_to_join(request: web.Request, farm: Farm) -> web.Response:
     key, machine, _ = await _read_application(request)
     if key in farm.lock.access.machines:
-        return json_response(await _invitation(farm, key))
+        return api.json_response(await _invitation(farm, key))
     address = context_of(request).client_address
     applicant = Applicant(name=machine.name, address=address, machine=machine)
     farm.manager.waiting_room.register(key.hex(), applicant)
-    return empty_response(202)
+    return api.empty_response(202)
 
 
 async def join_with_code(request: web.Request, farm: Farm) -> wire.Invitation:
@@ -261,7 +246,7 @@ async def _read_application(
         )
     if not key:
         raise errors.Locked("This farm is locked, and only nodes may ask to join it.")
-    application = await read_record(request, wire.Application, "application")
+    application = await api.read_record(request, wire.Application, "application")
     if key in access.removed:
         raise Gone("This machine has left the farm or was removed, so it needs a new key.")
     if not set(application.locks) <= access.locks | access.ended:
@@ -269,7 +254,7 @@ async def _read_application(
             "This machine belongs to another locked farm.",
             remedy="Run `flamenco-p2p leave` here first, or unlock that farm.",
         )
-    node = format_id(read_id(application.node, "node", "the node's data folder"))
+    node = format_id(api.read_id(application.node, "node", "the node's data folder"))
     name = printable_name(application.name) or node[:8]
     machine = AdmittedMachine(node=node, name=name, temporary=application.temporary, applied=True)
     return key, machine, application
@@ -293,7 +278,7 @@ async def wait_until_admitted(request: web.Request, name: str) -> None:
     worker = Applicant(name=printable_name(name), address=context_of(request).client_address)
     try:
         while farm.lock.connector.locked and not room.register(applicant_id, worker).admitted:
-            if worker.admitted is False or client_disconnected(request):
+            if worker.admitted is False or api.client_disconnected(request):
                 raise NotAllowed("This farm is locked, and has not let this worker in.")
             if (manager := farm.cluster.manager()) is None or not manager.here:
                 raise errors.NotManager
@@ -316,9 +301,8 @@ async def decline_applicant(request: web.Request, farm: Farm) -> None:
 
 
 async def create_code(request: web.Request, farm: Farm, body: wire.CodeWanted) -> wire.NewCode:
-    manager = farm.manager
-    await manager.access.locked_access()
-    code = manager.waiting_room.new_code(outside=body.outside)
+    await farm.manager.access.locked_access()
+    code = farm.manager.waiting_room.new_code(outside=body.outside)
     address = entry_url(request).removeprefix("http://")
     nearby = is_found_nearby(farm)
     return wire.NewCode(code=code, valid_s=CODE_VALID_S, address=address, nearby=nearby)
@@ -330,10 +314,9 @@ async def join_farm(request: web.Request, farm: Farm) -> wire.JoinedFarm:
             "A code is entered on the machine that joins.",
             remedy="Run `flamenco-p2p join CODE` there.",
         )
-    joining = await read_record(request, wire.Joining, "request")
+    joining = await api.read_record(request, wire.Joining, "request")
     try:
         named = Address(*parse_host(joining.address)) if joining.address else None
     except ValueError as error:
         raise errors.Refused(f"The address is invalid: {error}.") from None
-    name = await farm.applicant.join(joining.code, named)
-    return wire.JoinedFarm(name=name)
+    return wire.JoinedFarm(name=await farm.applicant.join(joining.code, named))

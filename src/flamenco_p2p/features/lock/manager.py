@@ -1,4 +1,4 @@
-"""The manager's part of the lock: locking, admitting, removing, and who waits to be admitted."""
+"""The manager's part of the lock: locking, admitting, removing, and the pending applicants."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ from flamenco_p2p.farm.levels import LOCKING
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.features.lock import rules
 from flamenco_p2p.features.lock.records import Access, AdmittedMachine, Link, LinkRole
-from flamenco_p2p.features.lock.rules import CODE_BYTES, CODE_VALID_S, CodeProofs, format_code
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.jobs.control import OlderMembers
+from flamenco_p2p.store.reads.farm import FarmReads
 
 MAX_LINKS: Final = 1000
 _LINK_KEY_BYTES: Final = 16
@@ -35,7 +35,7 @@ MAX_WAITING_PER_ADDRESS: Final = 16
 MAX_CODES: Final = 10
 MAX_WRONG_CODES: Final = 20
 
-ProofsOf = Callable[[str], CodeProofs]
+ProofsOf = Callable[[str], rules.CodeProofs]
 """Returns the proofs of a code for the connection on which it came. Blocks."""
 
 ABSENT_ROUNDS: Final = 60
@@ -43,7 +43,7 @@ ABSENT_ROUNDS: Final = 60
 
 
 class AccessChanges(ManagerPart):
-    """Carries out what people request. Repeating a request changes nothing more."""
+    """Changes who has access. All requests are idempotent."""
 
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
@@ -54,13 +54,9 @@ class AccessChanges(ManagerPart):
         return rules.parse_access(await self._reads.settings())
 
     async def locked_access(self) -> Access:
-        """Return who is let in. Raises `Conflict` in an open farm."""
         access = await self.access()
         if not access.locks:
-            raise Conflict(
-                "This farm is not locked, so everybody on its network is let in.",
-                remedy="To lock it, run `flamenco-p2p lock`.",
-            )
+            raise Conflict(rules.NOT_LOCKED, remedy=rules.HOW_TO_LOCK)
         return access
 
     async def members(self) -> dict[bytes, AdmittedMachine]:
@@ -86,11 +82,8 @@ class AccessChanges(ManagerPart):
         async with self._locking:
             if (await self.access()).locks:
                 return
-            until_s = clock.steady_s() + _LEVEL_WAIT_S
-            while await self._reads.level() < LOCKING:
-                if clock.steady_s() > until_s:
-                    raise OlderMembers("Update them first, or `flamenco-p2p forget` them.")
-                await asyncio.sleep(_LEVEL_POLL_S)
+            remedy = "Update them first, or `flamenco-p2p forget` them."
+            await require_level(self._reads, LOCKING, remedy)
             machines = await self.members()
             for key, machine in machines.items():
                 if seen is not None and key != own_key and key.hex() not in seen:
@@ -113,7 +106,6 @@ class AccessChanges(ManagerPart):
         await self._change(rules.admitting(access.locks, key, machine), deed, machine.name)
 
     async def remove(self, key: bytes) -> None:
-        """Keep a machine out for good."""
         access = await self.access()
         if (machine := access.machines.get(key)) is not None:
             await self._change(rules.removing(access.locks, key), "locked-out", machine.name)
@@ -137,7 +129,6 @@ class AccessChanges(ManagerPart):
         return rules.link_id(link.digest), key
 
     async def revoke_link(self, link: str) -> None:
-        """End a link for good. Raises `Unknown`."""
         access = await self.locked_access()
         if link not in access.links:
             raise Unknown("There is no such link.", remedy="List them with `flamenco-p2p links`.")
@@ -174,8 +165,15 @@ class AccessChanges(ManagerPart):
         await self._proposer.propose(ChangeAccess(rows=values, deed=deed, name=name, detail=detail))
 
 
+async def require_level(reads: FarmReads, level: int, remedy: str = "Update them first.") -> None:
+    until_s = clock.steady_s() + _LEVEL_WAIT_S
+    while await reads.level() < level:
+        if clock.steady_s() > until_s:
+            raise OlderMembers(remedy)
+        await asyncio.sleep(_LEVEL_POLL_S)
+
+
 def printable_name(name: str) -> str:
-    """Return a name that somebody has sent, fit to be shown."""
     return normalize_name("".join(filter(str.isprintable, name)))[:80].strip()
 
 
@@ -190,22 +188,14 @@ class Applicant(Struct, kw_only=True):
 
 
 class Code(Struct, kw_only=True):
-    """`outside`: it is for a distant machine. `wrong`: guesses since it was made.
-
-    `used_by`: the key that it has let in, which may send it again if the answer was lost.
-    """
-
     until_s: float
-    outside: bool
-    wrong: int = 0
-    used_by: bytes | None = None
+    outside: bool  # it is for a remote machine
+    wrong: int = 0  # guesses since it was made
+    used_by: bytes | None = None  # this key may send it again, if the answer was lost
 
 
 class WaitingRoom:
-    """Who waits to be admitted, and the valid codes.
-
-    They are only in the manager's memory: applicants ask again, and a new code is one click.
-    """
+    """Applicants and codes. Only in memory: applicants ask again, and a new code is one click."""
 
     def __init__(self) -> None:
         self._applicants: dict[str, Applicant] = {}
@@ -223,7 +213,6 @@ class WaitingRoom:
         return clock.steady_s() >= self._complete_s
 
     def waiting(self) -> dict[str, Applicant]:
-        """Return those about whom nobody has decided."""
         return {name: one for name, one in self._present().items() if one.admitted is None}
 
     def _present(self) -> dict[str, Applicant]:
@@ -234,7 +223,7 @@ class WaitingRoom:
         return self._applicants
 
     def register(self, applicant_id: str, applicant: Applicant) -> Applicant:
-        """Record that somebody waits, or still does; return their record. Raises `NotAllowed`."""
+        """Add or refresh an applicant; return the stored record. Raises `NotAllowed`."""
         present = self._present()
         if applicant_id not in present:
             neighbours = sum(one.address == applicant.address for one in present.values())
@@ -245,7 +234,7 @@ class WaitingRoom:
         return known
 
     async def find(self, applicant_id: str) -> Applicant:
-        """Return somebody who has asked, also at the former manager. Raises `Unknown`."""
+        """Return an applicant; wait for one that has asked the former manager. Raises `Unknown`."""
         while applicant_id not in self._present() and not self.is_complete:  # noqa: ASYNC110 -- or a time
             await asyncio.sleep(0.1)
         if (applicant := self._present().get(applicant_id)) is None:
@@ -253,18 +242,16 @@ class WaitingRoom:
         return applicant
 
     def leave(self, applicant_id: str) -> None:
-        """Forget somebody who is in, or has given up."""
         self._applicants.pop(applicant_id, None)
 
     def clear(self) -> None:
-        """Forget everything, because the lock has ended."""
         self._applicants.clear()
         self._codes.clear()
 
     def new_code(self, *, outside: bool) -> str:
         """Return a new code; the oldest one ends if there are too many."""
-        code = format_code(secrets.token_bytes(CODE_BYTES))
-        self._codes[code] = Code(until_s=clock.steady_s() + CODE_VALID_S, outside=outside)
+        code = rules.format_code(secrets.token_bytes(rules.CODE_BYTES))
+        self._codes[code] = Code(until_s=clock.steady_s() + rules.CODE_VALID_S, outside=outside)
         used_first = sorted(self._codes.items(), key=lambda one: one[1].used_by is None)
         self._codes = dict(used_first[-MAX_CODES:])
         return code

@@ -17,16 +17,10 @@ from aiohttp.typedefs import Handler
 from msgspec import structs
 
 from flamenco_p2p import clock, routes
+from flamenco_p2p.api import request_context
 from flamenco_p2p.api.access import has_valid_token, is_from_this_machine, is_own_user, is_proxied
 from flamenco_p2p.api.middleware import error_response
-from flamenco_p2p.api.request_context import (
-    CALLER,
-    FORWARDED,
-    WORKER_ROUTES,
-    Farm,
-    role_of,
-    worker_credentials,
-)
+from flamenco_p2p.api.request_context import CALLER, FORWARDED, Farm, role_of
 from flamenco_p2p.api.server import LINK_KEY
 from flamenco_p2p.api.streaming import disconnect
 from flamenco_p2p.client.connection import Connection
@@ -61,7 +55,6 @@ class Gate:
 
     @web.middleware
     async def middleware(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Answer a request only if its caller may send it."""
         if LINK_KEY in request and _opens_page(request):
             return self._open_link(request)
         caller = request[CALLER] = await self._identify(request)
@@ -136,7 +129,7 @@ class Gate:
         if caller.role >= Role.MACHINE:
             return True
         try:
-            login, _ = worker_credentials(request)
+            login, _ = request_context.worker_credentials(request)
         except NotAllowed:
             return False
         worker = self._farm.manager.live_state.workers.get(WorkerId(parse_id(login) or b""))
@@ -153,16 +146,12 @@ class Gate:
             elif caller.checked:
                 stays = is_still_valid(caller, self._lock.access, admitted)
             else:  # `Transport` replaces its plaintext connections itself, without a gap
-                stays = (
-                    route.name == "peer"
-                    or _is_for_workers(request)
-                    or caller.role >= role_of(route)
-                )
+                is_exempt = route.name == "peer" or _is_for_workers(request)
+                stays = is_exempt or caller.role >= role_of(route)
             if not stays:
                 disconnect(request)
 
     async def reporting_context(self, _: web.Application) -> AsyncIterator[None]:
-        """Tell the manager which links are used, while the application runs."""
         async with background(self._report_used_links()):
             yield
 
@@ -179,7 +168,7 @@ class Gate:
 
 
 def _is_for_workers(request: web.Request) -> bool:
-    return request.match_info.route.name in WORKER_ROUTES
+    return request.match_info.route.name in request_context.WORKER_ROUTES
 
 
 def _opens_page(request: web.Request) -> bool:

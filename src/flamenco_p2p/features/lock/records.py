@@ -30,16 +30,11 @@ class Role(IntEnum):
 
 
 class AdmittedMachine(Struct, frozen=True, kw_only=True):
-    """A machine of a locked farm. `node`: its id. `outside`: it is on a distant network.
-
-    `temporary`: its row is deleted when it has left. `applied`: it came after the farm was locked.
-    """
-
-    node: str
+    node: str  # its id
     name: str
-    outside: bool = False
-    temporary: bool = False
-    applied: bool = False
+    outside: bool = False  # it is on a remote network
+    temporary: bool = False  # its row is deleted when it has left
+    applied: bool = False  # it came after the farm was locked
 
 
 class Admission(Struct, frozen=True, kw_only=True):
@@ -52,16 +47,13 @@ class Admission(Struct, frozen=True, kw_only=True):
 
 
 class Link(Struct, frozen=True, kw_only=True):
-    """A link for a browser or a program. `digest`: the SHA-256 of its key, in hexadecimal.
-
-    `verifier`: the public key with which it can let machines in.
-    """
+    """An access link for a browser or a program."""
 
     name: str
     role: LinkRole
-    digest: str
+    digest: str  # the SHA-256 of its key, in hexadecimal
     created_ms: int
-    verifier: str = ""
+    verifier: str = ""  # the public key with which it can admit machines
 
 
 class Access(Struct, frozen=True, kw_only=True):
@@ -99,17 +91,11 @@ class Access(Struct, frozen=True, kw_only=True):
 
 
 class Caller(Struct, frozen=True, kw_only=True):
-    """Who sends a request.
-
-    `link`: the id of their link. `key`: the key that they have proved, admitted or not. `via`: the
-    key of the admitted node that has sent or forwarded the request. `checked`: the farm was locked.
-    """
-
     role: Role = Role.OPEN
-    link: str = ""
-    key: bytes = b""
-    via: bytes = b""
-    checked: bool = False
+    link: str = ""  # the id of their access link
+    key: bytes = b""  # the key that they have proved, admitted or not
+    via: bytes = b""  # the key of the admitted node that has sent or forwarded the request
+    checked: bool = False  # the farm was locked
 
 
 def link_in(url: str) -> str:

@@ -20,20 +20,15 @@ from msgspec import Struct
 from flamenco_p2p.farm.errors import Locked, NotAllowed, Refused
 from flamenco_p2p.farm.ids import NodeId, parse_id
 from flamenco_p2p.features.lock import records
-from flamenco_p2p.features.lock.records import (
-    Access,
-    Admission,
-    AdmittedMachine,
-    Caller,
-    Link,
-    Role,
-)
+from flamenco_p2p.features.lock.records import Access, Admission, AdmittedMachine, Caller, Role
 from flamenco_p2p.rules.cluster.row_merge import Row
 
 Rows = dict[str, str]
 
 _LINK_ID_DIGITS: Final = 16
 
+NOT_LOCKED: Final = "This farm is not locked, so everybody on its network is let in."
+HOW_TO_LOCK: Final = "To lock it, run `flamenco-p2p lock`."
 _NEEDS: Final = {
     Role.SUBMIT: "Ask for a link with the role “submit”.",
     Role.EVERYTHING: "Use a machine of the farm, or ask for a link with the role “everything”.",
@@ -48,18 +43,13 @@ _CODE_LENGTH: Final = 8
 
 
 class KnownLock(Struct, frozen=True, kw_only=True):
-    """What a node must know of a locked farm while its own tables do not say it.
-
-    `keys`: of the permanent machines, since the tables may forget others before this node has seen
-    them. `farms`: the farm's ids. `outside`: this machine is. `invited`: it has applied, so
-    tables without its admission are of another history.
-    """
+    """What a node must know of a locked farm while its own tables do not say it."""
 
     locks: frozenset[str]
-    keys: frozenset[bytes]
-    farms: frozenset[bytes]
-    outside: bool = False
-    invited: bool = False
+    keys: frozenset[bytes]  # only permanent ones: tables may drop others before this node sees them
+    farms: frozenset[bytes]  # the farm's ids
+    outside: bool = False  # this machine is
+    invited: bool = False  # it has applied, so tables without its admission are of another history
 
 
 def parse_access(stored: Mapping[str, str | None]) -> Access:
@@ -75,7 +65,7 @@ def parse_access(stored: Mapping[str, str | None]) -> Access:
     locks = frozenset(lock for lock, kind, _, _ in rows if kind == "locked") - ended
     admitted: list[Admission] = []
     names: dict[str, tuple[int, str]] = {}
-    links: dict[str, Link] = {}
+    links: dict[str, records.Link] = {}
     used_ms: dict[str, int] = {}
     removed, revoked = set(), set()
     for lock, kind, name, text in rows:
@@ -92,7 +82,7 @@ def parse_access(stored: Mapping[str, str | None]) -> Access:
                 case "removed", True:
                     removed.add(bytes.fromhex(name))
                 case "link", True:
-                    links[name] = msgspec.json.decode(text, type=Link)
+                    links[name] = msgspec.json.decode(text, type=records.Link)
                 case "revoked", True:
                     revoked.add(name)
                 case "used", True:
@@ -144,7 +134,7 @@ def removing(locks: Iterable[str], key: bytes) -> Rows:
     return _rows(locks, f"removed.{key.hex()}", True)
 
 
-def adding_link(locks: Iterable[str], link: Link) -> Rows:
+def adding_link(locks: Iterable[str], link: records.Link) -> Rows:
     return _rows(locks, f"link.{link_id(link.digest)}", link)
 
 
@@ -153,7 +143,6 @@ def revoking(locks: Iterable[str], link: str) -> Rows:
 
 
 def using(locks: Iterable[str], link: str, now_ms: int) -> Rows:
-    """Return the rows that say when a link was last used."""
     return _rows(locks, f"used.{link}", now_ms)
 
 
@@ -225,7 +214,6 @@ def introduced_keys(access: Access, managers: Mapping[bytes, bytes]) -> frozense
 
 
 def refusal(caller: Caller, needed: Role) -> NotAllowed | None:
-    """Return why a caller may not use a route; None if they may."""
     if caller.role >= needed:
         return None
     if needed is Role.NODE:
@@ -244,10 +232,8 @@ def refusal(caller: Caller, needed: Role) -> NotAllowed | None:
 
 
 def is_still_valid(caller: Caller, access: Access, admitted: frozenset[bytes]) -> bool:
-    """Return whether the link and the node of a running request are still let in."""
-    return (not caller.link or caller.link in access.links) and (
-        not caller.via or caller.via in admitted
-    )
+    is_link_valid = not caller.link or caller.link in access.links
+    return is_link_valid and (not caller.via or caller.via in admitted)
 
 
 class CodeProofs(NamedTuple):

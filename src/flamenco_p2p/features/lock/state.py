@@ -137,10 +137,9 @@ class LockState:
 
     def set_managers(self, managers: dict[bytes, bytes]) -> None:
         """Follow what connected nodes say; see `introduced_keys`."""
-        before, self._managers = self._managers, managers
-        if rules.introduced_keys(self.access, managers) != rules.introduced_keys(
-            self.access, before
-        ):
+        before = rules.introduced_keys(self.access, self._managers)
+        self._managers = managers
+        if rules.introduced_keys(self.access, managers) != before:
             self._update()
 
     def withdraw(self) -> None:

@@ -171,7 +171,6 @@ class JoinedFarm(Struct, frozen=True, kw_only=True):
 
 
 def format_caller(caller: Caller) -> str:
-    """Return the value of `CALLER_HEADER`."""
     return f"{caller.role.name},{caller.link},{caller.key.hex()}"
 
 

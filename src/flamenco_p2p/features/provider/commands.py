@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from datetime import datetime
+from typing import Unpack
 
 import click
 import msgspec
@@ -17,7 +18,7 @@ from flamenco_p2p.cli.target import local_node_token, node_options, target_node
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.data_folder import read_node_id
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.features.hooks.commands import header_option, hook_for, timeout_option
+from flamenco_p2p.features.hooks import commands as hooks
 from flamenco_p2p.features.hooks.executables import HookCommand, load_command
 from flamenco_p2p.features.hooks.records import PROVIDER
 from flamenco_p2p.features.provider.rules import DEFAULT_HOURS, rough_duration
@@ -97,18 +98,10 @@ def _own_command(status: ProviderStatus) -> HookCommand | None:
 @click.option(
     "--on", "machine", metavar="MACHINE", help="Call ADDRESS from this machine. Default: this one."
 )
-@header_option
-@timeout_option
+@hooks.header_option
+@hooks.timeout_option
 @farm_options
-def set_(
-    *,
-    receiver: tuple[str, ...],
-    most: int | None,
-    hours: int | None,
-    machine: str | None,
-    headers: tuple[str, ...],
-    timeout: str | None,
-) -> None:
+def set_(*, most: int | None, hours: int | None, **options: Unpack[hooks.ReceiverOptions]) -> None:
     """Ask ADDRESS for machines, or run COMMAND here to start them.
 
     ADDRESS gets a POST with JSON. COMMAND gets the JSON as its input, and the number of machines in
@@ -119,14 +112,14 @@ def set_(
             "The manager's version cannot limit the hours.",
             remedy="`flamenco-p2p versions` shows which machines to update.",
         )
-    hook = hook_for(PROVIDER, receiver, machine=machine, headers=headers, timeout=timeout)
+    hook = hooks.hook_for(PROVIDER, options)
     node = hook.node or call_farm(FarmClient.needed_files, []).node
     if limits := given({"provider.max_machines": most, PROVIDER_HOURS: hours}):
         call_farm(FarmClient.change_settings, limits)  # first, so that no request exceeds them
     call_farm(FarmClient.set_provider, msgspec.to_builtins(hook) | {"node": node})
     _show()
     for option, value in (("--max", most), ("--hours-per-day", hours)):
-        if value is None and any(word.partition("=")[0] == option for word in receiver):
+        if value is None and any(word.partition("=")[0] == option for word in options["receiver"]):
             print_note(
                 f"Note: {option} goes to your command, and leaves the limit as it is. To set the "
                 f"limit, write it before the two dashes: flamenco-p2p provider set {option} N -- "

@@ -11,6 +11,7 @@ import hashlib
 import logging
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from datetime import datetime, time, timedelta
 from functools import partial
 from typing import Final
@@ -25,15 +26,16 @@ from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.events import TaskChanged, WorkerChanged
 from flamenco_p2p.farm.ids import JobId, RequestId, WorkerId, format_id
 from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.features.hooks.manager import require_level
 from flamenco_p2p.features.hooks.records import HOOK_PREFIX, PROVIDER, Hook
 from flamenco_p2p.features.hooks.rules import check_hook
+from flamenco_p2p.features.lock.manager import require_level
 from flamenco_p2p.features.provider import rules, wire
 from flamenco_p2p.features.provider.rules import Demand, Ledger, rough_duration
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.manager.workers.availability import FileAvailability
@@ -62,15 +64,13 @@ _LINK_HINT: Final = "The farm is locked, so each machine needs a link in FLAMENC
 _KEY: Final = HOOK_PREFIX + PROVIDER
 
 
+@dataclass(eq=False)
 class ProviderRequests(ManagerPart):
-    """`is_provisional`: changes that only absent ones have may be missing."""
+    demand: QueueDemand
+    _is_provisional: Callable[[], bool]  # the tables may lack changes that only absent nodes have
 
-    def __init__(
-        self, context: ManagerContext, demand: QueueDemand, is_provisional: Callable[[], bool]
-    ) -> None:
-        super().__init__(context)
-        self.demand = demand
-        self._is_provisional = is_provisional
+    def __post_init__(self) -> None:
+        super().__post_init__()
         self._lock = asyncio.Lock()
         self._waiting_since_s: float | None = None
         self._unclaimed_since_s = clock.steady_s()
@@ -78,7 +78,6 @@ class ProviderRequests(ManagerPart):
         self._have_completed: set[WorkerId] = set()
 
     def provider(self) -> Hook | None:
-        """Return the command or address that is asked for machines."""
         try:
             return msgspec.json.decode(self._settings.stored(_KEY) or "null", type=Hook | None)
         except msgspec.DecodeError:
@@ -97,9 +96,8 @@ class ProviderRequests(ManagerPart):
             self._have_completed.discard(event.worker.id)
 
     async def save(self, hook: Hook, request: RequestId) -> None:
-        """Set the provider. Raises `Refused`."""
         hook, looked_ms = check_hook(hook), clock.now_ms() - _SETTING_MS
-        await require_level(self._reads)
+        await require_level(self._reads, FAIR_FAILURES)
         if (node := self._node_of(hook)) is None or node.temporary:
             raise Refused(
                 "A permanent machine of the farm has to call the provider.",
@@ -183,7 +181,7 @@ class ProviderRequests(ManagerPart):
         return rules.stop_of(ledger, until)
 
     def _is_spent(self, ledger: Ledger) -> bool:
-        return ledger.hours.reach(self._settings.now.provider_hours, clock.now_ms())
+        return ledger.hours.has_reached(self._settings.now.provider_hours, clock.now_ms())
 
     def _silence(self) -> str:
         seen_ms = [
@@ -193,8 +191,7 @@ class ProviderRequests(ManagerPart):
         ]
         if not seen_ms:
             return ""
-        until = _local(max(seen_ms) + TEMPORARY_SILENCE_MS)
-        return rules.silence_of(len(seen_ms), until)
+        return rules.silence_of(len(seen_ms), until=_local(max(seen_ms) + TEMPORARY_SILENCE_MS))
 
     async def claim(self, node: str) -> wire.MachineRequest | None:
         """Record a request and return it, if one is due and this node is to send it."""
@@ -215,15 +212,17 @@ class ProviderRequests(ManagerPart):
                 id=format_id(clock.fresh_request_id()), at_ms=clock.now_ms(),
                 machines=demand.machines, reason=demand.reason, duration_s=demand.duration_s,
             )  # fmt: skip
-            machines, duration = (
-                count_noun(demand.machines, "machine"),
-                rough_duration(demand.duration_s),
-            )
+            machines = count_noun(demand.machines, "machine")
+            duration = rough_duration(demand.duration_s)
             note = f"requested {machines} for about {duration}: {demand.reason}"
             await self._store(text, rules.with_request(ledger, request, present), note)
+        waiting = [
+            wire.WaitingJob(id=format_id(job.id), name=job.spec.name, tasks=job.tally.ready)
+            for job in jobs[:MAX_JOBS]
+        ]
         return wire.MachineRequest(
             id=request.id, machines=request.machines, reason=request.reason,
-            duration_s=request.duration_s, running=len(present), jobs=jobs[:MAX_JOBS],
+            duration_s=request.duration_s, running=len(present), jobs=waiting,
         )  # fmt: skip
 
     async def record_failure(self, id_: str, call: wire.FailedCall) -> None:
@@ -247,14 +246,11 @@ class ProviderRequests(ManagerPart):
             return "The limit of hours is reached."
         is_full = self._room() <= 0  # then the end of the cooling time brings no request
         cooling_ms = 0 if is_full else settings.provider_cooling_ms
-        if why := rules.reason_to_wait(
-            ledger, clock.now_ms(), cooling_ms, settings.provider_start_ms
-        ):
+        start_ms, most = settings.provider_start_ms, settings.provider_max_machines
+        if why := rules.reason_to_wait(ledger, clock.now_ms(), cooling_ms, start_ms):
             return why
         if is_full:
-            return (
-                f"The limit of {count_noun(settings.provider_max_machines, 'machine')} is reached."
-            )
+            return f"The limit of {count_noun(most, 'machine')} is reached."
         since_s = self._waiting_since_s
         if since_s is None or clock.steady_s() - since_s < PATIENCE_S:
             return "The farm's own machines come first, for some seconds."
@@ -293,10 +289,7 @@ class ProviderRequests(ManagerPart):
         is_set = self._settings.has_provider
         if not (is_set or ledger.hours.running or ledger.open):
             return ledger  # after `provider off`, only its last machines still count
-        leases = {
-            one.id: self._live_state.holds.leases_of(one.id)
-            for one in self.demand.temporary_workers()
-        }
+        leases = {one.id: self._holds.leases_of(one.id) for one in self.demand.temporary_workers()}
         present, busy = [*map(_short, leases)], [_short(one) for one in leases if leases[one]]
         midnight = datetime.combine(_local(now_ms).date() + timedelta(days=1), time()).timestamp()
         hours = rules.updated_hours(
@@ -329,10 +322,8 @@ class ProviderRequests(ManagerPart):
             text = await self._ledger_text()
             before = rules.parse_ledger(text)
             if (after := change(before)) != before:
-                if (
-                    after.is_stopped > before.is_stopped
-                    or after.hours.is_spent > before.hours.is_spent
-                ):
+                has_run_out = after.hours.is_spent and not before.hours.is_spent
+                if has_run_out or (after.is_stopped and not before.is_stopped):
                     note = f"{REQUESTS_STOPPED}: {without_quotes(self._stop(after))}"
                 elif after.failures > before.failures:
                     outcome = rules.outcome_of(after.requests[0])
@@ -364,15 +355,10 @@ def _short(worker: WorkerId) -> str:
     return worker[-6:].hex()
 
 
+@dataclass(eq=False)
 class QueueDemand(ManagerPart):
-    """Tells how many more machines the queue could use."""
-
-    def __init__(
-        self, context: ManagerContext, forecast: Forecast, file_availability: FileAvailability
-    ) -> None:
-        super().__init__(context)
-        self._forecast = forecast
-        self._file_availability = file_availability
+    _forecast: Forecast
+    _file_availability: FileAvailability
 
     def temporary_workers(self) -> list[Worker]:
         """Return the workers of temporary machines, also silent ones: they may still run."""
@@ -383,13 +369,9 @@ class QueueDemand(ManagerPart):
         return [one for one in self.temporary_workers() if self._live_state.presence(one).is_gone]
 
     def ended_workers(self) -> set[WorkerId]:
-        """Return the temporary workers that are gone and have no task."""
-        return {
-            one.id for one in self.gone_workers() if not self._live_state.holds.leases_of(one.id)
-        }
+        return {one.id for one in self.gone_workers() if not self._holds.leases_of(one.id)}
 
     def has_work(self) -> bool:
-        """Return whether any job waits or runs."""
         jobs = self._live_state.jobs.values()
         return not self._settings.now.is_paused and any(map(is_schedulable, jobs))
 
@@ -409,7 +391,7 @@ class QueueDemand(ManagerPart):
             and not self._file_availability.unavailable_reason(job)
         ]
 
-    async def now(self, room: int) -> tuple[Demand, list[wire.WaitingJob]]:
+    async def now(self, room: int) -> tuple[Demand, list[Job]]:
         """Return the demand for at most `room` machines, and the jobs that have it."""
         settings = self._settings.now
         if settings.is_paused:
@@ -439,9 +421,4 @@ class QueueDemand(ManagerPart):
             waiting, working=len(working), finish_within_s=settings.provider_finish_ms / 1000,
             room=room, limits=parse_amounts(settings.limits),
         )  # fmt: skip
-        return demand, [
-            wire.WaitingJob(
-                id=format_id(one.entry.id), name=jobs[one.entry.id].spec.name, tasks=ready
-            )
-            for one, ready, _ in waiting
-        ]
+        return demand, [jobs[one.job.entry.id] for one in waiting]

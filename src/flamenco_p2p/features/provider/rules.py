@@ -40,19 +40,15 @@ MIN_PATIENCE_S: Final = 60.0
 
 
 class Waiting(NamedTuple):
-    """A job of which `ready` tasks wait, and on which `machines` work."""
-
     job: Remaining
-    ready: int
-    machines: int
+    ready: int  # its waiting tasks
+    machines: int  # that work on it
 
 
 class Demand(NamedTuple):
-    """`machines` more would be busy for `duration_s`. `reason`: in sentences, also for none."""
-
-    machines: int
-    reason: str
-    duration_s: int = 0
+    machines: int  # in addition to the present ones
+    reason: str  # in sentences, also if none are needed
+    duration_s: int = 0  # for which they would be busy
 
 
 def demand_of(
@@ -110,16 +106,13 @@ def _work_s(job: Remaining) -> float:
 
 
 class Hours(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The machine time of the day that `ends_ms`: `used_ms` until `at_ms`, and `running` since.
-
-    `is_spent`: the limit is reached.
-    """
+    """The machine time of the day that `ends_ms`: `used_ms` until `at_ms`, and `running` since."""
 
     ends_ms: int = 0
     used_ms: int = 0
     at_ms: int = 0
     running: int = 0
-    is_spent: bool = False
+    is_spent: bool = False  # the limit is reached
 
     def today_ms(self, now_ms: int) -> int:
         until_ms = min(now_ms, self.at_ms + _MAX_GAP_MS)
@@ -127,16 +120,15 @@ class Hours(Struct, frozen=True, kw_only=True, omit_defaults=True):
             return self.running * max(0, until_ms - self.ends_ms)
         return self.used_ms + self.running * max(0, until_ms - self.at_ms)
 
-    def reach(self, limit: int, now_ms: int) -> bool:
-        """Return whether a limit of hours is reached; 0 is none."""
-        return 0 < limit * HOUR_MS <= self.today_ms(now_ms)
+    def has_reached(self, limit: int, now_ms: int) -> bool:
+        return 0 < limit * HOUR_MS <= self.today_ms(now_ms)  # 0 is no limit
 
 
 def updated_hours(
     hours: Hours, now_ms: int, *, running: int, midnight_ms: int, limit: int
 ) -> Hours:
     """Return the hours to store; the same ones while any manager can work out the rest."""
-    is_spent = hours.reach(limit, now_ms)
+    is_spent = hours.has_reached(limit, now_ms)
     is_due = (running or hours.at_ms > now_ms) and abs(now_ms - hours.at_ms) >= _STORE_EVERY_MS
     if (running, is_spent) == (hours.running, hours.is_spent) and not is_due:
         return hours
@@ -186,32 +178,25 @@ def updated_results(
 
 
 class Request(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """`has_worked`: one of the machines that have `joined` has. `trouble`: why the call failed."""
-
     id: str
     at_ms: int
     machines: int
     reason: str
     duration_s: int
     joined: int = 0
-    has_worked: bool = False
+    has_worked: bool = False  # one of the machines that have joined has
     is_open: bool = True
-    trouble: str = ""
+    trouble: str = ""  # why the call failed
 
 
 class Ledger(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The last requests, newest first. `failures`: how many in a row have brought no work.
+    """Version 0.2.0 ignores `hours` and `results`, and drops them when it writes."""
 
-    `refusals`: how many calls in a row have certainly started no machine.
-    `before` and `arrived`: the temporary workers from before the open request, and since then.
-    Version 0.2.0 ignores `hours` and `results`, and drops them when it writes.
-    """
-
-    requests: tuple[Request, ...] = ()
-    failures: int = 0
-    refusals: int = 0
-    before: tuple[str, ...] = ()
-    arrived: tuple[str, ...] = ()
+    requests: tuple[Request, ...] = ()  # the last ones, newest first
+    failures: int = 0  # how many in a row have brought no work
+    refusals: int = 0  # how many calls in a row have certainly started no machine
+    before: tuple[str, ...] = ()  # the temporary workers from before the open request
+    arrived: tuple[str, ...] = ()  # and those since then
     hours: Hours = Hours()
     results: Results = Results()
 
@@ -235,7 +220,6 @@ def parse_ledger(text: str) -> Ledger:
 
 
 def reason_to_wait(ledger: Ledger, now_ms: int, cooling_ms: int, start_ms: int) -> str:
-    """Return why no request may be made now, or ""."""
     if ledger.is_stopped:
         return "Requests are stopped."
     if (request := ledger.open) is not None:
@@ -294,7 +278,7 @@ def with_machines(
 
 
 def with_usage(ledger: Ledger, hours: Hours, results: Results) -> Ledger:
-    """Return the ledger with these. A machine that comes late and works makes up for a failure."""
+    """A machine that comes late and works makes up for a failure."""
     if results.finished - ledger.results.finished and not ledger.is_stopped:
         ledger = structs.replace(ledger, failures=0)
     return structs.replace(ledger, hours=hours, results=results)
@@ -322,7 +306,6 @@ def _closed(ledger: Ledger, request: Request, failures: int) -> Ledger:
 
 
 def outcome_of(request: Request) -> str:
-    """Return what has become of a request, in sentences."""
     joined = f"{request.joined} of {request.machines} joined"
     if request.is_open:
         return f"{request.trouble} {joined} so far.".strip()
@@ -334,10 +317,7 @@ def outcome_of(request: Request) -> str:
 
 
 def stop_of(ledger: Ledger, spent_until: datetime | None) -> str:
-    """Return why the farm requests no machines, and how to go on; or "".
-
-    `spent_until`: the end of the day, if its hours are used up.
-    """
+    """Return why requests are stopped, or "". `spent_until`: if the day's hours are used up."""
     if ledger.results.wasted >= MAX_WASTED:
         return (
             f"{ledger.results.wasted} times in a row, machines have ended without finishing a "
@@ -378,7 +358,6 @@ def trouble_of(ledger: Ledger, *, is_needed: bool) -> str:
 
 
 def silence_of(machines: int, until: datetime) -> str:
-    """Return what a person should know about temporary machines that are not connected."""
     state = "is not responding and counts" if machines == 1 else "are not responding and count"
     return (
         f"{count_noun(machines, 'temporary machine')} {state} towards the limit until "
@@ -418,15 +397,11 @@ def patience_s(leave_after_s: float) -> float:
 
 
 def is_warning(status: int, body: bytes) -> bool:
-    """Return whether a provider's answer announces the machine's end.
-
-    Until then, Amazon answers with 404, and Google with FALSE.
-    """
+    """Until a machine's end is announced, Amazon answers with 404, and Google with FALSE."""
     return status == 200 and body.strip().lower() not in (b"", b"false")
 
 
 def why_alone(view: ClusterView, join: Sequence[str]) -> str:
-    """Return why a temporary node is in no farm, in sentences."""
     if view.refusals:
         return view.refusals[0]
     if view.strangers:
@@ -448,6 +423,4 @@ def _duration(seconds: float) -> str:
 
 def rough_duration(seconds: float) -> str:
     """Return a duration in words; from a minute on, to the minute."""
-    return describe_duration(
-        round(seconds / 60) * 60_000 if seconds >= 60 else round(seconds) * 1000 or 1000
-    )
+    return _duration(round(seconds / 60) * 60 if seconds >= 60 else round(seconds) or 1)

@@ -42,14 +42,11 @@ _MAX_TROUBLE: Final = 1000
 
 @dataclass(eq=False)
 class ProviderCaller:
-    """Runs on every node. `problem`: what people should know about the provider, or "".
-
-    `urls`: those of the permanent machines that are on, for other machines.
-    """
+    """Runs on every node. `problem`: what people should know about the provider, or ""."""
 
     context: HookContext
     requests: ProviderRequests
-    urls: Callable[[], list[str]]
+    urls: Callable[[], list[str]]  # of the permanent machines that are on, for other machines
 
     def __post_init__(self) -> None:
         self._changed = asyncio.Event()
@@ -59,7 +56,6 @@ class ProviderCaller:
         self.context.settings.listen(self._changed.set)
 
     async def run(self) -> None:
-        """Send the requests that are due, until cancelled."""
         if id_ := await asyncio.to_thread(text_of, self._mark):
             self._unreported = id_, _INTERRUPTED
         while True:

@@ -81,7 +81,7 @@ class TemporaryNode:
         async with asyncio.TaskGroup() as group:
             if self.config.warning_url:
                 group.create_task(self._watch_provider())
-            if (error := await self._join(self.port)) is not None:
+            if (error := await self._join()) is not None:
                 self._leave(error)
             elif not self._is_ending:
                 self.has_worker = True
@@ -93,7 +93,7 @@ class TemporaryNode:
             log.info("this temporary node leaves: %s", reason)
             self.reason.set_result(reason)
 
-    async def _join(self, port: int) -> FarmError | None:
+    async def _join(self) -> FarmError | None:
         """Return why this node is of no use to a farm, if it is not."""
         manager = await self.cluster.wait_for_manager(patience_s(self._leave_after_s))
         if manager is None:
@@ -101,14 +101,14 @@ class TemporaryNode:
             return Refused("This temporary node could not join a farm.", remedy=why)
         try:
             async with FarmClient(manager.url) as farm:
-                check = partial(farm.call, routes.CHECK_REACHABILITY, query={"port": port})
+                check = partial(farm.call, routes.CHECK_REACHABILITY, query={"port": self.port})
                 if (reach := await check()).reached or (await check()).reached:
                     return None
         except FarmError as error:  # the manager may just change
             log.info("it is unknown whether the farm can reach this node: %s", error)
             return None
         return Refused(
-            f"The farm cannot connect to this machine at {reach.address}, port {port} "
+            f"The farm cannot connect to this machine at {reach.address}, port {self.port} "
             f"({reach.why}), so it could not fetch any frames.",
             remedy="Open this port to the farm's machines. A container needs the host's network, "
             "or the same port on the host.",
@@ -158,8 +158,7 @@ class TemporaryNode:
             async with asyncio.timeout(_SIGN_OFF_S):
                 while any(one.status is not WorkerStatus.OFFLINE for one in self._own_workers()):  # noqa: ASYNC110
                     await asyncio.sleep(_POLL_S)
-        left = await self._results_only_here()
-        if left:
+        if left := await self._results_only_here():
             log.warning("waiting until the farm has copied the results of %d tasks", left)
         progress_s = clock.steady_s()
         while left and clock.steady_s() - progress_s < _STALLED_S:

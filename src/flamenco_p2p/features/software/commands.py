@@ -57,7 +57,7 @@ def update(*, source: str | None, wait: bool, cancel: bool) -> None:
 
 
 async def _follow(farm: FarmClient, answer: AnyJson) -> AnyJson:
-    """Print each step of the update; return its end."""
+    """Print each step of the update; return the last report."""
     report = as_record(answer, FarmUpdate)
     print_note(f"{report.headline} Ctrl+C ends only this display.")
     said: dict[str, str] = {}

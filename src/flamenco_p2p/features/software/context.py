@@ -24,8 +24,6 @@ if TYPE_CHECKING:
 
 
 class SoftwareContext(Struct, frozen=True, kw_only=True):
-    """The parts of a node. `worker`: None if this machine does not render."""
-
     node: NodeId
     config: Config
     data_dir: Path
@@ -34,7 +32,7 @@ class SoftwareContext(Struct, frozen=True, kw_only=True):
     settings: Settings
     blobs: BlobStore
     transfers: TransferService
-    worker: Callable[[], WorkerService | None]
+    worker: Callable[[], WorkerService | None]  # None: this machine does not render
     is_submitting: Callable[[], bool]
 
     def neighbours(self) -> list[NodeView]:
@@ -42,7 +40,6 @@ class SoftwareContext(Struct, frozen=True, kw_only=True):
         return [one for one in self.cluster.other_nodes() if one.online and one.url]
 
     def own_workers(self) -> list[Worker]:
-        """Return this machine's worker as the farm knows it, if it does."""
         return [one for one in self.live_state.workers.values() if one.node == self.node]
 
     def named_blender(self) -> str:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec import structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.client.peer_software import ask_for_listing, ask_for_programs
+from flamenco_p2p.client.peer_software import ask_for_programs
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict, FarmError
 from flamenco_p2p.farm.events import JobChanged, SettingsChanged, WorkerChanged
@@ -52,8 +52,6 @@ class DoesNotRun(Conflict):
 
 
 class Copies:
-    """Call `run`, and `on_event` with the farm's events."""
-
     def __init__(self, context: SoftwareContext, folder: CopyFolder, offers: Offers) -> None:
         self._context = context
         self._folder = folder
@@ -61,8 +59,8 @@ class Copies:
         self._copies: list[LocalProgram] = []
         self._found_later: dict[str, str] = {}  # on this machine, since the worker has searched
         self._wake = asyncio.Event()
-        self._question: object = None
-        self._first_asked_s = self._next_question_s = 0.0
+        self._last_query: object = None
+        self._first_asked_s = self._next_query_s = 0.0
         self._failures: dict[tuple[str, NodeId], tuple[float, str]] = {}  # until when, and why
         self._checked_s = self._lost_s = float("-inf")
         self._lacks_blender = False
@@ -78,7 +76,6 @@ class Copies:
 
     @property
     def titles(self) -> tuple[str, ...]:
-        """The names of the programs that this machine has from others."""
         return tuple(one.program.title for one in self._copies)
 
     @property
@@ -105,26 +102,24 @@ class Copies:
         programs = [one.program for one in self._copies] + [*await self._ask_neighbours()]
         if all(one.origin != path for one in programs):
             return ""
-        self._question = None
+        self._last_query = None
         self._wake.set()
         return f"This machine copies {path} first."
 
     def on_event(self, event: JobChanged | SettingsChanged | WorkerChanged) -> None:
-        """Look soon if another program may be needed or available."""
         self._wake.set()
 
     async def run(self) -> None:
-        """Copy what is needed, one program after the other, until cancelled."""
         while True:
             await clock.aligned_wait(self._wake, LOOK_EVERY_S)
             self._wake.clear()
             try:
-                await self._look()
+                await self._copy_missing()
             except Exception:  # the node renders with the programs that it has
                 log.exception("looking for programs on other machines has failed")
             await asyncio.sleep(PAUSE_S)
 
-    async def _look(self) -> None:
+    async def _copy_missing(self) -> None:
         context = self._context
         if (service := context.worker()) is None or service.config.use == UseSetting.NEVER:
             return
@@ -158,7 +153,7 @@ class Copies:
         ]
         if wanted:
             await self._copy(service, wanted[0], offered[wanted[0]], named=named)
-            self._question = None
+            self._last_query = None
             self._wake.set()
 
     async def _damaged(self) -> list[LocalProgram]:
@@ -179,7 +174,7 @@ class Copies:
             damaged += [one for one in self._copies if one.path in silent and one not in damaged]
         if not damaged:
             return
-        self._lost_s, self._question = clock.steady_s(), None
+        self._lost_s, self._last_query = clock.steady_s(), None
         self._copies = [one for one in self._copies if one not in damaged]
         for copy in damaged:
             log.warning("the copy of %s is damaged; it is copied again", copy.program.title)
@@ -198,12 +193,12 @@ class Copies:
         """Return whether to ask the neighbours: after a change, else more and more rarely."""
         context, now_s = self._context, clock.steady_s()
         blenders = {one for each in context.live_state.workers.values() for one in _series(each)}
-        question = (needs, blenders, min(len(context.neighbours()), MAX_ASKED))
-        if question != self._question:
-            self._question, self._first_asked_s = question, now_s
-        elif now_s < self._next_question_s:
+        query = (needs, blenders, min(len(context.neighbours()), MAX_ASKED))
+        if query != self._last_query:
+            self._last_query, self._first_asked_s = query, now_s
+        elif now_s < self._next_query_s:
             return False
-        self._next_question_s = now_s + min(now_s - self._first_asked_s, ASK_AGAIN_S)
+        self._next_query_s = now_s + min(now_s - self._first_asked_s, ASK_AGAIN_S)
         return True
 
     def _new(self, offered: Offered) -> list[PortableProgram]:
@@ -213,9 +208,8 @@ class Copies:
     async def _use_own_blender(self, service: WorkerService, jobs: Sequence[Job]) -> bool:
         """Give the worker a Blender that was put on this machine while it ran, if one helps."""
         for one in await self._offers.own_programs() if jobs else ():
-            if one.program.id not in self._found_later and any(
-                rules.fits(j, one.program) for j in jobs
-            ):
+            is_new = one.program.id not in self._found_later
+            if is_new and any(rules.fits(job, one.program) for job in jobs):
                 self._found_later[one.program.id] = one.path
                 await service.use_programs(self._more_programs())
                 return True
@@ -226,7 +220,7 @@ class Copies:
         offered: Offered = {}
 
         async def ask(node: NodeView) -> None:
-            with suppress(FarmError):  # also an older node, which does not know the question
+            with suppress(FarmError):  # also an older node, which does not know the route
                 for one in await ask_for_programs(self._context.transfers.peers, node.url):
                     has_failed = self._has_failed(one.id, node.id)
                     if one.system == this_system() and is_inside(one.start) and not has_failed:
@@ -266,12 +260,10 @@ class Copies:
         """Copy a program, and start it once. Raises `FarmError`, `OSError`."""
         from flamenco_p2p.worker.programs import why_not_working  # only nodes that render need it
 
-        context, title = self._context, copy.program.title
+        context, title, name = self._context, copy.program.title, self._context.config.name
 
         def show(share: float) -> None:
-            self._activity = (
-                f"{context.config.name} copies {title} from {source.name}: {share:.0%}."
-            )
+            self._activity = f"{name} copies {title} from {source.name}: {share:.0%}."
 
         if await asyncio.to_thread(forbids_programs, context.data_dir):
             raise DoesNotRun(
@@ -281,9 +273,8 @@ class Copies:
             )
         log.info("copying %s from %s", title, source.name)
         show(0)
-        listed = await ask_for_listing(context.transfers.peers, source.url, copy.program.id)
         listing = await FolderCopies(context).fetch(
-            listed, copy.folder, as_links=True, on_progress=show
+            source, copy.program.id, copy.folder, as_links=True, on_progress=show
         )
         await asyncio.to_thread(self._folder.save_listing, copy, listing)
         if why := await why_not_working(copy.program.kind, copy.path):
@@ -296,9 +287,9 @@ class Copies:
     async def _note_use(self, jobs: Sequence[Job]) -> None:
         for copy in self._copies:
             program, now_s = copy.program, clock.steady_s()
-            if now_s - self._used_s.get(program.id, float("-inf")) > NOTE_USE_EVERY_S and (
-                program.kind == "ffmpeg" or any(rules.fits(job, program) for job in jobs)
-            ):
+            is_due = now_s - self._used_s.get(program.id, float("-inf")) > NOTE_USE_EVERY_S
+            fitting = (rules.fits(job, program) for job in jobs)
+            if is_due and (program.kind == "ffmpeg" or any(fitting)):
                 self._used_s[program.id] = now_s
                 with suppress(OSError):
                     await asyncio.to_thread(self._folder.keep, copy)

@@ -39,14 +39,11 @@ _NOT_OF_PROGRAMS: Final = ("__pycache__", ".git")
 
 
 class CopyFolder:
-    """The copies in a data folder."""
-
     def __init__(self, data_dir: Path) -> None:
         self._root = data_dir / "programs"
         self._checked: dict[str, int] = {}  # the time of each file whose content was right
 
     def place_of(self, program: PortableProgram) -> LocalProgram:
-        """Return where a program is, or will be."""
         folder = self._root / f"{program.title.lower().replace(' ', '-')}-{program.id}" / "files"
         return LocalProgram(program, folder, str(folder / program.start))
 
@@ -64,7 +61,6 @@ class CopyFolder:
         return tuple(one.path for one in self.programs() if one.program.kind == "blender")
 
     def save_listing(self, copy: LocalProgram, listing: FolderListing) -> None:
-        """Note with which files a copy has arrived. Raises `OSError`."""
         disk.write_atomically(copy.folder.parent / _LISTING, records.encode_listing(listing))
 
     def is_whole(self, copy: LocalProgram) -> bool:
@@ -77,9 +73,8 @@ class CopyFolder:
 
     def _is_intact(self, folder: Path, file: records.ListedFile) -> bool:
         status = (place := folder / file.path).stat()
-        if status.st_size != file.blob.size or (
-            file.is_executable and not os.access(place, os.X_OK)
-        ):
+        cannot_run = file.is_executable and not os.access(place, os.X_OK)
+        if cannot_run or status.st_size != file.blob.size:
             return False
         if has_integrity_mark(status) or self._checked.get(str(place)) == status.st_mtime_ns:
             return True
@@ -93,7 +88,6 @@ class CopyFolder:
         disk.write_atomically(copy.folder.parent / _DESCRIPTION, msgspec.json.encode(copy.program))
 
     def delete(self, copy: LocalProgram) -> None:
-        """Delete a copy, also an incomplete one."""
         _delete(copy.folder.parent)
 
     def delete_unused(self) -> None:
@@ -112,11 +106,9 @@ def _delete(folder: Path) -> None:
 
 
 class LocalProgram(NamedTuple):
-    """A program in `folder`. `path`: its executable."""
-
     program: PortableProgram
     folder: Path
-    path: str
+    path: str  # of its executable
 
     def files(self) -> FoundFolder:
         """Return its files, without people's preferences. Blocks; raises `OSError`, `TooLarge`."""
@@ -136,20 +128,16 @@ def this_system() -> str:
 
 
 class FoundFile(NamedTuple):
-    """A file. `path`: in its folder, with slashes; `place`: on this machine."""
-
-    path: str
-    place: str
+    path: str  # in its folder, with slashes
+    place: str  # on this machine
     size: int
     is_executable: bool
 
 
 class FoundFolder(NamedTuple):
-    """The files of a folder, the relative target of each link, and its empty folders."""
-
     files: list[FoundFile]
-    links: dict[str, str]
-    folders: list[str]
+    links: dict[str, str]  # the relative target of each symbolic link
+    folders: list[str]  # only empty ones
 
 
 def find_files(folder: Path, leave_out: Collection[str] = ()) -> FoundFolder:
@@ -189,7 +177,6 @@ def find_files(folder: Path, leave_out: Collection[str] = ()) -> FoundFolder:
 
 
 def find_file(place: Path, path: str) -> FoundFile:
-    """Return a file that gets this path in a folder. Raises `OSError`."""
     status = place.stat()
     return FoundFile(path, str(place), status.st_size, bool(status.st_mode & _EXECUTABLE))
 

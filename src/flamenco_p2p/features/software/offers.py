@@ -15,16 +15,13 @@ from pathlib import Path
 from typing import Final
 
 from flamenco_p2p import clock
+from flamenco_p2p.client.peer_software import ask_for_listing
+from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict, FarmError
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.features.software import records, updates
+from flamenco_p2p.features.software import copy_folder, records, updates
 from flamenco_p2p.features.software.context import SoftwareContext
-from flamenco_p2p.features.software.copy_folder import (
-    CopyFolder,
-    FoundFolder,
-    LocalProgram,
-    lay_out,
-)
+from flamenco_p2p.features.software.copy_folder import CopyFolder, FoundFolder, LocalProgram
 from flamenco_p2p.features.software.records import FolderListing, ListedFile, Storing
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
@@ -41,8 +38,6 @@ IDLE_TIMEOUT_S: Final = 20.0
 
 
 class Offers:
-    """The programs that other machines may copy from this one, while `run` runs."""
-
     def __init__(self, context: SoftwareContext, copies: CopyFolder) -> None:
         self._context = context
         self._folders = FolderCopies(context)
@@ -82,7 +77,6 @@ class Offers:
             return self._found
 
     async def programs(self) -> list[LocalProgram]:
-        """Return the Blenders and FFmpegs that other machines may copy."""
         if not self._context.settings.now.copy_programs:
             return []
         copies = self._copies
@@ -129,6 +123,7 @@ class FolderCopies:
 
     def __init__(self, context: SoftwareContext) -> None:
         self._blobs = context.blobs
+        self._peers = context.transfers.peers
         self._disk_cache = context.transfers.disk_cache
         self._downloader = context.transfers.downloader
 
@@ -144,9 +139,8 @@ class FolderCopies:
                     ListedFile(one.path, blob, one.is_executable)
                     for one, blob in zip(some, blobs, strict=True)
                 ]
-            return await self._put(
-                records.encode_listing(FolderListing(files, folder.links, folder.folders))
-            )
+            listing = FolderListing(files, folder.links, folder.folders)
+            return await self._put(records.encode_listing(listing))
 
     async def store_contents(self, contents: Mapping[str, bytes]) -> Blob:
         """Store a folder that is in memory, by path; return the blob of its listing."""
@@ -157,16 +151,15 @@ class FolderCopies:
 
     async def fetch(
         self,
-        listed: Blob,
+        source: NodeView,
+        program: str,
         folder: Path,
         *,
         as_links: bool,
         on_progress: Callable[[float], None] = lambda _: None,
     ) -> FolderListing:
-        """Make a folder from the blob of its listing, and return the listing.
-
-        `on_progress` gets the share that is here. `as_links`: see `lay_out`.
-        """
+        """`program`: its id. `as_links`: see `lay_out`. `on_progress` gets the share done."""
+        listed = await ask_for_listing(self._peers, source.url, program)
         with self._disk_cache.keep_incoming():
             await self._downloader.fetch([listed], idle_timeout_s=IDLE_TIMEOUT_S)
             content = await self._blobs.in_thread(self._blobs.read, listed, 0, listed.size)
@@ -184,7 +177,9 @@ class FolderCopies:
 
             await self._make_room(left)
             await self._downloader.fetch(blobs, count, idle_timeout_s=IDLE_TIMEOUT_S)
-            await self._blobs.in_thread(lay_out, self._blobs, listing, folder, as_links=as_links)
+            await self._blobs.in_thread(
+                copy_folder.lay_out, self._blobs, listing, folder, as_links=as_links
+            )
         return listing
 
     async def _put(self, content: bytes) -> Blob:

@@ -45,17 +45,13 @@ class PortableProgram(Struct, frozen=True, kw_only=True):
 
 
 class MorePrograms(Struct, frozen=True, kw_only=True):
-    """Programs that no search finds. `copied_blenders`: the path of each on its first machine.
-
-    `awaits_blender`: the Blender that all jobs name is still being copied. `excuse`: gets why a
-    task has failed; returns a sentence if a program that is being copied is to blame, else "".
-    """
+    """Programs that no search finds."""
 
     own_blenders: tuple[str, ...] = ()
-    copied_blenders: dict[str, str] = {}
+    copied_blenders: dict[str, str] = {}  # with the path of each on its first machine
     copied_ffmpegs: tuple[str, ...] = ()
-    awaits_blender: bool = False
-    excuse: Callable[[str], Awaitable[str]] | None = None
+    awaits_blender: bool = False  # the Blender that all jobs name is still being copied
+    excuse: Callable[[str], Awaitable[str]] | None = None  # see `Copies.excuse`
 
 
 NO_MORE_PROGRAMS: Final = MorePrograms()
@@ -167,19 +163,15 @@ class UpdateRequest(Struct, frozen=True, kw_only=True):
 
 
 class ListedFile(Struct, frozen=True, array_like=True):
-    """A file by its path in the folder, with slashes."""
-
-    path: str
+    path: str  # in the folder, with slashes
     blob: Blob
     is_executable: bool = False
 
 
 class FolderListing(Struct, frozen=True):
-    """A folder. `links`: the relative target of each symbolic link. `folders`: empty ones."""
-
     files: list[ListedFile]
-    links: dict[str, str] = {}
-    folders: list[str] = []
+    links: dict[str, str] = {}  # the relative target of each symbolic link
+    folders: list[str] = []  # only empty ones
 
 
 class Storing(Struct, frozen=True):

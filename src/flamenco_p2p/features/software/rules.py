@@ -47,16 +47,13 @@ NOEXEC_REMEDY = (
 
 
 class UpdateTarget(NamedTuple):
-    """The update that a person has asked for. `proven`: how many machines had the build then.
-
-    `is_chosen`: see `needs`.
-    """
+    """The update that a person has asked for."""
 
     version: str
     build: str
     attempt: int
-    proven: int
-    is_chosen: bool = False
+    proven: int  # how many machines had the build then
+    is_chosen: bool = False  # see `needs`
 
     def __str__(self) -> str:
         return " ".join(map(str, self[:4])) + " chosen" * self.is_chosen
@@ -70,12 +67,11 @@ def parse_target(text: str) -> UpdateTarget | None:
 
 
 def numbers(version: str) -> tuple[int, ...]:
-    """Return a version for comparisons."""
     return tuple(int(one) for one in re.findall(r"[0-9]{1,9}", version.partition("+")[0])[:3])
 
 
 def rank(build: Build) -> tuple[tuple[int, ...], int]:
-    """Return what is greater for newer builds."""
+    """Return a sort key; newer builds are greater."""
     return numbers(build.version), build.committed_s
 
 
@@ -87,18 +83,11 @@ def newest_build(machines: Iterable[MachineSoftware]) -> Build | None:
 
 def holders(build: str, machines: Iterable[MachineSoftware]) -> list[MachineSoftware]:
     """Return the machines that run a build, and no longer as a canary."""
-    return [
-        one
-        for one in machines
-        if one.build is not None and one.build.id == build and one.step is UpdateStep.NONE
-    ]
+    return [one for one in machines if one.build and one.build.id == build and not one.step]
 
 
 def needs(machine: MachineSoftware, build: Build, *, is_chosen: bool) -> bool:
-    """Return whether a machine should get a build.
-
-    One that is not newer, only different, replaces another only if a person has chosen it.
-    """
+    """A different build that is not newer is needed only if a person has chosen it."""
     if machine.build is None:
         return numbers(machine.version) <= numbers(build.version)
     if machine.build.id == build.id:
@@ -107,21 +96,17 @@ def needs(machine: MachineSoftware, build: Build, *, is_chosen: bool) -> bool:
 
 
 def failure_of(machine: MachineSoftware, build: str) -> records.UpdateFailure | None:
-    """Return why a machine did not get a build when it last tried."""
     return machine.failure if machine.failure and machine.failure.build == build else None
 
 
 def has_failed(machine: MachineSoftware, target: UpdateTarget) -> bool:
-    """Return whether a machine has tried this update in vain."""
     failure = failure_of(machine, target.build)
     return failure is not None and failure.attempt == target.attempt
 
 
 def must_stop(target: UpdateTarget, machines: Iterable[MachineSoftware]) -> bool:
-    """Return whether a machine has gone back in this update."""
-    return any(
-        has_failed(one, target) and one.failure and one.failure.went_back for one in machines
-    )
+    failures = (one.failure for one in machines if has_failed(one, target))
+    return any(one and one.went_back for one in failures)
 
 
 def waiting_machines(
@@ -307,9 +292,8 @@ def lacks_blender(job: Job, worker: Worker) -> bool:
         return True
     if blender_fits(job.spec, worker.blenders):
         return False
-    any_version = structs.replace(job.spec, blender=None)
     hardware = structs.replace(job.spec.device, features=(), unfit=())
-    return blender_fits(structs.replace(any_version, device=hardware), worker.blenders)
+    return blender_fits(structs.replace(job.spec, blender=None, device=hardware), worker.blenders)
 
 
 def best_offer(

@@ -49,7 +49,6 @@ class SoftwareService:
                 group.create_task(part.run())
 
     async def own_software(self) -> MachineSoftware:
-        """Return this machine's version and programs."""
         config, neighbours = self._context.config, self._context.neighbours()
         newest = max(neighbours, key=lambda one: numbers(one.version), default=None)
         url = "http://MACHINE:8080" if newest is None else newest.url.rstrip("/")

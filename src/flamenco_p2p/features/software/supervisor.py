@@ -39,10 +39,8 @@ _LOOK_EVERY_S: Final = 0.25
 def begin_canary(data_dir: Path, order: UpdateOrder) -> None:
     """Let the next start of the node try a new version. If the disk is full, nothing changes."""
     try:
-        state = updates.read_state(data_dir)
-        updates.write_state(
-            data_dir, UpdateState(current=state.current, canary=Canary(order=order))
-        )
+        current = updates.read_state(data_dir).current
+        updates.write_state(data_dir, UpdateState(current=current, canary=Canary(order=order)))
     except OSError as error:
         print_note(f"The update cannot begin: {error.strerror}.")
 
@@ -130,10 +128,9 @@ class Supervisor:
                     return int(status)
                 if status is not None:
                     how = f"signal {-status}" if status < 0 else f"exit status {status}"
-                    what = (
-                        f"crashed after {_time_text(ran_s)}" if now.has_joined else "did not start"
-                    )
-                    return f"The new version {what} ({how})."
+                    if now.has_joined:
+                        return f"The new version crashed after {_time_text(ran_s)} ({how})."
+                    return f"The new version did not start ({how})."
                 if why := self._overdue(now, ran_s):
                     child.terminate()
                     with suppress(subprocess.TimeoutExpired):
@@ -180,7 +177,6 @@ class Supervisor:
 
 
 def supervise(data_dir: Path, arguments: Sequence[str], signals: StopSignals) -> int:
-    """Run the node under a `Supervisor` that passes signals on; return its exit status."""
     supervisor = Supervisor(data_dir, arguments)
     with signals.calling(supervisor.pass_signal):
         return supervisor.run()

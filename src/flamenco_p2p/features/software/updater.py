@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from flamenco_p2p import __version__, clock
 from flamenco_p2p.client.errors import FarmSaid
-from flamenco_p2p.client.peer_software import ask_for_listing, ask_for_software, order_update
+from flamenco_p2p.client.peer_software import ask_for_software, order_update
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict, FarmError, Unknown
 from flamenco_p2p.farm.ids import RequestId, WorkerId, format_id
@@ -56,22 +56,18 @@ class Updater:
         self.ready: asyncio.Future[UpdateOrder] = asyncio.get_running_loop().create_future()
 
     async def load(self) -> None:
-        """Find out whether this version is a canary, or why another one has failed."""
-        data_dir = self._context.data_dir
-        state = await asyncio.to_thread(updates.read_state, data_dir)
+        state = await asyncio.to_thread(updates.read_state, self._context.data_dir)
         self.failure, canary = state.failure, state.canary
         if canary and updates.is_running(canary.order.build):
             self._canary = canary
             self.step = UpdateStep.CANARY if canary.has_joined else UpdateStep.STARTING
 
     def begin(self, order: UpdateOrder) -> None:
-        """Begin an update, unless one is under way."""
         if self.step is UpdateStep.NONE:
             self.step, self.failure = UpdateStep.COPYING, None
             self._orders.put_nowait(order)
 
     async def run(self) -> None:
-        """Pass the canary period, then prepare the next update."""
         if self._canary is not None:
             await self._pass_canary(self._canary)
         while not await self._prepare(order := await self._orders.get()):
@@ -113,8 +109,7 @@ class Updater:
         folder = updates.build_folder(context.data_dir, order.build)
         if updates.is_running(order.build):
             raise Conflict("Its program was changed by hand.", remedy=by_hand)
-        listing = await ask_for_listing(context.transfers.peers, source.url, order.build.id)
-        await FolderCopies(context).fetch(listing, folder, as_links=False)
+        await FolderCopies(context).fetch(source, order.build.id, folder, as_links=False)
         if lacking := await asyncio.to_thread(_lacking_libraries, folder):
             raise Conflict(f"The new version needs {', '.join(lacking)}.", remedy=by_hand)
         if why := await _why_not_starting(folder):
@@ -165,9 +160,8 @@ def _lacking_libraries(folder: Path) -> list[str]:
         return None
 
     found = metadata.distributions(path=[str(folder)])
-    return rules.unmet(
-        [each for one in found for each in one.requires or ()], installed, sys.platform
-    )
+    requirements = [each for one in found for each in one.requires or ()]
+    return rules.unmet(requirements, installed, sys.platform)
 
 
 async def _why_not_starting(folder: Path) -> str:
@@ -206,7 +200,6 @@ class Coordinator:
         self._wake = asyncio.Event()
 
     async def report(self) -> records.FarmUpdate:
-        """Return the versions of all machines, and how far their update is."""
         machines = await self._survey()
         known = {one.node for one in machines}
         nodes = self.context.cluster.nodes()
@@ -232,14 +225,13 @@ class Coordinator:
     async def start(self, source: str, request: RequestId) -> None:
         """Update all machines to the version of `source`; "": to the newest. Raises `FarmError`."""
         machines = await self._survey()
-        if (target := self._target()) is not None and rules.farm_update(
-            machines, (), target
-        ).is_running:
+        target = self._target()
+        if target is not None and rules.farm_update(machines, (), target).is_running:
             if not source:
                 return
             raise Conflict("An update is running.", remedy="Wait for its end, or cancel it.")
-        build = _build_of(source, machines)
-        needing = [one for one in machines if rules.needs(one, build, is_chosen=bool(source))]
+        build, is_chosen = _build_of(source, machines), bool(source)
+        needing = [one for one in machines if rules.needs(one, build, is_chosen=is_chosen)]
         if all(one.by_hand for one in needing):
             raise Conflict(
                 f"No machine can be updated to {build.version}.",
@@ -247,9 +239,7 @@ class Coordinator:
             )
         attempt = max(clock.now_ms(), 0 if target is None else target.attempt + 1)
         proven = len(rules.holders(build.id, machines))
-        target = rules.UpdateTarget(
-            build.version, build.id, attempt, proven, is_chosen=bool(source)
-        )
+        target = rules.UpdateTarget(build.version, build.id, attempt, proven, is_chosen)
         await self.context.settings.change({UPDATE_TO: str(target)}, request)
         self._wake.set()
 
@@ -259,13 +249,12 @@ class Coordinator:
             await self.context.settings.change({UPDATE_TO: rules.STOPPED}, request)
 
     async def may_raise_level(self) -> bool:
-        """Return whether no machine may still go back to a version with the present tables."""
+        """The level must not rise while a machine may still roll back."""
         if not self.context.settings.now.update_to:
             return True
         return not any(one.step for one in await self._survey())
 
     async def run(self) -> None:
-        """Update one machine after the other whenever a person has asked for it."""
         seen: object = None
         looked_s, is_running = float("-inf"), False
         while True:
@@ -293,11 +282,8 @@ class Coordinator:
             await self.cancel(clock.fresh_request_id())
             return False
         state, own = context.live_state, format_id(context.node)
-        busy = {
-            format_id(w.node)
-            for w in state.workers.values()
-            if w.node and state.holds.leases_of(w.id)
-        }
+        working = (one for one in state.workers.values() if state.holds.leases_of(one.id))
+        busy = {format_id(one.node) for one in working if one.node}
         if (machine := rules.next_machine(target, machines, own, busy)) is not None:
             source = rules.holders(target.build, machines)[0]
             assert source.build is not None  # noqa: S101 -- it has the build

@@ -52,10 +52,7 @@ RESTART: Final = "Its program was replaced: restart flamenco-p2p there."
 
 
 class Canary(Struct, frozen=True, kw_only=True):
-    """A new version that has to prove itself.
-
-    `starts`: how often it was started since it last stopped in good order.
-    """
+    """A new version under test. `starts`: counted since its last clean shutdown."""
 
     order: UpdateOrder
     starts: int = 0
@@ -63,15 +60,10 @@ class Canary(Struct, frozen=True, kw_only=True):
 
 
 class UpdateState(Struct, frozen=True, kw_only=True):
-    """`current`: the version that has passed its canary period; None: the installed one.
-
-    `installed`: the `installation_mark` at the time of the update.
-    """
-
-    current: Build | None = None
+    current: Build | None = None  # it has passed its canary period; None: the installed version
     canary: Canary | None = msgspec.field(default=None, name="trial")
     failure: UpdateFailure | None = None
-    installed: int = 0
+    installed: int = 0  # the `installation_mark` at the time of the update
 
 
 def read_state(data_dir: Path) -> UpdateState:
@@ -101,7 +93,6 @@ def write_state(data_dir: Path, state: UpdateState) -> None:
 
 
 def delete_unused_builds(data_dir: Path) -> None:
-    """Delete the versions that neither run nor will."""
     state = read_state(data_dir)
     used = filter(None, (state.current, state.canary.order.build if state.canary else None))
     kept = {PACKAGE.parent.name, *(build_folder(data_dir, one).name for one in used)}
@@ -153,8 +144,8 @@ def committed_s(package: Path = PACKAGE) -> int:
     return 0
 
 
-def python_for(folder: Path | None) -> tuple[list[str], dict[str, str]]:
-    """Return the command and the environment of a Python that imports the version in a folder.
+def command_for(folder: Path | None, arguments: Sequence[str]) -> tuple[list[str], dict[str, str]]:
+    """Return the command and the environment that run the version in a folder.
 
     None: the installed version. The programs that it starts import the same one.
     """
@@ -167,12 +158,7 @@ def python_for(folder: Path | None) -> tuple[list[str], dict[str, str]]:
     if paths := [*filter(None, (str(folder or ""), *paths))]:
         variables["PYTHONPATH"] = os.pathsep.join(paths)
     variables[INSTALLED_VARIABLE] = str(installed_package())
-    return [sys.executable, "-P", *(["-s"] if sys.flags.no_user_site else [])], variables
-
-
-def command_for(folder: Path | None, arguments: Sequence[str]) -> tuple[list[str], dict[str, str]]:
-    """Return the command and the environment that run the version in a folder; see `python_for`."""
-    python, variables = python_for(folder)
+    python = [sys.executable, "-P", *(["-s"] if sys.flags.no_user_site else [])]
     return [*python, "-m", f"{PACKAGE.name}.cli", *arguments], variables
 
 
@@ -214,10 +200,7 @@ def _id_of(files: dict[str, bytes]) -> str:
 
 
 def how_to_update(config: Config, url: str) -> str:
-    """Return how a person updates this machine; "" if the farm does it.
-
-    `url`: of a machine with the new version.
-    """
+    """Return how a person gets the version of the machine at `url`; "" if the farm does it."""
     if config.once or config.temporary:
         return "It stays only for a short time."
     if config.updates == "never":
@@ -228,7 +211,6 @@ def how_to_update(config: Config, url: str) -> str:
 
 
 def install_by_hand(url: str) -> str:
-    """Return what installs a new version in this machine's way."""
     package = installed_package()
     if not (package / "jobtypes").is_dir():
         return f"Run `git pull` in {package.parents[1]}, and restart it."

@@ -11,10 +11,10 @@ import msgspec
 
 from flamenco_p2p.features.hooks.records import (
     PROGRESS_PREFIX,
-    Happening,
     HookEvent,
     HookProgress,
     Position,
+    StoredEvent,
 )
 from flamenco_p2p.features.hooks.rules import Lineage, after_index
 from flamenco_p2p.rules.journal import job_end_id
@@ -82,18 +82,18 @@ def stored_progress(db: sqlite3.Connection, hook: str) -> tuple[str, HookProgres
 
 def next_events(
     db: sqlite3.Connection, progress: HookProgress, events: Collection[HookEvent], limit: int
-) -> dict[str, list[Happening]]:
+) -> dict[str, list[StoredEvent]]:
     """Return the first events that are not delivered, at most `limit` of each job that has any."""
     scanned = after_index(progress.scanned)
     delivered = defaultdict(
         lambda: scanned, {job: one.delivered for job, one in progress.jobs.items()}
     )
-    found: dict[str, list[Happening]] = defaultdict(list)
+    found: dict[str, list[StoredEvent]] = defaultdict(list)
     first_index = min([scanned, *delivered.values()]).log_index
     for index, at_ms, id_, about, deed in db.execute(HOOKS["of_jobs"], (first_index,)):
         position, job, event = Position(index, 1, at_ms, id_), about.hex(), _EVENTS_BY_DEED[deed]
         if event in events and at_ms >= progress.since_ms and position > delivered[job]:
-            found[job].append(Happening(position, event, job, 0))
+            found[job].append(StoredEvent(position, event, job, 0))
     # A merge may bring the attempts of a job later than its row.
     merged_index = meta_value(db, "events_merged_index") or 0
     after = 0 if merged_index > progress.scanned else progress.scanned
@@ -102,11 +102,13 @@ def next_events(
     for job in {*changed, *progress.jobs}:
         values = wanted | delivered[job]._asdict() | {"job": bytes.fromhex(job), "limit": limit}
         for index, at_ms, id_, task, kind in db.execute(HOOKS["of_tasks"], values):
-            found[job].append(Happening(Position(index, 0, at_ms, id_), HookEvent(kind), job, task))
+            found[job].append(
+                StoredEvent(Position(index, 0, at_ms, id_), HookEvent(kind), job, task)
+            )
         if HookEvent.JOB_COMPLETED in events and 0 < merged_index >= delivered[job].log_index:
             end = _completion_by_merge(db, bytes.fromhex(job))
             if end is not None and end.at_ms >= progress.since_ms and end > delivered[job]:
-                found[job].append(Happening(end, HookEvent.JOB_COMPLETED, job, 0))
+                found[job].append(StoredEvent(end, HookEvent.JOB_COMPLETED, job, 0))
     return {job: sorted(of_job)[:limit] for job, of_job in found.items()}
 
 
@@ -123,7 +125,7 @@ def _completion_by_merge(db: sqlite3.Connection, job: bytes) -> Position | None:
     return None if is_written else Position(index, 1, at_ms, id_.hex())
 
 
-def ended_attempt(db: sqlite3.Connection, event: Happening) -> EndedAttempt | None:
+def ended_attempt(db: sqlite3.Connection, event: StoredEvent) -> EndedAttempt | None:
     """Return the attempt that an event is about; None if its job was deleted."""
     key = (bytes.fromhex(event.job), event.task, bytes.fromhex(event.position.id))
     if (row := db.execute(HOOKS["attempt"], key).fetchone()) is None:
@@ -145,7 +147,7 @@ def is_arriving(db: sqlite3.Connection, job: bytes) -> bool:
     return db.execute(HOOKS["is_arriving"], (job,)).fetchone() is not None
 
 
-def name_in_journal(db: sqlite3.Connection, event: Happening) -> str:
+def name_in_journal(db: sqlite3.Connection, event: StoredEvent) -> str:
     """Return the name that a job had at one of its own events."""
     row = db.execute(HOOKS["name_in_journal"], (bytes.fromhex(event.position.id),)).fetchone()
     return "" if row is None else str(row[0])

@@ -6,19 +6,19 @@ from msgspec import structs
 
 from flamenco_p2p.features.hooks import rules
 from flamenco_p2p.features.hooks.records import (
-    Happening,
     HookEvent,
     HookProgress,
     JobProgress,
     Position,
+    StoredEvent,
 )
 
 FIRST = (("first", 0),)
 PROGRESS = HookProgress(scanned=100, lineage=FIRST, since_ms=0, newest_ms=50_000)
 
 
-def event(job: str, index: int, at_ms: int = 60_000) -> Happening:
-    return Happening(Position(index, 0, at_ms, "id"), HookEvent.FRAME_READY, job, 1)
+def event(job: str, index: int, at_ms: int = 60_000) -> StoredEvent:
+    return StoredEvent(Position(index, 0, at_ms, "id"), HookEvent.FRAME_READY, job, 1)
 
 
 def test_a_takeover_repeats_nothing() -> None:

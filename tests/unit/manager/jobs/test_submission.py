@@ -11,7 +11,8 @@ import msgspec
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.compiler.job_compiler import CompiledJob, CompileRequest, JobCompiler
+from flamenco_p2p.compiler.job_compiler import CompiledJob, JobCompiler
+from flamenco_p2p.compiler.messages import CompileRequest
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.ids import JobId, TagId, format_id, new_job_id
