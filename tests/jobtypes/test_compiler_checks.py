@@ -112,8 +112,8 @@ def test_a_script_gets_the_documented_value(expression: str, expected: Any) -> N
 def test_a_script_gets_the_documented_error(expression: str, message: str) -> None:
     with pytest.raises(ScriptError) as caught:
         value(expression)
-    assert message in caught.value.problem
-    assert caught.value.problem.endswith("(test.js, line 2)")
+    assert message in caught.value.answer.problem
+    assert caught.value.answer.problem.endswith("(test.js, line 2)")
 
 
 @pytest.mark.parametrize(
@@ -206,7 +206,7 @@ def test_changed_settings_are_stored() -> None:
 def test_invalid_tasks_and_dependencies_are_refused(body: str, problem: str) -> None:
     with pytest.raises(ScriptError) as caught:
         run(f'const a = author.Task("a", "t"), b = author.Task("b", "t"); {body};')
-    assert caught.value.problem.startswith(problem)
+    assert caught.value.answer.problem.startswith(problem)
 
 
 def test_compile_job_may_be_an_arrow_function() -> None:
@@ -272,7 +272,7 @@ def test_tiny_files_other_suffixes_and_subfolders_are_ignored(tmp_path: Path) ->
 def test_the_problem_begins_with_the_thrown_text(thrown: str, problem: str) -> None:
     with pytest.raises(ScriptError) as caught:
         run(f"throw {thrown};")
-    assert caught.value.problem == problem
+    assert caught.value.answer.problem == problem
 
 
 def test_the_uuid_of_a_task_ends_with_its_number() -> None:

@@ -142,7 +142,7 @@ def test_blender_gets_windows_paths_with_forward_slashes() -> None:
 def test_missing_settings_are_named(changes: dict[str, Any], problem: str) -> None:
     with pytest.raises(ScriptError) as caught:
         render(**changes)
-    assert caught.value.problem.startswith(problem)
+    assert caught.value.answer.problem.startswith(problem)
 
 
 def test_the_sleeps_wait_for_the_echo() -> None:

@@ -15,7 +15,7 @@ from tests.jobtypes.in_this_process import JOB_ID, compile_here, run, script, va
 def problem(body: str, settings: dict[str, Any] | None = None) -> str:
     with pytest.raises(ScriptError) as caught:
         run(body, settings)
-    return caught.value.problem
+    return caught.value.answer.problem
 
 
 @pytest.mark.posix  # Windows cannot switch the time zone
@@ -188,7 +188,7 @@ CHECKED = """{ label: "x", settings: [
 def test_invalid_settings_are_named(settings: dict[str, Any], problem_text: str) -> None:
     with pytest.raises(ScriptError) as caught:
         compile_here(script("function compileJob() {}", job_type=CHECKED), settings)
-    assert caught.value.problem.startswith(problem_text)
+    assert caught.value.answer.problem.startswith(problem_text)
 
 
 def test_numbers_may_be_typed_as_text() -> None:
@@ -276,7 +276,7 @@ def test_a_module_that_cannot_be_loaded_is_named_with_its_line(
 ) -> None:
     with pytest.raises(ScriptError) as caught:
         compile_here(script(f"require('{name}');"), modules=MODULES)
-    assert problem_text in caught.value.problem
+    assert problem_text in caught.value.answer.problem
 
 
 def test_scripts_cannot_reach_the_host() -> None:
