@@ -9,7 +9,7 @@ from typing import Final, TypeVar
 import click
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.cli import farm_requests, output
+from flamenco_p2p.cli import output
 from flamenco_p2p.cli.farm_requests import call, call_farm, call_for_result
 from flamenco_p2p.cli.options import farm_options, yes_option
 from flamenco_p2p.cli.output import confirm, print_line, print_note, short_id
@@ -31,7 +31,7 @@ Named = TypeVar("Named", bound=_Entry)
 
 
 @click.command()
-@farm_requests.yes_option
+@yes_option
 @node_options
 def lock(*, yes: bool) -> None:
     """Lock the farm: only its machines and people with an access link can use it.
@@ -55,7 +55,7 @@ def lock(*, yes: bool) -> None:
 
 
 @click.command()
-@farm_requests.yes_option
+@yes_option
 @node_options
 def unlock(*, yes: bool) -> None:
     """Unlock the farm: everybody on its network can use it again."""
@@ -87,7 +87,7 @@ def access() -> None:
 @click.command()
 @click.argument("machine", metavar="[MACHINE]", required=False)
 @click.option("--decline", is_flag=True, help="Decline its request instead.")
-@farm_requests.yes_option
+@yes_option
 @node_options
 def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
     """Approve MACHINE's request to join the locked farm.
@@ -193,7 +193,7 @@ def _has_joined() -> bool:
 
 @click.command()
 @click.argument("machine", metavar="MACHINE")
-@farm_requests.yes_option
+@yes_option
 @node_options
 def remove(*, machine: str, yes: bool) -> None:
     """Remove MACHINE from the locked farm, at once and permanently.
