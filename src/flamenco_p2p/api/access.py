@@ -14,6 +14,7 @@ import socket
 import sys
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import lru_cache
 from itertools import islice
 from pathlib import Path
@@ -73,21 +74,20 @@ _PROXY_HEADERS: Final = (
     "Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP",
 )  # fmt: skip
 _READINGS: Final = 3  # a line may be missed while the list changes
-_ANSWERS: Final[WeakKeyDictionary[asyncio.BaseTransport, bool]] = WeakKeyDictionary()
+_IS_OWN_USER: Final[WeakKeyDictionary[asyncio.BaseTransport, bool]] = WeakKeyDictionary()
 
-End = tuple[str, int]
+Endpoint = tuple[str, int]
 
 
+@dataclass(eq=False)
 class NetworkAccess:
     """Decides whether an IP address may use the farm."""
 
-    def __init__(self, networks: Networks, cluster: ClusterStatus, settings: Settings) -> None:
-        self._networks = networks
-        self._cluster = cluster
-        self._settings = settings
+    _networks: Networks
+    _cluster: ClusterStatus
+    _settings: Settings
 
     def __call__(self, address: str) -> bool:
-        """Return whether an address is on this machine's networks, on the farm's, or allowed."""
         return (
             self._networks.has(address)
             or self._settings.allows_caller(address)  # first: there may be hundreds of members
@@ -101,18 +101,14 @@ class NetworkAccess:
 
 
 def is_on_same_network(address: str, host: str) -> bool:
-    """Return whether an address is on a member's private network, assuming the usual size.
-
-    Neighbours of a public address are strangers.
-    """
+    """Assumes the usual size of private networks. Neighbours of a public address are strangers."""
     try:
         ip, member_ip = (ipaddress.ip_address(text.partition("%")[0]) for text in (address, host))
     except ValueError:
         return False
     prefix = 24 if member_ip.version == 4 else 64
-    return member_ip.is_private and ip in ipaddress.ip_network(
-        f"{member_ip}/{prefix}", strict=False
-    )
+    network = ipaddress.ip_network(f"{member_ip}/{prefix}", strict=False)
+    return member_ip.is_private and ip in network
 
 
 def network_access_middleware(
@@ -159,13 +155,6 @@ def is_local_host_name(host: str, names: frozenset[str]) -> bool:
     return True
 
 
-def is_from_browser(headers: Mapping[str, str]) -> bool:
-    """Return whether a request may come from a web page."""
-    return any(name in headers for name in _HEADERS_OF_BROWSERS) or headers.get(
-        "User-Agent", ""
-    ).startswith("Mozilla/")
-
-
 class HostNames:
     """The names of this machine.
 
@@ -185,7 +174,10 @@ class HostNames:
         """Return whether a request means this machine. Programs may use any alias of it."""
         if is_local_host_name(host, self._names):
             return True
-        return not is_from_browser(headers) and await self._is_alias(_name_in(host))
+        if any(name in headers for name in _HEADERS_OF_BROWSERS):
+            return False
+        is_browser = headers.get("User-Agent", "").startswith("Mozilla/")
+        return not is_browser and await self._is_alias(_name_in(host))
 
     async def _is_alias(self, name: str) -> bool:
         now_s, resolved_s = clock.steady_s(), self._resolved_s.get(name)
@@ -248,7 +240,6 @@ class CrossOriginPolicy:
         return not is_followed and request.match_info.route.name not in CROSS_ORIGIN_ROUTES
 
     async def add_cors_headers(self, request: web.Request, response: web.StreamResponse) -> None:
-        """Tell the browser which pages may read the response."""
         headers = response.headers
         headers.setdefault(hdrs.VARY, hdrs.ORIGIN)
         origin = request.headers.get(hdrs.ORIGIN, "")
@@ -263,7 +254,6 @@ class CrossOriginPolicy:
             headers["Cross-Origin-Resource-Policy"] = "same-origin"
 
     def _is_dev_server(self, page: str) -> bool:
-        """Return whether a page is from port 8081 of this machine."""
         try:
             url = urlsplit(page)
             port = url.port
@@ -280,10 +270,8 @@ class CrossOriginPolicy:
 def _is_same_host(origin: str, host: str) -> bool:
     """Return whether an origin is the address in the header `Host`; default ports are optional."""
     scheme, _, address = origin.lower().partition("://")
-    default_port = _DEFAULT_PORTS.get(scheme, "")
-    return bool(default_port) and address.removesuffix(default_port) == host.lower().removesuffix(
-        default_port
-    )
+    port = _DEFAULT_PORTS.get(scheme, "")
+    return bool(port) and address.removesuffix(port) == host.lower().removesuffix(port)
 
 
 def _host_of(origin: str) -> str:
@@ -294,10 +282,7 @@ def _host_of(origin: str) -> str:
 
 
 class ReadOnlyVisitors:
-    """Recognises read-only visitors, and refuses their changes.
-
-    They have the role `look`. A locked farm has no such visitors; there, links have roles.
-    """
+    """Refuses changes by read-only visitors. A locked farm has none; there, links have roles."""
 
     def __init__(self, farm: Farm, networks: Networks) -> None:
         self._farm = farm
@@ -387,14 +372,14 @@ async def is_own_user(request: web.Request) -> bool:
         return False
     if not runs_on("linux"):
         return True
-    if transport not in _ANSWERS:
+    if transport not in _IS_OWN_USER:
         client, server = (transport.get_extra_info(end)[:2] for end in ("peername", "sockname"))
         is_own = await asyncio.to_thread(_is_own_socket, client, server)
-        _ANSWERS[transport] = is_own and not transport.is_closing()
-    return _ANSWERS[transport]
+        _IS_OWN_USER[transport] = is_own and not transport.is_closing()
+    return _IS_OWN_USER[transport]
 
 
-def _is_own_socket(client: End, server: End) -> bool:
+def _is_own_socket(client: Endpoint, server: Endpoint) -> bool:
     """Return whether the client's end of a connection belongs to this user. Blocks."""
     lists_sockets = False
     for table in ("tcp", "tcp6") * _READINGS:
@@ -408,7 +393,7 @@ def _is_own_socket(client: End, server: End) -> bool:
     return not lists_sockets  # some sandboxes do not even list this node's port
 
 
-def _as_listed(end: End, table: str) -> str:
+def _as_listed(end: Endpoint, table: str) -> str:
     packed = ipaddress.ip_address(end[0].partition("%")[0]).packed
     if table == "tcp6" and len(packed) == 4:
         packed = bytes(10) + b"\xff\xff" + packed
@@ -417,7 +402,6 @@ def _as_listed(end: End, table: str) -> str:
 
 
 def require_peer(request: web.Request) -> None:
-    """Raise `NotAllowed` unless a connected node asks."""
     if caller_of(request).role is Role.NODE:
         return
     node, farm = parse_id(request.headers.get(NODE_HEADER, "")), request.app[FARM]

@@ -12,25 +12,11 @@ from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
 from flamenco_p2p.api import access, events, membership, middleware  # noqa: F401 -- see `handler`
+from flamenco_p2p.api import request_context as context
 from flamenco_p2p.api.forwarding import Forwarding, add_age_header
 from flamenco_p2p.api.other_nodes import forward_to_node, monitoring_context, node_url
 from flamenco_p2p.api.pages import addon_and_redirects, farm_page
-from flamenco_p2p.api.request_context import (
-    ARTIFACT_ROUTE,
-    CONVERTING,
-    DOWNLOADS_PATH,
-    FARM,
-    REFERENCE_PATH,
-    STORAGE_CHECKS,
-    Farm,
-    empty_response,
-    json_response,
-    read_job_id,
-    read_record,
-    request_id,
-    task_in_path,
-    worker_credentials,
-)
+from flamenco_p2p.api.request_context import FARM, Farm
 from flamenco_p2p.api.streaming import EVENT_STREAM_TYPE, RESPONSE_CACHE, ResponseCache
 from flamenco_p2p.bundled_files import was_replaced
 from flamenco_p2p.farm.errors import InternalError
@@ -43,9 +29,9 @@ from flamenco_p2p.wire.route import EventStream, Only, Route, Routing
 
 PAGES: Final = {
     "/api/v3/openapi3.json": "meta.get_flamenco_openapi",
-    REFERENCE_PATH + "/{path:.*}": "pages.api_reference.serve_reference",
-    DOWNLOADS_PATH: "pages.installers.get_page",
-    DOWNLOADS_PATH + "/{name}": "pages.installers.serve_installer",
+    context.REFERENCE_PATH + "/{path:.*}": "pages.api_reference.serve_reference",
+    context.DOWNLOADS_PATH: "pages.installers.get_page",
+    context.DOWNLOADS_PATH + "/{name}": "pages.installers.serve_installer",
     "/docs": "pages.documentation.list_documents",
     "/docs/{name}": "pages.documentation.serve_document",
 }
@@ -54,9 +40,9 @@ PAGES: Final = {
 ARGUMENTS: Final[dict[str, Callable[[web.Request], object]]] = {
     "request": lambda request: request,
     "farm": lambda request: request.app[FARM],
-    "key": request_id,
-    "job_id": lambda request: read_job_id(request.match_info["job_id"]),
-    "task_id": task_in_path,
+    "key": context.request_id,
+    "job_id": lambda request: context.read_job_id(request.match_info["job_id"]),
+    "task_id": context.task_in_path,
 }
 """What a handler gets by the name of its parameter, beside `body` and `worker`."""
 
@@ -96,26 +82,20 @@ def make_app(farm: Farm) -> web.Application:
         handler_args={"access_log": None, "auto_decompress": False},
     )
     app[FARM], app[access.READ_ONLY_VISITORS], app[RESPONSE_CACHE] = farm, visitors, ResponseCache()
-    app[STORAGE_CHECKS], app[CONVERTING] = StorageChecks(), asyncio.Lock()
+    app[context.STORAGE_CHECKS], app[context.CONVERTING] = StorageChecks(), asyncio.Lock()
     for route in ROUTES:
         add_route(app, route)
     for path, function in PAGES.items():
         app.router.add_get(path, handler(function))
-    app.router.add_get(
-        URL_PREFIX + "/{path:.+}", handler("files.artifacts.serve_artifact"), name=ARTIFACT_ROUTE
-    )
+    artifacts = handler("files.artifacts.serve_artifact")
+    app.router.add_get(URL_PREFIX + "/{path:.+}", artifacts, name=context.ARTIFACT_ROUTE)
     addon_and_redirects.add_routes(app.router)
     farm_page.add_routes(app)
     app.cleanup_ctx.extend(
         (forwarding.client.session_context, monitoring_context, gate.reporting_context)
     )
     app.on_response_prepare.extend(
-        (
-            _remove_content_type,
-            add_age_header,
-            disable_proxy_buffering,
-            origins.add_cors_headers,
-        )
+        (_remove_content_type, add_age_header, disable_proxy_buffering, origins.add_cors_headers)
     )
     return app
 
@@ -171,7 +151,7 @@ def _responding(handle: Callable[..., Awaitable[object]], route: Route[Any, Any]
         known: dict[str, object] = {}
         if only is Only.WORKERS:
             sessions = request.app[FARM].manager.worker_sessions
-            known["worker"] = sessions.authenticate(*worker_credentials(request))
+            known["worker"] = sessions.authenticate(*context.worker_credentials(request))
         elif only is Only.PEERS:
             access.require_peer(request)
         elif only is Only.LOCAL_USER:
@@ -179,32 +159,27 @@ def _responding(handle: Callable[..., Awaitable[object]], route: Route[Any, Any]
         if route and route.routing is Routing.NAMED_NODE and (url := node_url(request)):
             return await forward_to_node(request, url)
         if route and "body" in names:
-            known["body"] = await read_record(request, route.body, route.body_name)
+            known["body"] = await context.read_record(request, route.body, route.body_name)
         answer = await handle(*(known[n] if n in known else ARGUMENTS[n](request) for n in names))
         if isinstance(answer, web.StreamResponse):
             return answer
         if answer is None:
-            return empty_response(empty_status)
-        return json_response(answer, status=status)
+            return context.empty_response(empty_status)
+        return context.json_response(answer, status=status)
 
     return respond
 
 
 async def _remove_content_type(request: web.Request, response: web.StreamResponse) -> None:
-    if (
-        response.status == 204
-        or (request.match_info.route.name, response.status) in EMPTY_RESPONSES
-    ):
+    route = request.match_info.route.name
+    if response.status == 204 or (route, response.status) in EMPTY_RESPONSES:
         response.headers.popall(hdrs.CONTENT_TYPE, None)
 
 
 async def disable_proxy_buffering(request: web.Request, response: web.StreamResponse) -> None:
     """Tell proxies not to buffer event streams and long polls."""
-    if (
-        response.content_type == EVENT_STREAM_TYPE
-        or "wait" in request.headers.get("Prefer", "").lower()
-    ):
+    is_stream = response.content_type == EVENT_STREAM_TYPE
+    if is_stream or "wait" in request.headers.get("Prefer", "").lower():
         response.headers["X-Accel-Buffering"] = "no"  # nginx
-    if response.content_type == EVENT_STREAM_TYPE:
-        # Compression would buffer, too.
+    if is_stream:  # compression would buffer, too
         response.headers[hdrs.CACHE_CONTROL] = "no-store, no-transform"

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Set
+from dataclasses import dataclass, field
 from typing import Final
 
 from aiohttp import hdrs, web
@@ -30,7 +31,7 @@ from flamenco_p2p.wire.json import encode
 ALWAYS_SENT_TOPICS = frozenset({"/lifecycle", "/status"})
 KEEP_ALIVE_S = 15.0  # proxies close a silent connection, most after a minute
 _KEEP_ALIVE: Final = b": still here\n\n"
-WRITE_TIMEOUT_S = 20.0
+WRITE_TIMEOUT_S = 20.0  # unread events would fill the memory
 GATHER_S = 0.05
 """Events of this time are sent together: a frame causes several."""
 
@@ -49,7 +50,6 @@ async def stream_events(request: web.Request, farm: Farm) -> web.StreamResponse:
     topics = ALWAYS_SENT_TOPICS | requested if requested else None
     response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: EVENT_STREAM_TYPE})
     with farm.bus.stream() as stream:
-        # Unread events would fill the memory.
         await send_chunks(request, response, _lines(farm, stream, topics), WRITE_TIMEOUT_S)
     return response
 
@@ -84,30 +84,26 @@ async def stream_state(request: web.Request, farm: Farm) -> web.StreamResponse:
     with farm.bus.stream() as stream:
         state_stream = _StateStream(farm, request, stream, job, page)
         events = state_stream.events(await state_stream.initial_event(since))
-        # Unread events would fill the memory.
         await send_chunks(request, response, events, WRITE_TIMEOUT_S)
     return response
 
 
+@dataclass(eq=False)
 class _StateStream:
-    """The events for one client. `page`: the version of the page that it should have, or "".
-
-    The id of each event is a position in the farm's log. After a lost connection, a page continues
-    from there, on any node.
+    """The events for one client. Their ids are positions in the farm's log, from which a page
+    continues after a lost connection, on any node.
     """
 
-    def __init__(
-        self, farm: Farm, request: web.Request, stream: EventStream, job: JobId | None, page: str
-    ) -> None:
-        self._farm = farm
-        self._request = request
-        self._page = page
-        self._stream = stream
-        self._job = job
-        self._position = NO_POSITION
-        self._last_sent: object = None  # the state of the cluster that was last sent
-        self._checked_s = self._sent_s = 0.0
-        self._looked_ms = clock.now_ms()  # for workers that left a job
+    _farm: Farm
+    _request: web.Request
+    _stream: EventStream
+    _job: JobId | None
+    _page: str  # the version of the page that the client should have, or ""
+    _position: str = NO_POSITION
+    _last_sent: object = None  # the state of the cluster
+    _checked_s: float = 0.0
+    _sent_s: float = 0.0
+    _looked_ms: int = field(default_factory=lambda: clock.now_ms())  # for workers that left a job
 
     async def initial_event(self, since: str) -> bytes:
         """Return the first event; `since`: the id of the last event that the client received."""
@@ -119,10 +115,8 @@ class _StateStream:
             news = await farm.manager.state_sync.changes_since(known, self._job)
         else:
             news = await farm.manager.state_sync.full_state()
-        cluster = self._changed_cluster()
-        return self._format_event(
-            structs.replace(news, node=format_id(farm.node_id), page=self._page), cluster
-        )
+        news = structs.replace(news, node=format_id(farm.node_id), page=self._page)
+        return self._format_event(news, self._changed_cluster())
 
     async def events(self, first: bytes) -> AsyncIterator[bytes]:
         yield first
@@ -143,9 +137,8 @@ class _StateStream:
             cluster = self._changed_cluster()
             if changes.has_changes or cluster is not UNSET:
                 self._advance_position()
-                return self._format_event(
-                    await self._farm.manager.state_sync.render_changes(changes), cluster
-                )
+                news = await self._farm.manager.state_sync.render_changes(changes)
+                return self._format_event(news, cluster)
             try:
                 async with asyncio.timeout(MANAGER_POLL_S):
                     first = await self._stream.next()
@@ -167,12 +160,8 @@ class _StateStream:
 
     def _changed_cluster(self) -> Cluster | UnsetType:
         """Return the state of the cluster if it has changed, or was last sent a while ago."""
-        farm, now_s = self._farm, clock.steady_s()
-        summary = (
-            farm.cluster.manager(),
-            farm.manager.housekeeping.status,
-            farm.manager.settings.now,
-        )
+        manager, now_s = self._farm.manager, clock.steady_s()
+        summary = self._farm.cluster.manager(), manager.housekeeping.status, manager.settings.now
         is_same_summary = isinstance(self._last_sent, tuple) and self._last_sent[0] == summary
         if is_same_summary and now_s - self._checked_s < CLUSTER_POLL_S:
             return UNSET
@@ -180,16 +169,8 @@ class _StateStream:
         cluster = render_cluster(self._request)
         nodes = [structs.replace(node, applied=0, lag=0, seen_s=None) for node in cluster.nodes]
         strangers = [stranger.farm for stranger in cluster.strangers]
-        state = (
-            summary,
-            nodes,
-            cluster.voters,
-            cluster.notes,
-            cluster.disconnected,
-            strangers,
-            cluster.has_provider,
-            cluster.locked,
-        )
+        notices = cluster.notes, cluster.disconnected, cluster.has_provider, cluster.locked
+        state = summary, nodes, cluster.voters, strangers, notices
         if state == self._last_sent and now_s - self._sent_s < CLUSTER_REFRESH_S:
             return UNSET
         self._last_sent, self._sent_s = state, now_s
@@ -197,10 +178,7 @@ class _StateStream:
 
     def _format_event(self, news: News, cluster: Cluster | UnsetType) -> bytes:
         if cluster is not UNSET:
-            manager = self._farm.manager
-            news = structs.replace(
-                news, cluster=cluster, status=manager.housekeeping.status,
-                name=self._farm.name,
-                guest=only_looks(self._request),
-            )  # fmt: skip
+            name, guest = self._farm.name, only_looks(self._request)
+            status = self._farm.manager.housekeeping.status
+            news = structs.replace(news, cluster=cluster, status=status, name=name, guest=guest)
         return b"id: %s\ndata: %s\n" % (self._position.encode(), encode(news))

@@ -23,23 +23,9 @@ from msgspec import DecodeError, Struct, json
 from yarl import URL
 
 from flamenco_p2p import __version__, clock
+from flamenco_p2p.api import request_context
 from flamenco_p2p.api.queries import parse_number
-from flamenco_p2p.api.request_context import (
-    CHUNK_BYTES,
-    FORWARDED,
-    FORWARDED_FOR,
-    MAX_JSON_BYTES,
-    RESENT,
-    Farm,
-    caller_of,
-    client_disconnected,
-    context_of,
-    iter_body,
-    read_body,
-    request_id,
-    requested_wait_s,
-    routing_of,
-)
+from flamenco_p2p.api.request_context import Farm, client_disconnected, context_of, routing_of
 from flamenco_p2p.api.streaming import EVENT_STREAM_TYPE, disconnect
 from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.client.lines import lines_of
@@ -92,8 +78,6 @@ def no_manager_error() -> TemporarilyUnavailable:
 
 
 class Forwarding:
-    """Sends each request to the node that must answer it."""
-
     def __init__(self, farm: Farm) -> None:
         self._cluster = farm.cluster
         self.client = ManagerClient(farm)
@@ -133,10 +117,8 @@ class Forwarding:
         if manager is not None:
             if await self._can_answer_locally(request, manager, policy):
                 return await handler(request)
-            if (
-                not manager.here
-                and (response := await self.client.send(manager, request)) is not None
-            ):
+            response = None if manager.here else await self.client.send(manager, request)
+            if response is not None:
                 return response
         await self._cluster.wait_own_tables()
         context_of(request).data_age_s = self._cluster.view().age_s
@@ -156,24 +138,20 @@ class Forwarding:
 
     async def _has_latest_state(self) -> bool:
         """Return whether this node has applied all changes that were acknowledged so far."""
-        index = await self._cluster.replica.read_index(CATCH_UP_TIMEOUT_S)
-        return index is not None and await self._cluster.replica.wait_applied(
-            index, CATCH_UP_TIMEOUT_S
-        )
+        replica = self._cluster.replica
+        index = await replica.read_index(CATCH_UP_TIMEOUT_S)
+        return index is not None and await replica.wait_applied(index, CATCH_UP_TIMEOUT_S)
 
     async def _handle_on_manager(
         self, request: web.Request, handler: Handler, policy: Routing
     ) -> web.StreamResponse:
-        """Return the manager's response.
-
-        Raises `TemporarilyUnavailable` if the farm has no manager for too long.
-        """
+        """Raises `TemporarilyUnavailable` if the farm has no manager for too long."""
         context = context_of(request)
         patience_s = MANAGER_WAIT_S
         if policy is Routing.WORKER_SIGN_ON:
             patience_s = math.inf
         elif policy is Routing.WORKER_KEEP_ALIVE:
-            patience_s = min(MANAGER_WAIT_S, requested_wait_s(request))
+            patience_s = min(MANAGER_WAIT_S, request_context.requested_wait_s(request))
         manager, failed = self._cluster.manager(), None
         while True:
             if manager is None:
@@ -205,7 +183,6 @@ class Forwarding:
 
 
 async def add_age_header(request: web.Request, response: web.StreamResponse) -> None:
-    """Tell the client how old the data is, if it may be outdated."""
     if (age_s := context_of(request).data_age_s) is not None:
         response.headers[hdrs.AGE] = str(round(age_s))
 
@@ -248,13 +225,12 @@ class ManagerClient:
     def __init__(self, farm: Farm) -> None:
         self._cluster = farm.cluster
         self._node = format_id(farm.node_id)
-        self._lines = lines_of(farm.node_id)
+        self._connector = lines_of(farm.node_id)
         self._forwarded: set[_ForwardedRequest] = set()
         self._is_forwarding = asyncio.Event()
         self._session: aiohttp.ClientSession
 
     async def session_context(self, _: web.Application) -> AsyncIterator[None]:
-        """Hold a client for other nodes while the application runs."""
         async with (
             new_session(
                 sockets=self._new_socket,
@@ -271,25 +247,26 @@ class ManagerClient:
         headers = self._request_headers(request) | {ADDRESSEE_HEADER: format_id(manager.id)}
         body: bytes | AsyncIterator[bytes] | None = None
         is_upload = routing_of(request.match_info.route.name) is Routing.MANAGER_UPLOAD
-        is_long = request.content_length is None or request.content_length > MAX_JSON_BYTES
+        size = request.content_length
+        is_long = size is None or size > request_context.MAX_JSON_BYTES
         if request.body_exists and is_upload and is_long:
-            body = iter_body(request)
+            body = request_context.iter_body(request)
             if (length := request.headers.get(hdrs.CONTENT_LENGTH)) is not None:
                 headers[hdrs.CONTENT_LENGTH] = length
         elif request.body_exists:
-            body = await read_body(request)
+            body = await request_context.read_body(request)
         forwarded = _ForwardedRequest(request, manager, asyncio.timeout(None))
         try:
             async with forwarded.timeout:
                 self._forwarded.add(forwarded)
                 self._is_forwarding.set()
-                async with self._lines.request(
+                async with self._connector.request(
                     self._session, request.method, url, data=body, headers=headers
                 ) as answer:
                     return await self._relay_response(forwarded, answer)
         except (aiohttp.ClientError, OSError, TimeoutError):
             response = forwarded.response
-            if response is None or response.content_type == "text/event-stream":
+            if response is None or response.content_type == EVENT_STREAM_TYPE:
                 return response  # the client reconnects, and continues with the next manager
             disconnect(request)
             return response
@@ -302,13 +279,16 @@ class ManagerClient:
         if answer.status == 421:  # it is not the manager, or another node has its address
             return None
         length = answer.content_length
-        if answer.status in (204, 304) or (length is not None and length <= CHUNK_BYTES):
+        is_short = length is not None and length <= request_context.CHUNK_BYTES
+        if is_short or answer.status in (204, 304):
             body = await relayed_body(answer, self._cluster, forwarded.manager.id)
             short = web.Response(body=body, status=answer.status)
             short.headers.update(response_headers(answer))
             if body:  # it may have changed
                 short.headers[hdrs.CONTENT_LENGTH] = str(len(body))
-            await self._wait_until_applied(answer)
+            # The client must find its change on this node, too.
+            if (index := answer.headers.get(APPLIED_INDEX, "")).isdecimal():
+                await self._cluster.replica.wait_applied(int(index), CATCH_UP_TIMEOUT_S)
             return short
         response = web.StreamResponse(status=answer.status, headers=response_headers(answer))
         forwarded.response = response
@@ -327,22 +307,16 @@ class ManagerClient:
         if headers.get(hdrs.AUTHORIZATION, "").startswith("Bearer"):
             del headers[hdrs.AUTHORIZATION]  # the token is only valid on this node
         headers[hdrs.ACCEPT_ENCODING] = "identity"
-        headers[FORWARDED] = self._node
-        headers[CALLER_HEADER] = format_caller(caller_of(request))
-        headers[FORWARDED_FOR] = context.client_address
+        headers[request_context.FORWARDED] = self._node
+        headers[CALLER_HEADER] = format_caller(request_context.caller_of(request))
+        headers[request_context.FORWARDED_FOR] = context.client_address
         if request.method not in (hdrs.METH_GET, hdrs.METH_HEAD):
-            headers["Idempotency-Key"] = format_id(request_id(request))
-        if wait_s := requested_wait_s(request):
+            headers["Idempotency-Key"] = format_id(request_context.request_id(request))
+        if wait_s := request_context.requested_wait_s(request):
             headers["Prefer"] = f"wait={math.ceil(wait_s)}"
         if context.resent:
-            headers[RESENT] = "1"
+            headers[request_context.RESENT] = "1"
         return headers
-
-    async def _wait_until_applied(self, answer: aiohttp.ClientResponse) -> None:
-        """Wait until this node, too, has applied the change that the manager made."""
-        index = answer.headers.get(APPLIED_INDEX, "")
-        if index.isdecimal():
-            await self._cluster.replica.wait_applied(int(index), CATCH_UP_TIMEOUT_S)
 
     async def _cancel_stale_requests(self) -> None:
         """Cancel requests to a former manager, and requests whose client has disconnected."""
@@ -363,7 +337,7 @@ class ManagerClient:
         Otherwise the system keeps trying. When a broken cable is repaired, the manager would get a
         change that was made here long ago, and take it for the latest one.
         """
-        created = self._lines.new_socket(address)
+        created = self._connector.new_socket(address)
         no_linger = struct.pack("hh" if sys.platform == "win32" else "ii", 1, 0)
         created.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, no_linger)
         return created
@@ -386,7 +360,6 @@ async def relayed_body(
 
 
 def response_headers(answer: aiohttp.ClientResponse) -> dict[str, str]:
-    """Return the headers of another node's answer that are passed on."""
     return {
         name: value
         for name, value in answer.headers.items()

@@ -65,10 +65,8 @@ async def fetch_machines(request: web.Request) -> web.Response:
 
 async def _all_machines(app: web.Application, *, past: bool) -> wire.Machines:
     farm = app[FARM]
-    urls = [
-        node.url for node in farm.cluster.view().nodes if node.id != farm.node_id and node.online
-    ]
-    remote_machines = (_remote_machine(app, url, past=past) for url in urls if url)
+    others = [node for node in farm.cluster.view().nodes if node.id != farm.node_id and node.online]
+    remote_machines = (_remote_machine(app, node.url, past=past) for node in others if node.url)
     results = await asyncio.gather(_own_machine(app, past=past), *remote_machines)
     newest = [
         wire.WorkerPicture(

@@ -35,7 +35,6 @@ async def get_cluster(request: web.Request) -> wire.Cluster:
 
 
 def render_cluster(request: web.Request) -> wire.Cluster:
-    """Return the farm's nodes and state, as this caller sees them."""
     farm = request.app[FARM]
     view = farm.cluster.view()
     nodes = tuple(

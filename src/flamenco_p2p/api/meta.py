@@ -6,7 +6,6 @@ import asyncio
 import csv
 import io
 import re
-from collections.abc import Iterable
 from typing import Final
 
 from aiohttp import hdrs, web
@@ -17,11 +16,10 @@ from flamenco_p2p.api.access import only_looks
 from flamenco_p2p.api.openapi import flamenco_document, openapi_document
 from flamenco_p2p.api.queries import read_journal_query
 from flamenco_p2p.api.request_context import FARM, Farm, is_stranger
-from flamenco_p2p.farm.journal import JournalEntry
 from flamenco_p2p.features.lock.wire import LOCKED_NAME
 from flamenco_p2p.rules.journal import MAX_ENTRIES
 from flamenco_p2p.store.reads.journal import Journal
-from flamenco_p2p.wire.farm_info import FarmStatusReport, FlamencoVersion, JournalLines, render_line
+from flamenco_p2p.wire import farm_info as wire
 
 _FLAMENCOS_ADDON: Final = re.compile(r"Flamenco/([0-9][\w.+-]{0,40}) \(Blender add-on\)")
 
@@ -31,12 +29,12 @@ _COLUMNS: Final = ("time", "who", "name", "machine", "what", "deed", "about")
 _FORMULAS: Final = ("=", "+", "-", "@", "\t", "\r")  # a spreadsheet would calculate these cells
 
 
-async def get_version(request: web.Request, farm: Farm) -> FlamencoVersion:
+async def get_version(request: web.Request, farm: Farm) -> wire.FlamencoVersion:
     """Flamenco's add-on submits only to a manager of its own version."""
     addon = _FLAMENCOS_ADDON.match(request.headers.get(hdrs.USER_AGENT, ""))
     is_set = farm.manager.settings.stored("short_version") is not None
     version = farm.manager.settings.now.short_version if is_set or addon is None else addon[1]
-    return FlamencoVersion(
+    return wire.FlamencoVersion(
         version=f"{version} (flamenco-p2p {__version__})",
         shortversion=version,
         name=LOCKED_NAME if is_stranger(request) else farm.name,
@@ -44,15 +42,14 @@ async def get_version(request: web.Request, farm: Farm) -> FlamencoVersion:
     )
 
 
-async def get_farm_status(farm: Farm) -> FarmStatusReport:
+async def get_farm_status(farm: Farm) -> wire.FarmStatusReport:
     manager = farm.manager
     headline, jobs = manager.state_sync.overview()
-    return FarmStatusReport(status=manager.housekeeping.status, headline=headline, jobs=jobs)
+    return wire.FarmStatusReport(status=manager.housekeeping.status, headline=headline, jobs=jobs)
 
 
 async def get_openapi() -> web.Response:
-    body = openapi_document(__version__)
-    return web.Response(body=body, content_type="application/json")
+    return web.Response(body=openapi_document(__version__), content_type="application/json")
 
 
 async def get_flamenco_openapi() -> web.Response:
@@ -60,31 +57,22 @@ async def get_flamenco_openapi() -> web.Response:
     return web.Response(body=body, content_type="application/json")
 
 
-async def _entries(request: web.Request, limit: int) -> list[JournalEntry]:
+async def _entries(request: web.Request, limit: int) -> list[wire.JournalLine]:
     query = replace(read_journal_query(request.query, limit), quotes=not only_looks(request))
-    return await Journal(request.app[FARM].reads).lines(query)
+    entries = await Journal(request.app[FARM].reads).lines(query)
+    return [wire.render_line(entry) for entry in entries]
 
 
-async def fetch_journal(request: web.Request) -> JournalLines:
-    lines = await _entries(request, PAGE_SIZE)
-    return JournalLines(lines=[render_line(line) for line in lines])
+async def fetch_journal(request: web.Request) -> wire.JournalLines:
+    return wire.JournalLines(lines=await _entries(request, PAGE_SIZE))
 
 
 async def export_journal(request: web.Request) -> web.Response:
-    lines = await _entries(request, MAX_ENTRIES)
-    return web.Response(
-        text=journal_csv(lines),
-        content_type="text/csv",
-        headers={hdrs.CONTENT_DISPOSITION: 'attachment; filename="journal.csv"'},
-    )
-
-
-def journal_csv(lines: Iterable[JournalEntry]) -> str:
-    """Return entries as a table for spreadsheets."""
     text = io.StringIO()
     table = csv.writer(text)
     table.writerow(_COLUMNS)
-    for line in map(render_line, lines):
-        cells = [str(getattr(line, column)) for column in _COLUMNS]
+    for entry in await _entries(request, MAX_ENTRIES):
+        cells = [str(getattr(entry, column)) for column in _COLUMNS]
         table.writerow(["'" + cell if cell.startswith(_FORMULAS) else cell for cell in cells])
-    return text.getvalue()
+    headers = {hdrs.CONTENT_DISPOSITION: 'attachment; filename="journal.csv"'}
+    return web.Response(text=text.getvalue(), content_type="text/csv", headers=headers)

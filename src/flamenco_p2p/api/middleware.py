@@ -16,25 +16,10 @@ import msgspec
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from flamenco_p2p.api.request_context import (
-    FARM,
-    caller_of,
-    client_disconnected,
-    context_of,
-    empty_response,
-    entry_node_of,
-    json_response,
-    read_json,
-    routing_of,
-    worker_credentials,
-)
-from flamenco_p2p.farm.errors import (
-    FarmError,
-    NotAllowed,
-    TemporarilyUnavailable,
-    WrongNode,
-    unexpected,
-)
+from flamenco_p2p.api import request_context
+from flamenco_p2p.api.request_context import FARM, context_of, empty_response, routing_of
+from flamenco_p2p.farm import errors
+from flamenco_p2p.farm.errors import FarmError, NotAllowed, TemporarilyUnavailable, WrongNode
 from flamenco_p2p.farm.ids import parse_id
 from flamenco_p2p.farm.journal import CURRENT_REQUESTER, Requester
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
@@ -66,7 +51,8 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
     except TemporarilyUnavailable as error:
         return _unavailable_response(request, error)
     except FarmError as error:
-        if isinstance(error, NotAllowed) and _opens_page(request):
+        is_page = request.headers.get("Accept", "").startswith("text/html,application/xhtml+xml")
+        if is_page and isinstance(error, NotAllowed):
             headers = {"X-Content-Type-Options": "nosniff"}
             return web.Response(status=error.status, text=f"{error}\n", headers=headers)
         return error_response(error.status, str(error))
@@ -78,14 +64,10 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
             response.headers["Allow"] = error.headers["Allow"]
         return response
     except Exception as error:
-        if isinstance(error, ConnectionError) and client_disconnected(request):
+        if isinstance(error, ConnectionError) and request_context.client_disconnected(request):
             return empty_response()  # nobody receives it
         log.exception("%s %s failed", request.method, request.path)
-        return error_response(500, str(unexpected("The node has an internal error", error)))
-
-
-def _opens_page(request: web.Request) -> bool:
-    return request.headers.get("Accept", "").startswith("text/html,application/xhtml+xml")
+        return error_response(500, str(errors.unexpected("The node has an internal error", error)))
 
 
 def _unavailable_response(request: web.Request, error: TemporarilyUnavailable) -> web.Response:
@@ -95,7 +77,7 @@ def _unavailable_response(request: web.Request, error: TemporarilyUnavailable) -
             case Routing.WORKER_POLL:
                 return empty_response()
             case Routing.WORKER_KEEP_ALIVE:
-                return json_response(KEEP_RUNNING)
+                return request_context.json_response(KEEP_RUNNING)
             case Routing.WORKER_REPORT:
                 if request.transport is not None:
                     request.transport.close()
@@ -108,12 +90,11 @@ def _unavailable_response(request: web.Request, error: TemporarilyUnavailable) -
 
 
 def error_response(status: int, message: str) -> web.Response:
-    return json_response(Error(code=status, message=message), status=status)
+    return request_context.json_response(Error(code=status, message=message), status=status)
 
 
 @web.middleware
 async def addressee_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Raise `WrongNode` if the request names another node as its addressee."""
     addressee = request.headers.get(ADDRESSEE_HEADER)
     if addressee is not None and parse_id(addressee) != request.app[FARM].node_id:
         raise WrongNode("Another node has this address.", remedy="Start the one that you mean.")
@@ -122,7 +103,6 @@ async def addressee_middleware(request: web.Request, handler: Handler) -> web.St
 
 @web.middleware
 async def options_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Answer OPTIONS requests for all addresses."""
     if request.method != hdrs.METH_OPTIONS:
         return await handler(request)
     response = web.Response(status=204)
@@ -161,8 +141,8 @@ async def masking_middleware(request: web.Request, handler: Handler) -> web.Stre
     """
     if request.match_info.route.name in _REPORTS and request.content_type == "application/json":
         with suppress(NotAllowed, BadBody, RecursionError):  # the handler refuses these
-            _, password = worker_credentials(request)
-            report = decode(await read_json(request), object, "report")
+            _, password = request_context.worker_credentials(request)
+            report = decode(await request_context.read_json(request), object, "report")
             secrets = request.app[FARM].manager.settings.secrets.including(password)
             if (masked := _masked(report, secrets)) != report:
                 context_of(request).body = msgspec.json.encode(masked)
@@ -203,11 +183,11 @@ async def requester_middleware(request: web.Request, handler: Handler) -> web.St
 def _requester_machine(request: web.Request) -> str:
     """Return the machine's name if it belongs to the farm, otherwise its address."""
     farm, context = request.app[FARM], context_of(request)
-    if (link := farm.lock.access.links.get(caller_of(request).link)) is not None:
+    if (link := farm.lock.access.links.get(request_context.caller_of(request).link)) is not None:
         return f"the link “{link.name}”"
     nodes = farm.cluster.view().nodes
     if parse_ip(context.client_address).is_loopback:
-        entry_node = entry_node_of(request)
+        entry_node = request_context.entry_node_of(request)
         return next((node.name for node in nodes if node.id == entry_node), farm.config.name)
     names = [node.name for node in nodes if urlsplit(node.url).hostname == context.client_address]
     return names[0] if names else context.client_address

@@ -13,7 +13,6 @@ from msgspec import Struct
 
 from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.wire import events
-from flamenco_p2p.wire.events import News
 from flamenco_p2p.wire.farm_info import Error
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.json import encode
@@ -36,16 +35,8 @@ _TAGS: Final = {
 _EXTRA_SCHEMAS: Final[tuple[type[Struct], ...]] = (
     AvailableJobType,
     Command,
-    events.EventFarmStatus,
-    events.EventJobRemoved,
-    events.EventJobUpdate,
-    events.EventLastRenderedUpdate,
-    events.EventLifeCycle,
-    events.EventTaskLogUpdate,
-    events.EventTaskUpdate,
-    events.EventWorkerTagUpdate,
-    events.EventWorkerUpdate,
-    News,
+    *(record for name, record in vars(events).items() if name.startswith("Event")),
+    events.News,
 )
 # Responses with a new id: the path parameter it fits, and its field. They link to the operations
 # with that parameter.
@@ -83,13 +74,11 @@ _MEDIA_SCHEMAS: Final[dict[str, Schema]] = {
     "text/plain": {"type": "string"},
 }
 _BINARY: Final[Schema] = {"type": "string", "format": "binary"}
-_LEFT_OUT: Final = frozenset(
-    (
-        *("contentEncoding", "prefixItems", "propertyNames"),  # only in OpenAPI 3.1
-        *("exclusiveMinimum", "exclusiveMaximum"),  # numbers there, but switches in 3.0
-        "default",  # the generator writes invalid code for some, and sends the others
-        "pattern",  # it fails to make examples for some
-    )
+_LEFT_OUT: Final = (
+    *("contentEncoding", "prefixItems", "propertyNames"),  # only in OpenAPI 3.1
+    *("exclusiveMinimum", "exclusiveMaximum"),  # numbers there, but switches in 3.0
+    "default",  # the generator writes invalid code for some, and sends the others
+    "pattern",  # it fails to make examples for some
 )
 
 
@@ -149,12 +138,8 @@ def _describe(operation: Route[Any, Any]) -> dict[str, Any]:
     return described
 
 
-def _responses(operation: Route[Any, Any]) -> dict[int, Any]:
-    return {
-        **operation.answers,
-        **operation.other_answers,
-        **dict.fromkeys(operation.errors, Error),
-    }
+def _responses(route: Route[Any, Any]) -> dict[int, Any]:
+    return {**route.answers, **route.other_answers, **dict.fromkeys(route.errors, Error)}
 
 
 def _tag(operation: Route[Any, Any]) -> str:
@@ -187,7 +172,6 @@ def _content(body: Any) -> dict[str, Any]:
 
 
 def _schemas() -> dict[str, Any]:
-    """Return the schemas of all wire records in use, by name."""
     bodies = [body for op in ROUTES for body in (*_responses(op).values(), op.body)]
     named = {note: body for body in bodies if isinstance(note := annotation_of(body), SchemaName)}
     records = {body for body in bodies if isinstance(body, type)}
@@ -214,26 +198,17 @@ def flamenco_document(version: str) -> bytes:
     add-on imports schemas by their names, and the generated code checks the type of each argument.
     """
     whole = msgspec.json.decode(openapi_document(version))
-    paths = {
-        path: {method: _convert_operation(operation) for method, operation in methods.items()}
-        for path, methods in whole["paths"].items()
-    }
+    for methods in whole["paths"].values():
+        for operation in methods.values():
+            _convert_operation(operation)
     schemas = {name: _convert(schema) for name, schema in whole["components"]["schemas"].items()}
     for (name, field), named in _NAMED_FIELDS.items():
         schemas[name]["properties"][field] = {"$ref": _SCHEMAS + named}
-    return encode(
-        {
-            "openapi": "3.0.3",
-            "info": whole["info"],
-            "servers": [{"url": "/"}],
-            "tags": whole["tags"],
-            "paths": paths,
-            "components": whole["components"] | {"schemas": schemas | _NAMED_SCHEMAS},
-        }
-    )
+    whole["components"]["schemas"] = schemas | _NAMED_SCHEMAS
+    return encode(whole | {"openapi": "3.0.3", "servers": [{"url": "/"}]})
 
 
-def _convert_operation(operation: dict[str, Any]) -> dict[str, Any]:
+def _convert_operation(operation: dict[str, Any]) -> None:
     for parameter in operation.get("parameters", ()):
         parameter["schema"] = _PARAMETER_SCHEMAS.get(parameter["name"], parameter["schema"])
     if operation["operationId"] == "shamanFileStore":
@@ -245,7 +220,6 @@ def _convert_operation(operation: dict[str, Any]) -> dict[str, Any]:
         body.pop("links", None)  # no generated client uses them
         for kind, media in body.get("content", {}).items():
             media.setdefault("schema", _MEDIA_SCHEMAS.get(kind, _BINARY))
-    return operation
 
 
 def _convert(schema: Schema) -> Schema:

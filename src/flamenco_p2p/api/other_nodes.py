@@ -50,7 +50,6 @@ def node_url(request: web.Request) -> str | None:
 
 
 async def forward_to_node(request: web.Request, url: str) -> web.Response:
-    """Return another node's response to this request."""
     session = request.app[NODE_CLIENT]
     timeout = aiohttp.ClientTimeout(total=COMMAND_TIMEOUT_S, sock_connect=CONNECT_TIMEOUT_S)
     target = url.rstrip("/") + request.path
@@ -113,7 +112,6 @@ class LoadHistory:
         self._sample_gpu_until_s = 0.0
 
     async def run(self) -> None:
-        """Measure the load at regular intervals, until cancelled."""
         while True:
             await clock.aligned_sleep(SAMPLE_INTERVAL_S)
             with suppress(OSError):  # a disk that does not answer must not end the node

@@ -13,17 +13,9 @@ from socket import SHUT_RDWR
 import msgspec
 from aiohttp import hdrs, web
 
-from flamenco_p2p.api import streaming
+from flamenco_p2p.api import request_context, streaming
 from flamenco_p2p.api.queries import parse_number
-from flamenco_p2p.api.request_context import (
-    FARM,
-    Farm,
-    blob_in_path,
-    caller_of,
-    json_response,
-    read_body,
-    read_job_id,
-)
+from flamenco_p2p.api.request_context import FARM, Farm, caller_of, read_body, read_job_id
 from flamenco_p2p.cluster.network.relay import Relay
 from flamenco_p2p.farm.errors import FarmError, NotAllowed, Refused, Unknown
 from flamenco_p2p.farm.files import Blob
@@ -34,23 +26,13 @@ from flamenco_p2p.system.background import run_cancellable
 from flamenco_p2p.system.disk import PIECE_BYTES
 from flamenco_p2p.transfers.uploads import OpenFile
 from flamenco_p2p.wire.cluster import peer_protocol
-from flamenco_p2p.wire.files.artifacts import (
-    PartChunk,
-    StoredPart,
-    format_part_line,
-    parse_part_path,
-)
-from flamenco_p2p.wire.files.peers import (
-    ExpectedScene,
-    SharedFolder,
-    decode_blob_query,
-    render_view,
-)
+from flamenco_p2p.wire.files import artifacts
+from flamenco_p2p.wire.files import peers as wire
 
 log = logging.getLogger(__name__)
 
 CLOSE_TIMEOUT_S = 1.0
-WRITE_TIMEOUT_S = 20.0
+WRITE_TIMEOUT_S = 20.0  # other nodes wait for their turn
 GENERATION_ID_BYTES = 16
 
 _WRITE_BYTES = 256 * 1024
@@ -103,8 +85,8 @@ async def _open_websocket(request: web.Request) -> web.WebSocketResponse:
 
 async def serve_snapshot(request: web.Request, farm: Farm) -> web.StreamResponse:
     gid, least = _requested_snapshot(request)
-    async with farm.snapshots.serve(gid, least) as snapshot_stream:
-        sha256, size = snapshot_stream.snapshot.sha256, snapshot_stream.size
+    async with farm.snapshots.serve(gid, least) as stream:
+        sha256, size = stream.snapshot.sha256, stream.size
         start = _range_start(request, f'"{sha256}"', size)
         response = web.StreamResponse(
             status=206 if start else 200,
@@ -114,15 +96,12 @@ async def serve_snapshot(request: web.Request, farm: Farm) -> web.StreamResponse
                 hdrs.ACCEPT_RANGES: "bytes",
                 hdrs.ETAG: f'"{sha256}"',
                 peer_protocol.SHA256_HEADER: sha256,
-                peer_protocol.INDEX_HEADER: str(snapshot_stream.snapshot.index),
+                peer_protocol.INDEX_HEADER: str(stream.snapshot.index),
             },
         )
         if start:
             response.headers[hdrs.CONTENT_RANGE] = f"bytes {start}-{size - 1}/{size}"
-        # Other nodes wait for their turn.
-        await streaming.send_chunks(
-            request, response, snapshot_stream.chunks(start), WRITE_TIMEOUT_S
-        )
+        await streaming.send_chunks(request, response, stream.chunks(start), WRITE_TIMEOUT_S)
         return response
 
 
@@ -157,13 +136,12 @@ async def serve_small_blobs(request: web.Request, farm: Farm) -> web.StreamRespo
     uploads, blobs = farm.transfers.uploads, await _read_blobs(request)
     async with uploads.reading_bundle(blobs) as chunks:
         response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/octet-stream"})
-        # Other nodes wait for their turn.
         await streaming.send_chunks(request, response, chunks, WRITE_TIMEOUT_S)
     return response
 
 
 async def accept_offered_blobs(request: web.Request, farm: Farm) -> web.StreamResponse:
-    blobs = decode_blob_query(await read_body(request))
+    blobs = wire.decode_blob_query(await read_body(request))
     job_bytes = parse_number(request.query.get("job_bytes", ""))
     if blobs is None or job_bytes is None:
         raise Refused("An offer needs a list of files as its body, and `job_bytes`, a number.")
@@ -179,7 +157,7 @@ async def accept_offered_blobs(request: web.Request, farm: Farm) -> web.StreamRe
 
 async def serve_blob(request: web.Request, farm: Farm) -> web.StreamResponse:
     uploads = farm.transfers.uploads
-    blob = blob_in_path(request)
+    blob = request_context.blob_in_path(request)
     start, stop = streaming.requested_range(request, blob.size)
     async with uploads.reading(blob, start, stop) as open_file:
         response = streaming.blob_response(request, blob, start, stop)
@@ -248,7 +226,7 @@ async def _send_file(
 
 
 async def _read_blobs(request: web.Request) -> list[Blob]:
-    if (blobs := decode_blob_query(await read_body(request))) is None:
+    if (blobs := wire.decode_blob_query(await read_body(request))) is None:
         raise Refused("The body is not a list of files.")
     return blobs
 
@@ -257,12 +235,12 @@ async def list_parts(request: web.Request, farm: Farm) -> web.StreamResponse:
     """Filters: `task` for its log, `job` for its pictures, `stills` for its thumbnails."""
     pages = _pages(farm.artifact_replication.parts, request)
     response = web.StreamResponse(headers={"Content-Type": "text/plain; charset=utf-8"})
-    lines = ("".join(map(format_part_line, page)).encode() async for page in pages)
+    lines = ("".join(map(artifacts.format_part_line, page)).encode() async for page in pages)
     await streaming.send_chunks(request, response, lines, ARTIFACT_WRITE_TIMEOUT_S)
     return response
 
 
-def _pages(parts: ArtifactStore, request: web.Request) -> AsyncIterator[list[StoredPart]]:
+def _pages(parts: ArtifactStore, request: web.Request) -> AsyncIterator[list[artifacts.StoredPart]]:
     files = parts.files
     if (text := request.query.get("task")) is not None:
         if (task := parse_task_id(text)) is None:
@@ -274,7 +252,7 @@ def _pages(parts: ArtifactStore, request: web.Request) -> AsyncIterator[list[Sto
     return _all_parts(parts)
 
 
-async def _all_parts(parts: ArtifactStore) -> AsyncIterator[list[StoredPart]]:
+async def _all_parts(parts: ArtifactStore) -> AsyncIterator[list[artifacts.StoredPart]]:
     for job in await parts.jobs():
         async for page in parts.pages(job):
             yield page
@@ -282,7 +260,7 @@ async def _all_parts(parts: ArtifactStore) -> AsyncIterator[list[StoredPart]]:
 
 async def serve_part(request: web.Request, farm: Farm) -> web.StreamResponse:
     parts = farm.artifact_replication.parts
-    part = parse_part_path(request.query.get("part", ""))
+    part = artifacts.parse_part_path(request.query.get("part", ""))
     if part is None or not await asyncio.to_thread((path := parts.files.part(part)).is_file):
         raise Unknown("There is no such file.")
     return streaming.FileResponse(path, headers={"Content-Type": "application/octet-stream"})
@@ -290,21 +268,21 @@ async def serve_part(request: web.Request, farm: Farm) -> web.StreamResponse:
 
 async def receive_pieces(request: web.Request, farm: Farm) -> web.Response:
     try:
-        pieces = msgspec.msgpack.decode(await read_body(request), type=list[PartChunk])
+        pieces = msgspec.msgpack.decode(await read_body(request), type=list[artifacts.PartChunk])
     except msgspec.DecodeError:
         raise Refused("The body is not a list of file parts.") from None
-    return json_response(await farm.artifact_replication.receive(pieces))
+    return request_context.json_response(await farm.artifact_replication.receive(pieces))
 
 
-async def expect_scene(farm: Farm, body: ExpectedScene) -> None:
+async def expect_scene(farm: Farm, body: wire.ExpectedScene) -> None:
     if (worker := farm.worker()) is not None:
         variables = farm.manager.settings.variables
         await worker.start_blender_early(body.saved_by, body.device, variables, is_own=False)
 
 
-async def view_shared_folder(request: web.Request, farm: Farm) -> SharedFolder:
+async def view_shared_folder(request: web.Request, farm: Farm) -> wire.SharedFolder:
     asking = NodeId(parse_id(request.headers[peer_protocol.NODE_HEADER]) or b"")
     view = await farm.transfers.shared_storage.view(request.query.get("name", ""), asking)
     if view is None:
         raise Unknown("This machine does not have this folder.")
-    return render_view(view)
+    return wire.render_view(view)

@@ -1,7 +1,7 @@
 """Read and check the query parameters of lists: filters, search, order and pages.
 
 Unknown parameters are ignored, as Flamenco ignores all of them. Without any known parameter, the
-whole list is returned.
+whole list is returned, and the query is None. Invalid values raise `Refused`.
 """
 
 from __future__ import annotations
@@ -37,7 +37,6 @@ class WorkerQuery(NamedTuple):
 
 
 def read_job_query(parameters: Mapping[str, str]) -> JobQuery | None:
-    """Return the filter for jobs; None for all jobs. Raises `Refused`."""
     if not parameters.keys() & JOB_PARAMETERS.keys():
         return None
     tag, after = _uuid(parameters, "tag"), _uuid(parameters, "after")
@@ -54,7 +53,6 @@ def read_job_query(parameters: Mapping[str, str]) -> JobQuery | None:
 
 
 def read_task_query(parameters: Mapping[str, str]) -> TaskQuery | None:
-    """Return the filter for a job's tasks; None for all tasks. Raises `Refused`."""
     if not parameters.keys() & TASK_PARAMETERS.keys():
         return None
     worker = _uuid(parameters, "worker")
@@ -72,7 +70,6 @@ def read_task_query(parameters: Mapping[str, str]) -> TaskQuery | None:
 
 
 def read_worker_query(parameters: Mapping[str, str]) -> WorkerQuery | None:
-    """Return the filter for workers; None for all workers. Raises `Refused`."""
     if not parameters.keys() & WORKER_PARAMETERS.keys():
         return None
     tag, after = _uuid(parameters, "tag"), _uuid(parameters, "after")
@@ -86,7 +83,6 @@ def read_worker_query(parameters: Mapping[str, str]) -> WorkerQuery | None:
 
 
 def read_journal_query(parameters: Mapping[str, str], default_limit: int) -> JournalQuery:
-    """Return the filter for journal entries. Raises `Refused`."""
     try:
         after = bytes.fromhex(parameters.get("after", ""))
     except ValueError:
@@ -106,18 +102,12 @@ def read_journal_query(parameters: Mapping[str, str], default_limit: int) -> Jou
 
 
 def _enum_values(parameters: Mapping[str, str], name: str, kind: type[EnumT]) -> tuple[EnumT, ...]:
-    values = []
-    for text in parameters.get(name, "").split(","):
-        if not (text := text.strip()):
-            continue
-        try:
-            values.append(kind(text))
-        except ValueError:
-            known = ", ".join(kind)
-            raise Refused(
-                f"“{text[:40]}” is not a valid `{name}`.", remedy=f"Use one of {known}."
-            ) from None
-    return tuple(values)
+    texts = [text.strip() for text in parameters.get(name, "").split(",") if text.strip()]
+    for text in texts:
+        if text not in list(kind):
+            remedy = f"Use one of {', '.join(kind)}."
+            raise Refused(f"“{text[:40]}” is not a valid `{name}`.", remedy=remedy)
+    return tuple(map(kind, texts))
 
 
 def _uuid(parameters: Mapping[str, str], name: str) -> bytes | None:
@@ -129,7 +119,6 @@ def _uuid(parameters: Mapping[str, str], name: str) -> bytes | None:
 
 
 def read_limit(parameters: Mapping[str, str], name: str = "limit") -> int | None:
-    """Return the `limit`, or another count; None if none is given. Raises `Refused`."""
     if not (text := parameters.get(name, "")):
         return None
     limit = parse_number(text)
@@ -139,7 +128,6 @@ def read_limit(parameters: Mapping[str, str], name: str = "limit") -> int | None
 
 
 def parse_number(text: str) -> int | None:
-    """Return a decimal number of at most 18 digits; None for other texts."""
     return int(text) if text.isascii() and text.isdecimal() and len(text) <= _MAX_DIGITS else None
 
 

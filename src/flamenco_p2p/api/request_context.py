@@ -94,13 +94,7 @@ _ROUTING: Final = {op.operation_id: op.routing for op in ROUTES} | {
 
 
 class Farm(Struct, frozen=True, kw_only=True):
-    """The services of this node.
-
-    `token`: known only to programs of this machine's user. `stop`: stops this node. `worker`: None
-    if this machine does not render. `problems`: sentences about what this node should do for the
-    farm and cannot. `notification_tests`: functions by channel that send a test message and return
-    why it failed. `url` returns its address on this machine.
-    """
+    """The services of this node."""
 
     manager: Manager
     reads: FarmReads
@@ -116,55 +110,42 @@ class Farm(Struct, frozen=True, kw_only=True):
     cluster: ClusterStatus
     transport: Transport
     snapshots: SnapshotServer
-    token: str
+    token: str  # known only to programs of this machine's user
     departure: Departure
-    stop: Callable[[], None]
+    stop: Callable[[], None]  # stops this node
     artifact_replication: ArtifactSync
-    worker: Callable[[], WorkerService | None]
-    problems: Callable[[], tuple[str, ...]]
-    notification_tests: Mapping[str, Callable[[], Awaitable[str]]]
+    worker: Callable[[], WorkerService | None]  # None if this machine does not render
+    problems: Callable[[], tuple[str, ...]]  # what this node should do for the farm and cannot
+    notification_tests: Mapping[str, Callable[[], Awaitable[str]]]  # by channel; return the error
     output_folders: OutputFolders
     submissions: Submissions
     transfers: TransferService
     blobs: BlobStore
     lock: LockState
     applicant: Applicant
-    url: Callable[[], str]
+    url: Callable[[], str]  # this node's address on this machine
     software: SoftwareService
     why_disconnected: Callable[[], str]
 
     @property
     def name(self) -> str:
-        """The farm's name for people."""
         return self.manager.settings.now.manager_name or self.config.farm
 
 
 FARM: Final = web.AppKey("farm", Farm)
 
 
-def max_long_poll_s(farm: Farm) -> float:
-    """Return how long a request may be held: a worker that waits must not count as silent."""
-    worker_timeout_s = farm.manager.settings.now.worker_timeout_ms / 1000
-    return min(MAX_LONG_POLL_S, worker_timeout_s / 2 or MAX_LONG_POLL_S)
-
-
 class RequestContext(Struct):
-    """Facts about a request beyond its bytes, whichever managers it is sent to.
+    """Facts about a request beyond its bytes, whichever managers it is sent to."""
 
-    `client_address`: of the original client, also if a node forwarded the request. `request_id`:
-    created by the first node that gets the change; the ids of new objects derive from it.
-    `body_started`: a part of the body was read and not kept. `data_age_s`: how old the data in the
-    response may be, if the client has to know.
-    """
-
-    client_address: str
+    client_address: str  # of the original client, also if a node forwarded the request
     forwarded: bool
     resent: bool
     began_s: float
-    request_id: RequestId | None = None
+    request_id: RequestId | None = None  # set by the first node; new ids derive from it
     body: bytes | None = None
-    body_started: bool = False
-    data_age_s: float | None = None
+    body_started: bool = False  # a part of the body was read and not kept
+    data_age_s: float | None = None  # the age of the response's data, if the client has to know
 
 
 _REQUEST_CONTEXT = web.RequestKey("context", RequestContext)
@@ -194,27 +175,22 @@ def worker_credentials(request: web.Request) -> tuple[str, str]:
 
 
 def context_of(request: web.Request) -> RequestContext:
-    """Return the context of a request; create it at the first call."""
     if (context := request.get(_REQUEST_CONTEXT)) is None:
         remote = request.remote or ""
         cluster, caller = request.app[FARM].cluster, caller_of(request)
         forwarded = FORWARDED in request.headers and (
             bool(caller.via) if caller.checked else cluster.is_member_address(remote)
         )
+        if forwarded:
+            with suppress(ValueError):
+                remote = str(ipaddress.ip_address(request.headers.get(FORWARDED_FOR, "")))
         context = request[_REQUEST_CONTEXT] = RequestContext(
-            client_address=_client_address(request, remote) if forwarded else remote,
+            client_address=remote,
             forwarded=forwarded,
             resent=forwarded and RESENT in request.headers,
             began_s=clock.steady_s(),
         )
     return context
-
-
-def _client_address(request: web.Request, remote: str) -> str:
-    try:
-        return str(ipaddress.ip_address(request.headers.get(FORWARDED_FOR, "")))
-    except ValueError:
-        return remote
 
 
 def entry_node_of(request: web.Request) -> bytes | None:
@@ -239,7 +215,6 @@ async def read_record(request: web.Request, type: type[T], what: str) -> T:
 
 
 async def read_json(request: web.Request) -> bytes:
-    """Return a JSON body. Raises `Refused` for another content type and `TooLarge`."""
     require_json(request)
     return await read_body(request)
 
@@ -300,16 +275,14 @@ def read_job_id(text: str) -> JobId:
 
 
 def task_in_path(request: web.Request) -> TaskKey:
-    task = parse_task_id(request.match_info["task_id"])
-    if task is None:
+    if (task := parse_task_id(request.match_info["task_id"])) is None:
         raise Refused("The task's id is not a UUID.", remedy="Copy it from the list of tasks.")
     return task
 
 
 def task_in_path_or_404(request: web.Request) -> TaskKey:
     """Return the task in the path. Raises `Unknown` if its id is not a UUID, as in Flamenco."""
-    task = parse_task_id(request.match_info["task_id"])
-    if task is None:
+    if (task := parse_task_id(request.match_info["task_id"])) is None:
         raise Unknown("There is no such task.")
     return task
 
@@ -355,7 +328,9 @@ def requested_wait_s(request: web.Request) -> float:
     for preference in request.headers.get("Prefer", "").split(","):
         name, _, value = preference.strip().partition("=")
         if name.strip().lower() == "wait" and value.strip().isdecimal():
-            wanted_s = min(float(value), max_long_poll_s(request.app[FARM]))
+            # A worker that waits must not count as silent.
+            timeout_s = request.app[FARM].manager.settings.now.worker_timeout_ms / 1000
+            wanted_s = min(float(value), MAX_LONG_POLL_S, timeout_s / 2 or MAX_LONG_POLL_S)
             return max(0.0, wanted_s - (clock.steady_s() - context_of(request).began_s))
     return 0.0
 
@@ -370,5 +345,4 @@ def role_of(route: web.AbstractRoute) -> Role:
 
 
 def routing_of(route: str | None) -> Routing:
-    """Return which node answers the requests of a route."""
     return _ROUTING.get(route or "", Routing.THIS_NODE)

@@ -66,7 +66,6 @@ class HttpServer:
             await runner.cleanup()
 
     async def _bind(self, runner: web.AppRunner) -> int:
-        """Listen on the first free port and return it."""
         first = self._configured_port
         last = min(first + PORTS_TRIED, 65535) if first else 0
         for port in range(first, last + 1):
@@ -76,9 +75,12 @@ class HttpServer:
             except OSError as error:
                 await site.stop()
                 if port == last or error.errno not in PORT_NOT_FREE:
+                    # Without the library's additions. Errors of host names are negative.
+                    number = error.errno or 0
+                    reason = os.strerror(number) if number > 0 else error.strerror
                     raise Refused(
                         f"This node cannot serve on {self._host or 'any address'}, port {port}: "
-                        f"{_system_message(error)}.",
+                        f"{reason}.",
                         remedy="Choose another address or port (--host, --port).",
                     ) from error
                 log.info("port %d is taken: %s", port, error)
@@ -101,12 +103,6 @@ async def _serve_ipv6(runner: web.AppRunner, port: int) -> None:
         log.info("not serving on IPv6: %s", error)
         return
     await web.SockSite(runner, bound).start()
-
-
-def _system_message(error: OSError) -> str:
-    """Return the system's error text without the library's additions, also for host name errors."""
-    number = error.errno or 0
-    return os.strerror(number) if number > 0 else str(error.strerror)
 
 
 class OnePortRunner(web.AppRunner):
@@ -138,11 +134,11 @@ class OnePortRunner(web.AppRunner):
 
     @property
     def server(self) -> web.Server:
-        """What sites call for each new connection."""
+        """The protocol factory that sites call for each new connection."""
         return cast(web.Server, lambda: _NewConnection(self))
 
     def http(self) -> web.Server:
-        """Return what speaks HTTP on a connection."""
+        """Return aiohttp's own protocol factory."""
         return cast(web.Server, super().server)
 
     async def context(self) -> ssl.SSLContext:

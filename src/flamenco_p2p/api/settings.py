@@ -19,13 +19,8 @@ from flamenco_p2p.api.access import is_local_user
 from flamenco_p2p.api.request_context import FARM, STORAGE_CHECKS, Farm, read_record, request_id
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import RequestId
+from flamenco_p2p.rules.settings import flamenco_configuration
 from flamenco_p2p.rules.settings.farm_settings import SETTINGS, FarmSettings, setting_value
-from flamenco_p2p.rules.settings.flamenco_configuration import (
-    changed_settings,
-    render_configuration,
-    setting_keys_in,
-    settings_from_setup_assistant,
-)
 from flamenco_p2p.rules.settings.validation import shared_storage_problem
 from flamenco_p2p.rules.settings.variables import render_variable
 from flamenco_p2p.wire import configuration as wire
@@ -134,7 +129,7 @@ async def save_setup_assistant_config(
     request: web.Request, farm: Farm, body: wire.SetupAssistantConfig
 ) -> None:
     blender = body.blender_executable
-    changes = settings_from_setup_assistant(
+    changes = flamenco_configuration.settings_from_setup_assistant(
         storage=body.storage_location, usable=blender.is_usable, source=blender.source,
         path=blender.path, input_=blender.input,
     )  # fmt: skip
@@ -142,28 +137,23 @@ async def save_setup_assistant_config(
 
 
 async def get_configuration_file(request: web.Request, farm: Farm) -> dict[str, Any]:
-    now = farm.manager.settings.now
-    return render_configuration(
-        now, farm_name=farm.config.farm, machine=_node_specific_settings(request)
-    )
-
-
-async def update_configuration_file(farm: Farm, body: dict[str, Any], key: RequestId) -> None:
-    settings = farm.manager.settings
-    changes = changed_settings(
-        body, settings.now, farm_name=farm.config.farm, set_variables=settings.set_variables()
-    )
-    await settings.change(changes, key, reaffirmed=setting_keys_in(body) - {*changes})
-
-
-def _node_specific_settings(request: web.Request) -> dict[str, str]:
-    """Return settings that Flamenco has in its file, and each node here has for itself."""
     address = request.transport.get_extra_info("sockname") if request.transport else None
-    return {
+    own = {  # Flamenco has these in its file; here, each node has its own
         "listen": f":{address[1]}" if address else "",
         "database": "farm.db",
         "local_manager_storage_path": "job-files",
     }
+    now = farm.manager.settings.now
+    return flamenco_configuration.render_configuration(now, farm_name=farm.config.farm, machine=own)
+
+
+async def update_configuration_file(farm: Farm, body: dict[str, Any], key: RequestId) -> None:
+    settings = farm.manager.settings
+    changes = flamenco_configuration.changed_settings(
+        body, settings.now, farm_name=farm.config.farm, set_variables=settings.set_variables()
+    )
+    unchanged = flamenco_configuration.setting_keys_in(body) - {*changes}
+    await settings.change(changes, key, reaffirmed=unchanged)
 
 
 async def get_variables(request: web.Request, farm: Farm) -> dict[str, wire.ManagerVariable]:
@@ -189,56 +179,46 @@ async def get_shared_storage(request: web.Request, farm: Farm) -> wire.SharedSto
 
 
 async def check_blender_exe_path(request: web.Request) -> wire.BlenderPathCheckResult:
-    path_to_check = await path_in_body(request)
+    wanted = await path_in_body(request)
     known = await find_blender_exe_path(request)
     for blender in known:
-        if path_to_check in ("", blender.path) or (
-            path_to_check == COMMAND and blender.source is wire.BlenderPathSource.PATH_ENVVAR
+        if wanted in ("", blender.path) or (
+            wanted == COMMAND and blender.source is wire.BlenderPathSource.PATH_ENVVAR
         ):
-            return _result(path_to_check, blender.path, blender.source, blender.cause)
-    if not path_to_check:
-        return _result(path_to_check, "", wire.BlenderPathSource.DEFAULT, NOT_FOUND)
-    is_path = "/" in path_to_check or "\\" in path_to_check
+            return _result(wanted, blender.path, blender.source, blender.cause)
+    if not wanted:
+        return _result(wanted, "", wire.BlenderPathSource.DEFAULT, NOT_FOUND)
+    is_path = "/" in wanted or "\\" in wanted
     source = wire.BlenderPathSource.INPUT_PATH if is_path else wire.BlenderPathSource.PATH_ENVVAR
     if not is_local_user(request):
-        return _result(path_to_check, "", source, NOT_ALLOWED_TO_RUN)
-    path = await asyncio.to_thread(
-        lambda: _program_at(path_to_check) if is_path else shutil.which(path_to_check)
-    )
+        return _result(wanted, "", source, NOT_ALLOWED_TO_RUN)
+    path = await asyncio.to_thread(lambda: _program_at(wanted) if is_path else shutil.which(wanted))
     if path is None:
-        return _result(path_to_check, "", source, "There is no such program.")
+        return _result(wanted, "", source, "There is no such program.")
     result = await probe_blender("configured", path)
     if isinstance(result, str):
-        return _result(path_to_check, "", source, result)
-    return _result(path_to_check, path, source, _version_text(result))
+        return _result(wanted, "", source, result)
+    return _result(wanted, path, source, _version_text(result))
 
 
 async def path_in_body(request: web.Request) -> str:
-    """Return the path to check; empty if there is no body. Raises `Refused`."""
     if not request.body_exists:
         return ""
     return (await read_record(request, wire.PathCheckInput, "path to check")).path
 
 
 async def find_blender_exe_path(request: web.Request) -> list[wire.BlenderPathCheckResult]:
-    """Return the Blenders that this node found; if there are none, search for its user.
-
-    Everybody may see the Blenders that this node found; only this machine's user may check others.
-    """
-    blenders = await _already_found(request.app[FARM])
+    """Everybody may see the Blenders that this node found; only its user may start a search."""
+    blenders: Sequence[BlenderProgram] = ()
+    if (worker := request.app[FARM].worker()) is not None:
+        search = worker.programs  # it may still be running; this request must not cancel it
+        done, _ = await asyncio.wait([search], timeout=SEARCH_TIMEOUT_S)
+        if done and not search.cancelled():
+            blenders = search.result().blenders
     if not blenders and is_local_user(request):
         blenders = (await find_programs()).blenders
     on_path = await asyncio.to_thread(shutil.which, COMMAND)
     return [_render_program(blender, on_path) for blender in blenders]
-
-
-async def _already_found(farm: Farm) -> Sequence[BlenderProgram]:
-    if (worker := farm.worker()) is None:
-        return ()
-    programs = worker.programs
-    # The search may still be running; this request must not cancel it.
-    done, _ = await asyncio.wait([programs], timeout=SEARCH_TIMEOUT_S)
-    return () if not done or programs.cancelled() else programs.result().blenders
 
 
 def _render_program(program: BlenderProgram, on_path: str | None) -> wire.BlenderPathCheckResult:

@@ -50,10 +50,7 @@ async def stream_json_list(
 
 
 def has_range(request: web.BaseRequest) -> bool:
-    """Return whether only a range is requested.
-
-    What is not understood, such as several ranges, does not count, as RFC 9110 says.
-    """
+    """Unsupported ranges, such as several at once, are ignored, as RFC 9110 says."""
     try:
         return hdrs.RANGE in request.headers and bool(request.http_range)
     except ValueError:
@@ -71,7 +68,7 @@ def requested_range(request: web.Request, size: int) -> tuple[int, int]:
 
 
 class FileResponse(web.FileResponse):
-    """A file, or the requested range of it."""
+    """Ignores unsupported ranges, which aiohttp would refuse."""
 
     async def prepare(self, request: web.BaseRequest) -> AbstractStreamWriter | None:
         if hdrs.RANGE in request.headers and not has_range(request):
@@ -94,7 +91,6 @@ def range_response(
 
 
 def blob_response(request: web.Request, blob: Blob, start: int, stop: int) -> web.StreamResponse:
-    """Return the response for a blob, or a range of it, without its body."""
     headers = {"Content-Type": "application/octet-stream", "Etag": f'"{blob.sha}"'}
     return range_response(request, headers, blob.size, start, stop)
 
@@ -146,15 +142,12 @@ RESPONSE_CACHE: Final = web.AppKey[ResponseCache[bytes]]("response_cache")
 
 
 async def cached_json_response(
-    request: web.Request,
-    cache_key: Hashable,
-    compute: Callable[[], Awaitable[object]],
-    ttl_s: float,
+    request: web.Request, key: Hashable, compute: Callable[[], Awaitable[object]], ttl_s: float
 ) -> web.Response:
     """Return a cached record as JSON; the response is empty for None."""
 
     async def encoded() -> bytes:
         return b"" if (record := await compute()) is None else encode(record)
 
-    body = await request.app[RESPONSE_CACHE].get_or_compute(cache_key, encoded, ttl_s)
+    body = await request.app[RESPONSE_CACHE].get_or_compute(key, encoded, ttl_s)
     return web.Response(body=body, content_type="application/json") if body else empty_response()

@@ -82,42 +82,26 @@ class BlobLine:
                     raise FarmSaid(response.status, f"Status {response.status} from {self._url}.")
                 if response.status != (200 if whole else 206) or response.length != stop - start:
                     raise StrangeAnswer(self._url, "it sent other bytes than requested")
-                if self._key:
-                    self._read_encrypted(response, stop - start, take)
-                else:
-                    self._read_body(response, http.sock, stop - start, take)
-
-    def _read_encrypted(self, response: HTTPResponse, left: int, take: Take) -> None:
-        """Read in pieces, as TLS returns only 16 KiB at a time."""
-        memory = memoryview(bytearray(min(MOST_BYTES, left)))
-        wanted, now_s = LEAST_BYTES, clock.steady_s()
-        while left:
-            count = response.readinto(memory[: min(wanted, left)])
-            before_s, now_s = now_s, clock.steady_s()
-            wanted = _bytes_until_waking(count, now_s - before_s)
-            if not count or self._cancelled:
-                raise FarmUnreachable(self._url, "the connection was closed")
-            take(memory[:count])
-            left -= count
+                self._read_body(response, http.sock, stop - start, take)
 
     def _read_body(self, response: HTTPResponse, connection: socket, left: int, take: Take) -> None:
-        first_bytes = response.read1(DEFAULT_BUFFER_SIZE)
-        take(memoryview(first_bytes))
-        left -= len(first_bytes)
-        memory = memoryview(bytearray(min(PIECE_BYTES, left)))
+        if not self._key:  # empty the response's buffer before the socket is read directly
+            first_bytes = response.read1(DEFAULT_BUFFER_SIZE)
+            take(memoryview(first_bytes))
+            left -= len(first_bytes)
+        memory = memoryview(bytearray(min(MOST_BYTES if self._key else PIECE_BYTES, left)))
         wake_bytes, now_s = LEAST_BYTES, clock.steady_s()
         while left:
-            with suppress(OSError):  # Windows wakes the thread for any bytes
-                connection.setsockopt(SOL_SOCKET, SO_RCVLOWAT, min(wake_bytes, left))
-            count = connection.recv_into(memory[:left])
+            if self._key:  # a TLS socket returns only 16 KiB at a time
+                count = response.readinto(memory[: min(wake_bytes, left)])
+            else:
+                with suppress(OSError):  # Windows wakes the thread for any bytes
+                    connection.setsockopt(SOL_SOCKET, SO_RCVLOWAT, min(wake_bytes, left))
+                count = connection.recv_into(memory[:left])
             before_s, now_s = now_s, clock.steady_s()
-            wake_bytes = _bytes_until_waking(count, now_s - before_s)
+            bytes_per_s = count / max(now_s - before_s, 1e-6)
+            wake_bytes = min(max(int(bytes_per_s * WAKING_EVERY_S), LEAST_BYTES), MOST_BYTES)
             if not count or self._cancelled:
                 raise FarmUnreachable(self._url, "the connection was closed")
             take(memory[:count])
             left -= count
-
-
-def _bytes_until_waking(count: int, took_s: float) -> int:
-    pace = count / max(took_s, 1e-6)
-    return min(max(int(pace * WAKING_EVERY_S), LEAST_BYTES), MOST_BYTES)

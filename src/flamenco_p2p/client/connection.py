@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from base64 import b64encode
 from collections.abc import AsyncIterator, Mapping
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from typing import Any, Final, Self, TypeVar
 from urllib.parse import quote
 
@@ -67,15 +67,12 @@ class Answer(Struct, frozen=True):
 
     def must_be(self, *statuses: int) -> Self:
         """Raise `FarmSaid` if the status is none of these."""
-        if self.status not in statuses:
-            raise FarmSaid(self.status, self._sentence())
-        return self
-
-    def _sentence(self) -> str:
-        try:
-            return msgspec.json.decode(self.body, type=_Message).message
-        except msgspec.DecodeError:
-            return f"The node answered with status {self.status}."
+        if self.status in statuses:
+            return self
+        message = f"The node answered with status {self.status}."
+        with suppress(msgspec.DecodeError):
+            message = msgspec.json.decode(self.body, type=_Message).message
+        raise FarmSaid(self.status, message)
 
 
 class _Message(msgspec.Struct):
@@ -174,13 +171,9 @@ class Connection:
             pair = ":".join(self.credentials).encode()
             headers["Authorization"] = f"Basic {b64encode(pair).decode()}"
         try:
+            url = URL(self.url + path, encoded=True)
             async with self._session.request(
-                method,
-                URL(self.url + path, encoded=True),
-                data=body,
-                headers=headers,
-                timeout=limit,
-                allow_redirects=False,
+                method, url, data=body, headers=headers, timeout=limit, allow_redirects=False
             ) as response:
                 yield response
         except TimeoutError as error:

@@ -55,11 +55,7 @@ class FarmClient(
         return await self._json(routes.GET_CLUSTER)
 
     async def forget_machine(self, node: str, *, lose_results: bool = False) -> None:
-        """Remove a machine that is gone, by its node's id.
-
-        Raises `FarmSaid` if it is on, or if undelivered results would be lost, unless
-        `lose_results` is set.
-        """
+        """Remove a node by its id. Refused if it is on, or if undelivered results would be lost."""
         await self.send(routes.FORGET_MACHINE, node, query={"lose_results": lose_results})
 
     async def farm_update(self) -> AnyJson:
@@ -95,14 +91,10 @@ class FarmClient(
     # For the user of the node's machine only; `token` is in the node's data folder
 
     async def leave(self, token: str, *, lose_results: bool = False) -> None:
-        """Make the node, which must be on this machine, leave the farm.
-
-        Raises `FarmSaid` if undelivered results would be lost, unless `lose_results` is set.
-        """
+        """Make the node leave the farm. Refused if undelivered results would be lost."""
         await self.send(routes.LEAVE_FARM, token=token, query={"lose_results": lose_results})
 
     async def stop(self, token: str) -> None:
-        """Stop the node, which must be on this machine."""
         await self.send(routes.STOP_NODE, token=token)
 
     # Settings of the whole farm

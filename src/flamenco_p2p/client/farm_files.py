@@ -9,26 +9,20 @@ from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import AnyJson, BaseClient
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.wire import submissions as wire
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted, Holdings
 from flamenco_p2p.wire.files.uploads import MAX_UPLOAD_S, GivenFiles, NeededFiles, to_file_records
-from flamenco_p2p.wire.submissions import (
-    Preflight,
-    PreflightWanted,
-    SceneQuestion,
-    SceneReply,
-    Submission,
-    SubmissionWanted,
-)
+from flamenco_p2p.wire.submissions import Submission, SubmissionWanted
 
 
 class FileMethods(BaseClient):
     # Submissions, for the user of the node's machine only; `token` is in the node's data folder
 
-    async def preflight(self, token: str, wanted: PreflightWanted) -> Preflight:
+    async def preflight(self, token: str, wanted: wire.PreflightWanted) -> wire.Preflight:
         """Check a .blend and the files that it needs."""
         return await self.call(routes.PREFLIGHT, body=wanted, token=token)
 
-    async def ask_about_scene(self, token: str, question: SceneQuestion) -> SceneReply:
+    async def ask_about_scene(self, token: str, question: wire.SceneQuestion) -> wire.SceneReply:
         """Let the node's waiting Blender read the settings of a scene."""
         return await self.call(routes.ASK_ABOUT_SCENE, body=question, token=token)
 
@@ -77,10 +71,7 @@ class FileMethods(BaseClient):
     # Files and results on the farm
 
     async def job_files(self, job: str, token: str = "") -> AnyJson:
-        """Return where a job's files and results are.
-
-        With the `token` of the node's user, the answer includes the output folder.
-        """
+        """Return where a job's files and results are; with the `token`, also its output folder."""
         files = await self._json(routes.FETCH_JOB_FILES, job, token=token, fresh=True)
         if "home" in files and "folder" not in files:
             # The manager has answered, but only the submitting node knows its folder.

@@ -131,11 +131,7 @@ class JobMethods(BaseClient):
         await self.send(routes.RESTORE_JOB, job)
 
     async def delete_job(self, job: str, *, lose_results: bool = False) -> None:
-        """Delete a job permanently; it disappears a little later.
-
-        If it has undelivered results, it stays until they are delivered. `lose_results`: delete
-        them, too.
-        """
+        """Delete a job permanently, a little later: after its delivery, unless `lose_results`."""
         await self.send(routes.DELETE_JOB, job, query={"lose_results": lose_results})
 
     async def undelivered_results(self, job: str) -> list[str]:

@@ -6,21 +6,15 @@ from collections.abc import Sequence
 
 from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import AnyJson, BaseClient
-from flamenco_p2p.features.migration.wire import (
-    MAX_IDS_AT_ONCE,
-    IdList,
-    JobImportStep,
-    MovedTask,
-    MovedWorker,
-)
+from flamenco_p2p.features.migration import wire
 
 
 class MigrationMethods(BaseClient):
     async def known_ids(self, ids: Sequence[str]) -> set[str]:
         """Return those ids of jobs, workers and tags that the farm has, or has deleted."""
         known: set[str] = set()
-        for start in range(0, len(ids), MAX_IDS_AT_ONCE):
-            page = IdList(ids=list(ids[start : start + MAX_IDS_AT_ONCE]))
+        for start in range(0, len(ids), wire.MAX_IDS_AT_ONCE):
+            page = wire.IdList(ids=list(ids[start : start + wire.MAX_IDS_AT_ONCE]))
             known.update((await self.call(routes.FIND_KNOWN_IDS, body=page)).ids)
         return known
 
@@ -29,16 +23,16 @@ class MigrationMethods(BaseClient):
         body = {"id": tag, "name": name, "description": description}
         await self.send(routes.CREATE_TAG, body=body)
 
-    async def import_worker(self, worker: MovedWorker) -> None:
+    async def import_worker(self, worker: wire.MovedWorker) -> None:
         """Keep tags and a sleep schedule for the next worker with this name."""
         await self.send(routes.IMPORT_WORKER, body=worker)
 
-    async def import_job(self, job: str, step: JobImportStep) -> None:
+    async def import_job(self, job: str, step: wire.JobImportStep) -> None:
         await self.send(routes.IMPORT_JOB, job, body=step)
 
-    async def whole_tasks(self, job: str) -> list[MovedTask]:
+    async def whole_tasks(self, job: str) -> list[wire.MovedTask]:
         """Return all tasks of a job with their commands and dependencies."""
-        tasks: list[MovedTask] = []
+        tasks: list[wire.MovedTask] = []
         query = {"after": 0}
         while page := (await self.call(routes.EXPORT_TASKS, job, query=query)).tasks:
             tasks += page

@@ -68,7 +68,6 @@ class Lines:
 
     @property
     def locked(self) -> bool:
-        """Whether only admitted keys count."""
         return self.admitted is not None
 
     def admit_only(self, keys: frozenset[bytes] | None) -> None:

@@ -1,6 +1,6 @@
 """A node's key on the network: as its TLS certificate, and as its signature under requests.
 
-A node is its key, so there is no authority, no name and no expiry. The dialling node reads the key
+A node is its key, so there is no authority, no name and no expiry. The calling node reads the key
 from the certificate. The answering node reads it from a signature that names this receiver, and so
 is worthless anywhere else. Client certificates would need a new context for each change of members.
 """
@@ -67,7 +67,7 @@ def key_on(line: ssl.SSLObject | ssl.SSLSocket | None) -> bytes:
 
 @lru_cache(1)
 def client_context() -> ssl.SSLContext:
-    """Return the context for dialling. The handshake proves the key; callers must compare it."""
+    """The handshake proves the other node's key; callers must compare it."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
@@ -75,8 +75,6 @@ def client_context() -> ssl.SSLContext:
 
 
 class NodeKey:
-    """This node's key pair."""
-
     def __init__(self, private_key: bytes) -> None:
         self._key = SigningKey(private_key)
         self.public = bytes(self._key.verify_key)
@@ -132,7 +130,6 @@ def sign_with_link(link_key: str, message: bytes) -> bytes:
 
 
 def is_signed_by_link(verifier: str, message: bytes, signature: bytes) -> bool:
-    """Return whether somebody with the link has signed a message."""
     try:
         VerifyKey(bytes.fromhex(verifier)).verify(message, signature)
     except (ValueError, CryptoError):
@@ -140,7 +137,7 @@ def is_signed_by_link(verifier: str, message: bytes, signature: bytes) -> bool:
     return True
 
 
-def _only_for_nodes(_line: object, name: str | None, _context: object) -> int | None:
+def _only_for_nodes(_connection: object, name: str | None, _context: object) -> int | None:
     return None if name == SERVER_NAME else ssl.ALERT_DESCRIPTION_HANDSHAKE_FAILURE
 
 

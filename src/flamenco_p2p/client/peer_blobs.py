@@ -69,8 +69,8 @@ class PeerBlobs(PeerSession):
         """Download a blob from `start` to `stop`, in a thread. `take`: see `BlobLine`."""
         with as_unreachable(url, NotAMember):
             key = await lines_of(self._node).key_at(URL(url))
-        line = BlobLine(url, self._node, key)
-        with lines_of(self._node).cutting(URL(url), line.give_up):
+        download = BlobLine(url, self._node, key)
+        with lines_of(self._node).cutting(URL(url), download.give_up):
             await run_cancellable(
-                self._threads, lambda: line.read(blob, start, stop, take), line.give_up
+                self._threads, lambda: download.read(blob, start, stop, take), download.give_up
             )

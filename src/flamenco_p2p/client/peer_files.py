@@ -10,20 +10,13 @@ import msgspec
 from flamenco_p2p import routes
 from flamenco_p2p.client.errors import StrangeAnswer
 from flamenco_p2p.client.peer_session import PeerSession
-from flamenco_p2p.wire.files.artifacts import (
-    ArtifactPart,
-    PartChunk,
-    StoredPart,
-    format_part_path,
-    parse_part_line,
-)
+from flamenco_p2p.wire.files import artifacts
+from flamenco_p2p.wire.files.artifacts import ArtifactPart, PartChunk, StoredPart, parse_part_line
 
 PAGE: Final = 500
 
 
 class PeerFiles(PeerSession):
-    """A client for `async with`. `node`: this node's id."""
-
     async def give(self, url: str, pieces: Sequence[PartChunk]) -> list[int]:
         """Send chunks; return the member's size of each part afterwards, or `CANNOT_STORE`."""
         decode, body = msgspec.json.Decoder(list[int]).decode, msgspec.msgpack.encode(pieces)
@@ -48,7 +41,7 @@ class PeerFiles(PeerSession):
     async def read(self, url: str, part: ArtifactPart, at: int, most: int) -> AsyncIterator[bytes]:
         """Download a part from a byte on, in chunks of at most `most` bytes."""
         headers = {"Range": f"bytes={at}-"} if at else {}
-        query = {"part": format_part_path(part)}
+        query = {"part": artifacts.format_part_path(part)}
         async with self.asked(
             "GET", url + routes.SERVE_PART.path, query=query, headers=headers
         ) as response:

@@ -9,12 +9,8 @@ from flamenco_p2p.client.errors import StrangeAnswer
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import Blob, parse_blob
-from flamenco_p2p.features.software.records import (
-    MAX_LISTING_BYTES,
-    MachineSoftware,
-    PortableProgram,
-    UpdateOrder,
-)
+from flamenco_p2p.features.software import records
+from flamenco_p2p.features.software.records import MachineSoftware, PortableProgram, UpdateOrder
 
 T = TypeVar("T")  # a released name
 
@@ -37,7 +33,7 @@ async def ask_for_listing(session: PeerSession, url: str, program: str) -> Blob:
             raise Conflict(storing.problem)
         if storing.sha:
             blob = parse_blob(storing.sha, storing.size)
-            if blob is None or blob.size > MAX_LISTING_BYTES:
+            if blob is None or blob.size > records.MAX_LISTING_BYTES:
                 raise StrangeAnswer(url, "it named no list of files")
             return blob
 

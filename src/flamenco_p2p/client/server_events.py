@@ -10,8 +10,6 @@ from flamenco_p2p.client.errors import StrangeAnswer
 
 
 class EventReader:
-    """Turns chunks of the stream into events."""
-
     def __init__(self, url: str) -> None:
         self._url = url
         self._rest = b""

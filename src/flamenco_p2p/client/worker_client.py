@@ -13,13 +13,8 @@ from typing import Any, Final
 from msgspec import UNSET
 
 from flamenco_p2p import routes
-from flamenco_p2p.client.answers import (
-    AssignedTask,
-    MayKeepRunning,
-    NothingToDo,
-    RegisteredWorker,
-    StateWanted,
-)
+from flamenco_p2p.client import answers
+from flamenco_p2p.client.answers import AssignedTask, MayKeepRunning, NothingToDo, StateWanted
 from flamenco_p2p.client.base_client import BaseClient
 from flamenco_p2p.client.connection import Answer
 from flamenco_p2p.client.errors import suppress_status
@@ -49,13 +44,13 @@ class WorkerClient(BaseClient):
         secret: str,
         task_types: Sequence[str],
         idempotency_key: str,
-    ) -> RegisteredWorker:
+    ) -> answers.RegisteredWorker:
         """Register, once per key (a UUID). `platform` is `linux`, `windows` or `darwin`."""
         body = WorkerRegistration(
             name=name, platform=platform, secret=secret, supported_task_types=tuple(task_types)
         )
         worker = await self.call(routes.REGISTER_WORKER, body=body, key=idempotency_key)
-        return RegisteredWorker(worker.uuid)
+        return answers.RegisteredWorker(worker.uuid)
 
     async def sign_on(
         self,

@@ -5,17 +5,8 @@ from __future__ import annotations
 from typing import Annotated, Final
 
 from flamenco_p2p.features.lock.records import Role
-from flamenco_p2p.wire import configuration, farm_info, machines, workers
-from flamenco_p2p.wire.route import (
-    MAX_LIMIT,
-    Csv,
-    EventStream,
-    JsonObject,
-    Only,
-    Route,
-    Routing,
-    SchemaName,
-)
+from flamenco_p2p.wire import configuration, farm_info, machines, route, workers
+from flamenco_p2p.wire.route import MAX_LIMIT, JsonObject, Only, Route, Routing, SchemaName
 
 JOURNAL_PARAMETERS: Final = {
     "topic": "Only entries about jobs, machines or settings.",
@@ -124,7 +115,7 @@ FETCH_JOURNAL = Route[None, farm_info.JournalLines](
     "GET", "/api/p2p/v1/journal", "meta.fetch_journal",
     "List the journal's entries, newest first.",
     Role.LOOK, Routing.FRESH_REPLICA, query=JOURNAL_PARAMETERS)
-EXPORT_JOURNAL = Route[None, Csv](
+EXPORT_JOURNAL = Route[None, route.Csv](
     "GET", "/api/p2p/v1/journal.csv", "meta.export_journal",
     "Export the journal as CSV.",
     Role.LOOK, Routing.FRESH_REPLICA, query=JOURNAL_PARAMETERS)
@@ -212,11 +203,11 @@ CHECK_REACHABILITY = Route[None, farm_info.Reach](
     "GET", "/api/p2p/v1/doctor/reach", "membership.check_reachability",
     "Check whether this node can connect to the caller's `port`.",
     Role.MACHINE, released_as="reach")
-STREAM_EVENTS = Route[None, EventStream](
+STREAM_EVENTS = Route[None, route.EventStream](
     "GET", "/api/p2p/v1/events", "events.stream_events",
     "Stream events.",
     Role.LOOK, Routing.FRESH_REPLICA, released_as="events")
-STREAM_STATE = Route[None, EventStream](
+STREAM_STATE = Route[None, route.EventStream](
     "GET", "/api/p2p/v1/follow", "events.stream_state",
     "Stream the state of the farm, then its changes, as `News`.",
     Role.LOOK, Routing.FRESH_REPLICA, released_as="followFarm",

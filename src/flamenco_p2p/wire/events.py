@@ -14,23 +14,13 @@ from flamenco_p2p.farm import events as farm
 from flamenco_p2p.farm.ids import JobId, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.statuses import FarmStatus, JobStatus, TaskStatus, WorkerStatus
+from flamenco_p2p.wire import workers as wire_workers
 from flamenco_p2p.wire.farm_info import Cluster
-from flamenco_p2p.wire.files.artifacts import (
-    JobLastRenderedImageInfo,
-    NewestStill,
-    Still,
-    render_last_rendered,
-)
+from flamenco_p2p.wire.files import artifacts
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.json import Timestamp, optional_time, rfc3339
 from flamenco_p2p.wire.tasks import TaskCell
-from flamenco_p2p.wire.workers import (
-    Worker,
-    WorkerStatusChangeRequest,
-    WorkerTag,
-    render_status_request,
-    visible_status,
-)
+from flamenco_p2p.wire.workers import Worker, WorkerStatusChangeRequest, WorkerTag
 
 WorkerName = Callable[[WorkerId], str | None]
 LastSeen = Callable[[WorkerId], int | None]
@@ -114,7 +104,7 @@ class EventLastRenderedUpdate(Struct, frozen=True, kw_only=True):
     """A job has a new preview picture."""
 
     job_id: str
-    thumbnail: JobLastRenderedImageInfo
+    thumbnail: artifacts.JobLastRenderedImageInfo
 
 
 class EventWorkerUpdate(Struct, frozen=True, kw_only=True):
@@ -160,17 +150,13 @@ class EventLifeCycle(Struct, frozen=True, kw_only=True):
 
 
 def task_topic(job: JobId) -> str:
-    """Return the topic for events about a job's tasks."""
     return f"{JOBS}/{format_id(job)}"
 
 
 def render_event(
     event: farm.Event, worker_name: WorkerName, last_seen: LastSeen = lambda _: None
 ) -> tuple[Message, ...]:
-    """Return an event's messages for clients; none if the event only concerns this process.
-
-    `last_seen` returns when a worker was last heard of, in milliseconds; None if unknown.
-    """
+    """Return no messages for internal events. `last_seen`: in milliseconds since 1970."""
     match event:
         case farm.JobChanged():
             return (_message(JOBS, "jobs", _job(event)),)
@@ -188,7 +174,7 @@ def render_event(
             return (_message(WORKER_TAGS, "workertags", _tag(event)),)
         case farm.LastRendered():
             rendered = EventLastRenderedUpdate(
-                job_id=format_id(event.job), thumbnail=render_last_rendered(event.job)
+                job_id=format_id(event.job), thumbnail=artifacts.render_last_rendered(event.job)
             )
             of_job = _message(f"{task_topic(event.job)}/last-rendered", "last-rendered", rendered)
             return (of_job, of_job._replace(topic=LAST_RENDERED))
@@ -218,7 +204,7 @@ def _no_message(
     | farm.ThumbnailStored
     | farm.AvailabilityChanged,
 ) -> tuple[Message, ...]:
-    return ()
+    return ()  # mypy refuses a new kind of event until it is listed here or rendered above
 
 
 def _message(topic: str, name: str, payload: Struct) -> Message:
@@ -239,10 +225,8 @@ def _job(event: farm.JobChanged) -> EventJobUpdate | EventJobRemoved:
         refresh_tasks=event.refresh_tasks,
         steps_completed=job.steps_done,
         steps_total=job.steps_total,
-        # Bots announce each event that has one.
-        previous_status=event.previous
-        if event.previous and event.previous != job.status
-        else UNSET,
+        # Chat bots announce each event that has a previous status.
+        previous_status=UNSET if event.previous == job.status else event.previous or UNSET,
         delete_requested_at=optional_time(job.delete_requested_ms),
     )
 
@@ -276,18 +260,17 @@ def _tag(event: farm.TagChanged) -> EventWorkerTagUpdate:
 
 def _worker(event: farm.WorkerChanged, last_seen: LastSeen) -> EventWorkerUpdate:
     worker = event.worker
-    seen_ms = last_seen(worker.id)
     return EventWorkerUpdate(
         id=format_id(worker.id),
         name=worker.name,
         updated=rfc3339(worker.updated_ms),
-        status=visible_status(worker.status),
+        status=wire_workers.visible_status(worker.status),
         version=worker.software,
         can_restart=worker.can_restart,
-        last_seen=optional_time(seen_ms),
+        last_seen=optional_time(last_seen(worker.id)),
         # A new worker had no status before.
         previous_status=event.previous or UNSET,
-        status_change=render_status_request(worker.requested),
+        status_change=wire_workers.render_status_request(worker.requested),
         deleted_at=optional_time(worker.deleted_ms),
     )
 
@@ -324,7 +307,7 @@ class FollowedJob(Struct, frozen=True, kw_only=True, omit_defaults=True):
     cells: list[TaskCell] = []
     anew: bool = False
     logged: list[int] = []
-    stills: list[Still] = []
+    stills: list[artifacts.Still] = []
 
 
 class News(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -356,6 +339,6 @@ class News(Struct, frozen=True, kw_only=True, omit_defaults=True):
     gone: list[str] = []
     tags: list[WorkerTag] | UnsetType = UNSET
     rendered: list[str] = []
-    stills: list[NewestStill] = []
+    stills: list[artifacts.NewestStill] = []
     settings: bool = False
     job: FollowedJob | UnsetType = UNSET

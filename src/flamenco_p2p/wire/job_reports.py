@@ -7,22 +7,11 @@ from typing import Final
 
 from msgspec import UNSET, Struct, UnsetType, structs
 
+from flamenco_p2p.farm import job_reports
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm_workers
 from flamenco_p2p.farm.ids import TaskKey, WorkerId, format_id, format_task_id
-from flamenco_p2p.farm.job_reports import (
-    Code,
-    ErrorGroup,
-    JobEstimate,
-    JobGroup,
-    JobSummary,
-    MachineTime,
-    Reason,
-    RenderingReport,
-    Repair,
-    TimeUse,
-    WorkerCode,
-)
+from flamenco_p2p.farm.job_reports import ErrorGroup, JobEstimate, MachineTime, Reason, Repair
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.wire import jobs
 from flamenco_p2p.wire.json import Timestamp, optional_time, rfc3339
@@ -75,7 +64,7 @@ class WorkerObstacle(Struct, frozen=True, kw_only=True):
 
     id: str
     name: str
-    code: WorkerCode
+    code: job_reports.WorkerCode
     sentence: str
     until: Timestamp | UnsetType = UNSET
 
@@ -87,7 +76,7 @@ class WaitingReason(Struct, frozen=True, kw_only=True):
     those that could start soonest come first.
     """
 
-    code: Code
+    code: job_reports.Code
     sentence: str
     remedy: str | UnsetType = UNSET
     workers: list[WorkerObstacle]
@@ -123,7 +112,7 @@ class JobMachineTime(Struct, frozen=True, kw_only=True):
     seconds: float
     workers: dict[str, float]
     before: JobBefore | UnsetType = UNSET
-    uses: dict[TimeUse, float] = {}
+    uses: dict[job_reports.TimeUse, float] = {}
     rendering: float | UnsetType = UNSET
     summary: str | UnsetType = UNSET
     advice: str | UnsetType = UNSET
@@ -133,12 +122,12 @@ class JobGroups(Struct, frozen=True, kw_only=True):
     """The tasks of a job in groups."""
 
     job_id: str
-    groups: list[JobGroup]
+    groups: list[job_reports.JobGroup]
 
 
 def render_details(
     job: farm_jobs.Job,
-    summary: JobSummary,
+    summary: job_reports.JobSummary,
     tasks: Mapping[TaskStatus, int],
     at_work: Iterable[farm_workers.Worker],
     blocklist: list[jobs.JobBlocklistEntry],
@@ -162,9 +151,7 @@ def render_counts(counts: Mapping[JobStatus, int]) -> JobCounts:
 
 
 def render_waiting_reasons(
-    job: farm_jobs.Job,
-    reasons: Iterable[Reason],
-    task: farm_jobs.Task | None = None,
+    job: farm_jobs.Job, reasons: Iterable[Reason], task: farm_jobs.Task | None = None
 ) -> WhyWaiting:
     return WhyWaiting(
         job_id=format_id(job.id),
@@ -192,7 +179,7 @@ def render_waiting_reasons(
 
 
 def render_machine_time(
-    this: MachineTime, before: MachineTime | None, rendering: RenderingReport | None
+    this: MachineTime, before: MachineTime | None, rendering: job_reports.RenderingReport | None
 ) -> JobMachineTime:
     total = _render_time(this)
     return JobMachineTime(
@@ -316,9 +303,7 @@ def render_attempts(
 
 
 def render_errors(
-    job: farm_jobs.Job,
-    errors: Iterable[tuple[ErrorGroup, str, Repair | None]],
-    worker: FindWorker,
+    job: farm_jobs.Job, errors: Iterable[tuple[ErrorGroup, str, Repair | None]], worker: FindWorker
 ) -> JobErrors:
     """Return the errors of a job, each with what has failed, and with its repair."""
     return JobErrors(job_id=format_id(job.id), errors=[_error(*error, worker) for error in errors])

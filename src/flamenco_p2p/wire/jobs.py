@@ -1,8 +1,4 @@
-"""Jobs in the API: submissions, changes, and lists of jobs.
-
-A key that clients need is a field without a default; other keys may be left out, but are never
-null.
-"""
+"""Jobs in the API: submissions, changes, and lists of jobs."""
 
 from __future__ import annotations
 
@@ -22,16 +18,10 @@ from flamenco_p2p.farm.job_reports import JobEstimate, JobSummary, PriorityOutlo
 from flamenco_p2p.farm.jobs import NO_CONDITIONS, Conditions, ConditionsChange, Link, Overrides
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import normalize_name, truncate
+from flamenco_p2p.wire import json
 from flamenco_p2p.wire.blender_versions import BlenderNeed, parse_need, render_need
 from flamenco_p2p.wire.files.transferred_files import JobCheckout, render_checkout
-from flamenco_p2p.wire.json import (
-    LARGEST_INTEGER,
-    BadBody,
-    Timestamp,
-    decode,
-    optional_time,
-    rfc3339,
-)
+from flamenco_p2p.wire.json import BadBody, Timestamp, decode, optional_time, rfc3339
 
 _MAX_DEPENDENCIES: Final = 1000
 _LAST_YEAR: Final = 9000
@@ -40,7 +30,7 @@ DEFAULT_PRIORITY = 50
 MAX_WARNINGS = 20
 _PERSON = "user.name"  # in the metadata
 
-AnyPriority = Annotated[int, Meta(ge=-LARGEST_INTEGER, le=LARGEST_INTEGER)]
+AnyPriority = Annotated[int, Meta(ge=-json.LARGEST_INTEGER, le=json.LARGEST_INTEGER)]
 Instant = Annotated[datetime, Meta(tz=True)]
 Settings = Annotated[Raw, Meta(extra_json_schema={"type": "object"})]
 
@@ -71,18 +61,17 @@ def parse_conditions_change(body: bytes) -> ConditionsChange:
 
 
 def read_conditions(sent: JobConditions) -> ConditionsChange:
-    after, limits = sent.after, sent.limits
+    dependencies = {one.job: one for one in map(_dependency, sent.after or ())}
+    limits = sent.limits
     return ConditionsChange(
-        after=None
-        if after is UNSET
-        else tuple({one.job: one for one in map(_link, after)}.values()),
+        after=None if sent.after is UNSET else tuple(dependencies.values()),
         not_before_ms=None if sent.not_before is UNSET else _instant_ms(sent.not_before),
         max_machines=None if sent.max_machines is UNSET else sent.max_machines,
         limits=None if limits is UNSET else tuple(sorted({n.strip().casefold() for n in limits})),
     )
 
 
-def _link(link: JobLink) -> Link:
+def _dependency(link: JobLink) -> Link:
     if (job := parse_id(link.job_id)) is None:
         raise BadBody(
             f"“{truncate(link.job_id)}” is not the id of a job.", remedy="See the list of jobs."
@@ -94,7 +83,7 @@ def _instant_ms(text: str) -> int:
     if not text:
         return 0
     try:
-        instant: datetime = msgspec.convert(text, Annotated[datetime, Meta(tz=True)])
+        instant: datetime = msgspec.convert(text, Instant)
     except msgspec.ValidationError:
         raise BadBody(
             f"“{truncate(text)}” is not an instant with a time zone.",
@@ -109,7 +98,6 @@ def _instant_ms(text: str) -> int:
 
 
 def render_conditions(conditions: Conditions) -> JobConditions | UnsetType:
-    """Return a job's conditions, without those that it does not have."""
     if conditions == NO_CONDITIONS:
         return UNSET
     links = (JobLink(job_id=format_id(one.job), by_frame=one.by_frame) for one in conditions.after)
@@ -335,7 +323,6 @@ def parse_blocklist(body: bytes) -> list[JobBlocklistEntry]:
 def render_blocklist(
     blocks: Iterable[tuple[WorkerId, str]], names: Mapping[WorkerId, str]
 ) -> list[JobBlocklistEntry]:
-    """Return a job's blocklist, sorted by the workers' names."""
     entries = [
         JobBlocklistEntry(
             worker_id=format_id(worker), task_type=type_, worker_name=names.get(worker, "")

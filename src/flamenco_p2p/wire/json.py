@@ -1,7 +1,4 @@
-"""Read request bodies and write answers in JSON.
-
-All request bodies pass through `decode`. Its errors name the place and the reason.
-"""
+"""Read request bodies and write answers in JSON. All request bodies pass through `decode`."""
 
 from __future__ import annotations
 
@@ -75,7 +72,6 @@ def decode(body: bytes, type: type[T], what: str, *, is_part: bool = False) -> T
 
 
 def encode(answer: object) -> bytes:
-    """Return a record as JSON that ends in a newline."""
     return msgspec.json.encode(answer) + b"\n"
 
 
@@ -92,7 +88,6 @@ def optional_time(milliseconds: int | None) -> Timestamp | msgspec.UnsetType:
 
 
 def _syntax_error_position(body: bytes, error: Exception) -> str:
-    """Return where a body stops being JSON, and why."""
     if isinstance(error, UndecodableText):
         return error.problem
     if isinstance(error, UnicodeDecodeError):

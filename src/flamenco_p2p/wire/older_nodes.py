@@ -95,7 +95,7 @@ def may_need_update(status: int, body: bytes) -> bool:
 
 
 def merges_all_rows(refusal: str) -> bool:
-    """Return whether the manager that so refuses a removed machine would take over its changes."""
+    """Return whether a manager with this refusal would still merge a removed machine's changes."""
     return refusal == _REMOVED
 
 

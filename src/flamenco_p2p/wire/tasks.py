@@ -12,37 +12,25 @@ from typing import Annotated, Final, Literal
 import msgspec
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType, structs
 
+from flamenco_p2p.farm import ids
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm_workers
 from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.files import ReturnCause
-from flamenco_p2p.farm.ids import (
-    MAX_TASK_NUMBER,
-    AttemptId,
-    WorkerId,
-    format_id,
-    format_task_id,
-    parse_id,
-)
+from flamenco_p2p.farm.ids import AttemptId, WorkerId, format_id, format_task_id, parse_id
 from flamenco_p2p.farm.job_reports import Preparation
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.wire import json
 from flamenco_p2p.wire.blender_versions import BlenderNeed, render_need
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, ContentName, ResultFile
-from flamenco_p2p.wire.json import (
-    LARGEST_INTEGER,
-    BadBody,
-    Timestamp,
-    decode,
-    optional_time,
-    rfc3339,
-)
+from flamenco_p2p.wire.json import BadBody, Timestamp, decode, optional_time, rfc3339
 
 MAX_TO_CHANGE: Final = 10_000
 
-TaskNumber = Annotated[int, Meta(ge=1, le=MAX_TASK_NUMBER)]
-_Count = Annotated[int, Meta(ge=0, le=LARGEST_INTEGER)]
+TaskNumber = Annotated[int, Meta(ge=1, le=ids.MAX_TASK_NUMBER)]
+_Count = Annotated[int, Meta(ge=0, le=json.LARGEST_INTEGER)]
 Commands = Annotated[
     Raw,
     Meta(extra_json_schema={"type": "array", "items": {"$ref": "#/components/schemas/Command"}}),
@@ -323,23 +311,15 @@ def render_task_summary(
     )
 
 
-def _checkout(assignment: farm_jobs.Assignment) -> ContentName | UnsetType:
-    if assignment.checkout is None:
-        return UNSET
-    sha, size = assignment.checkout.manifest
-    return ContentName(sha=sha, size=size)
-
-
-def _batch_task(one: farm_jobs.BatchTask) -> BatchTask:
-    return BatchTask(
-        task=one.task, attempt=format_id(one.attempt), epoch=one.epoch, frame=one.frame
-    )
-
-
 def render_assigned_task(
     assignment: farm_jobs.Assignment, commands: bytes, steps_done: int = 0, *, is_own: bool = True
 ) -> AssignedTask:
     """Return a task for its worker. `commands`: JSON list text without variables."""
+    manifest = None if assignment.checkout is None else assignment.checkout.manifest
+    batch = [
+        BatchTask(task=one.task, attempt=format_id(one.attempt), epoch=one.epoch, frame=one.frame)
+        for one in assignment.batch
+    ]
     return AssignedTask(
         uuid=format_task_id(assignment.task),
         job=format_id(assignment.task.job),
@@ -359,9 +339,9 @@ def render_assigned_task(
         stale_outputs=assignment.outputs_stale or UNSET,
         from_scratch=assignment.from_scratch or UNSET,
         compared_frames=list(assignment.compared_frames or ()) or UNSET,
-        checkout=_checkout(assignment),
+        checkout=UNSET if manifest is None else ContentName(sha=manifest.sha, size=manifest.size),
         is_own=UNSET if is_own else False,
-        batch=[*map(_batch_task, assignment.batch)] or UNSET,
+        batch=batch or UNSET,
     )
 
 
@@ -394,7 +374,6 @@ class JobCells(Struct, frozen=True, kw_only=True):
 
 
 def short_worker_id(worker: WorkerId | None) -> str:
-    """Return the end of a worker's id, as cells have it."""
     return "" if worker is None else worker.hex()[-_SHORT_ID_DIGITS:]
 
 
@@ -414,7 +393,7 @@ def completion_message(peak_bytes: int, remarks: Sequence[str] = ()) -> str:
 
 
 def add_times(message: str, times: TaskTimes) -> str:
-    """Return such a message with the task's times."""
+    """Add the task's times to a `completion_message`."""
     if (beginning := _BEGINNING.match(message)) is None:
         return message
     phases = [
@@ -454,7 +433,7 @@ def stored_completion(column: str, message: str) -> Completion:
 
 
 def read_completion(message: str) -> Completion:
-    """Return the facts in such a message; none for any other text, such as other workers send."""
+    """Parse a `completion_message`; other texts, such as those of other workers, have no facts."""
     if (match := _MESSAGE.fullmatch(message)) is None:
         return Completion()
     gigabytes, has_times, *phases, remarks = match.groups("")

@@ -1,7 +1,4 @@
-"""Workers in the API: registration, sign-on, status, and lists of workers.
-
-A worker that has never signed on is shown as offline.
-"""
+"""Workers in the API: registration, sign-on, status, tags and sleep schedules."""
 
 from __future__ import annotations
 
@@ -182,7 +179,6 @@ def parse_registration(body: bytes) -> WorkerRegistration:
 
 
 def parse_sign_on(body: bytes) -> WorkerSignOn:
-    """Return the worker that signs on, its task types in lower case. Raises `BadBody`."""
     worker = decode(body, WorkerSignOn, "sign-on")
     if worker.node and worker.node_id is None:
         raise BadBody("The sign-on's `node` should be a UUID.")
@@ -245,10 +241,7 @@ def render_workers(
     availability: Mapping[WorkerId, farm.Availability] | None = None,
     presence: Callable[[farm.Worker], farm.MachinePresence | None] = lambda _: None,
 ) -> WorkerList:
-    """Return workers as lists show them, in the given order. `total`: for a page of several.
-
-    Without `availability`, the answer has only Flamenco's fields.
-    """
+    """`total`: on all pages. Without `availability`, the answer has only Flamenco's fields."""
     known = availability or {}
     return WorkerList(
         workers=[
@@ -282,9 +275,7 @@ def render_worker(
     )
 
 
-def _render_availability(
-    availability: farm.Availability | None,
-) -> WorkerAvailability | UnsetType:
+def _render_availability(availability: farm.Availability | None) -> WorkerAvailability | UnsetType:
     if availability is None or not availability.reason:
         return UNSET
     return WorkerAvailability(
@@ -390,11 +381,12 @@ class SleepPreview(Struct, frozen=True, kw_only=True):
 def parse_sleep_schedule(body: bytes) -> farm.SleepSchedule:
     """Return a schedule; its time zone may not exist. Raises `BadBody`."""
     schedule = decode(body, WorkerSleepSchedule, "sleep schedule")
+    days = schedule.days_of_week.lower().replace(",", " ").split()
     return farm.SleepSchedule(
         is_active=schedule.is_active,
-        days=_days(schedule.days_of_week),
-        start=_minutes(schedule.start_time),
-        end=_minutes(schedule.end_time),
+        days=tuple(sorted({_day(word) for word in days})),
+        start=_minutes_after_midnight(schedule.start_time),
+        end=_minutes_after_midnight(schedule.end_time),
         time_zone=schedule.time_zone.strip(),
         is_lazy=schedule.is_lazy,
     )
@@ -411,11 +403,6 @@ def render_sleep_schedule(schedule: farm.SleepSchedule) -> WorkerSleepSchedule:
     )
 
 
-def _days(text: str) -> tuple[int, ...]:
-    """Return days of the week in order, 0 for Monday. Raises `BadBody`."""
-    return tuple(sorted({_day(word) for word in text.lower().replace(",", " ").split()}))
-
-
 def _day(word: str) -> int:
     for number, name in enumerate(WEEK):
         if len(word) >= LETTERS and name.startswith(word):
@@ -426,8 +413,7 @@ def _day(word: str) -> int:
     )
 
 
-def _minutes(text: str) -> int | None:
-    """Return minutes after midnight; None for an empty text. Raises `BadBody`."""
+def _minutes_after_midnight(text: str) -> int | None:
     text = text.strip()
     if not text:
         return None

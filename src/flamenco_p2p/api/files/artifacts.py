@@ -14,29 +14,13 @@ from typing import Final
 from aiohttp import hdrs, web
 
 from flamenco_p2p import clock
+from flamenco_p2p.api import request_context
 from flamenco_p2p.api.queries import parse_number
-from flamenco_p2p.api.request_context import (
-    CHUNK_BYTES,
-    FARM,
-    Farm,
-    empty_response,
-    read_body,
-    read_id,
-    task_in_path_or_404,
-)
+from flamenco_p2p.api.request_context import CHUNK_BYTES, FARM, Farm, empty_response, read_id
 from flamenco_p2p.api.streaming import FileResponse, range_response, requested_range
+from flamenco_p2p.farm import ids
 from flamenco_p2p.farm.errors import Refused, Unknown
-from flamenco_p2p.farm.ids import (
-    UUID,
-    AttemptId,
-    JobId,
-    TaskKey,
-    WorkerId,
-    format_id,
-    format_task_id,
-    parse_id,
-    parse_task_id,
-)
+from flamenco_p2p.farm.ids import UUID, JobId, TaskKey, WorkerId, format_id, parse_task_id
 from flamenco_p2p.files.artifacts.previews import to_ppm
 from flamenco_p2p.files.artifacts.task_logs import find_attempt, search_logs
 from flamenco_p2p.rules.frames.blender_arguments import frame_in_name, frames_of_task
@@ -60,7 +44,7 @@ _MAGIC_BYTES: Final = {b"RIFF": "image/webp", b"\xff\xd8\xff": "image/jpeg"}
 async def serve_artifact(request: web.Request) -> web.StreamResponse:
     farm = request.app[FARM]
     match = ARTIFACT_PATH.fullmatch(request.match_info["path"])
-    job = None if match is None else parse_id(match["job"])
+    job = None if match is None else ids.parse_id(match["job"])
     if match is None or job is None or not match["job"].startswith(match["start"]):
         raise Unknown("There is no such file.")
     await farm.manager.job_control.job(JobId(job))
@@ -109,7 +93,7 @@ async def fetch_task_log_info(farm: Farm, task_id: TaskKey) -> wire.TaskLogInfo 
 async def fetch_attempt_log(
     request: web.Request, farm: Farm, task_id: TaskKey
 ) -> web.StreamResponse:
-    attempt_id = AttemptId(
+    attempt_id = ids.AttemptId(
         read_id(request.match_info["attempt_id"], "attempt", "the task's attempts")
     )
     attempts = await farm.manager.job_reports.attempts(task_id)
@@ -173,11 +157,11 @@ def _read_chunks(
 
 
 async def store_thumbnail(request: web.Request, farm: Farm, worker: WorkerId) -> None:
-    task, _ = await farm.manager.job_control.task(task_in_path_or_404(request))
+    task, _ = await farm.manager.job_control.task(request_context.task_in_path_or_404(request))
     thumbnail = wire.NewThumbnail(
-        task=format_task_id(task.key),
+        task=ids.format_task_id(task.key),
         digits=request.match_info["digits"],
-        picture=await read_body(request),
+        picture=await request_context.read_body(request),
     )
     await _store(farm, worker, [(task.key, thumbnail)], {task.key: task.commands})
 
@@ -240,11 +224,9 @@ async def fetch_doubtful_frames(farm: Farm, job_id: JobId) -> wire.DoubtfulFrame
 async def fetch_thumbnail(request: web.Request, farm: Farm, job_id: JobId) -> web.Response:
     """With `?at=…`, the picture at this address never changes, so that browsers can cache it."""
     frame = request.match_info["frame"]
-    picture = None
-    if (
-        _DIGITS.fullmatch(frame)
-        and (picture := await farm.thumbnails.read(job_id, int(frame))) is None
-    ):
+    if not _DIGITS.fullmatch(frame):
+        picture = None
+    elif (picture := await farm.thumbnails.read(job_id, int(frame))) is None:
         await farm.artifact_replication.fetch_thumbnails(job_id)
         picture = await farm.thumbnails.read(job_id, int(frame))
     if not picture or (content_type := _image_type(picture)) is None:

@@ -72,7 +72,7 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
 
 
 def _add_places(farm: Farm, job: JobId, folder_id: str, outputs: Sequence[MadeFile]) -> None:
-    """Add to delivered results what is different in the output folder on this machine. Blocks."""
+    """Mark delivered results that were renamed or deleted in the output folder here. Blocks."""
     if (folder := farm.output_folders.folder(folder_id)) is None:
         return
     renamed = farm.output_folders.deliveries_of(job).with_other_names(folder)
@@ -107,14 +107,9 @@ def frame_number(path: str, frames: str) -> int | None:
     """Return the frame that a file shows; None for videos and other files."""
     name = PurePosixPath(path)
     number = split_number(name.name).number
-    if (
-        not frames
-        or is_range_file(path)
-        or name.suffix.lower() in _VIDEO_TYPES
-        or not number.isdecimal()
-    ):
+    if is_range_file(path) or name.suffix.lower() in _VIDEO_TYPES:
         return None
-    return frame_in_name(number, frames)
+    return frame_in_name(number, frames) if frames and number.isdecimal() else None
 
 
 async def fetch_output(request: web.Request, farm: Farm) -> web.StreamResponse:
@@ -156,10 +151,7 @@ async def _chunks(farm: Farm, blob: Blob, start: int, stop: int) -> AsyncIterato
 
 
 async def ensure_local(farm: Farm, path: str, blob: Blob) -> None:
-    """Fetch a file to this node if it is missing here.
-
-    Raises `TemporarilyUnavailable`, also if this machine has no room for it.
-    """
+    """Fetch a missing file. Raises `TemporarilyUnavailable`, also if there is no room for it."""
     if await asyncio.to_thread(farm.blobs.touch_intact, blob):
         return
     await farm.transfers.disk_cache.make_room(blob.size)
@@ -183,10 +175,9 @@ class _Pipe:
         return len(data)
 
     def flush(self) -> None:
-        """Do nothing: `take` gets everything."""
+        pass
 
     def take(self) -> bytes:
-        """Return what was written since the last call."""
         taken, self._parts = b"".join(self._parts), []
         return taken
 
@@ -201,12 +192,8 @@ async def fetch_output_archive(
             remedy="Wait for its first frame. If all machines use a shared folder, look there.",
         )
     name = quote(f"{job.spec.name}.zip", safe="")
-    response = web.StreamResponse(
-        headers={
-            hdrs.CONTENT_TYPE: "application/zip",
-            hdrs.CONTENT_DISPOSITION: f"attachment; filename*=UTF-8''{name}",
-        }
-    )
+    response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/zip"})
+    response.headers[hdrs.CONTENT_DISPOSITION] = f"attachment; filename*=UTF-8''{name}"
     await response.prepare(request)
     if request.method == hdrs.METH_HEAD:
         return response

@@ -18,29 +18,19 @@ from urllib.parse import quote, urlencode
 from aiohttp import hdrs, web
 from msgspec import DecodeError, json
 
+from flamenco_p2p.api import request_context
 from flamenco_p2p.api.files.outputs import CONTENT_TYPES, ensure_local, frame_number
 from flamenco_p2p.api.other_nodes import first_success
 from flamenco_p2p.api.queries import parse_number
-from flamenco_p2p.api.request_context import (
-    CONVERTING,
-    FARM,
-    Farm,
-    client_disconnected,
-    task_in_path_or_404,
-)
+from flamenco_p2p.api.request_context import FARM, Farm, task_in_path_or_404
 from flamenco_p2p.api.streaming import FileResponse
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import TaskState
-from flamenco_p2p.rules.frames.blender_arguments import (
-    expected_image_paths,
-    frames_of_task,
-    is_image,
-    is_video,
-    render_commands_of_task,
-)
+from flamenco_p2p.rules.frames import blender_arguments
+from flamenco_p2p.rules.frames.blender_arguments import is_image, is_video
 from flamenco_p2p.rules.frames.overrides import view_overrides
 from flamenco_p2p.rules.jobs.worker_commands import VIDEO_COMMAND
 from flamenco_p2p.wire.files.artifacts import Picture, Pictures
@@ -86,9 +76,9 @@ async def fetch_picture(request: web.Request, farm: Farm) -> web.StreamResponse:
     if file is None:
         return await _ask_others(request, task, _not_found(task, job))
     view = await _view(farm, task, job)
-    stays = request.query.get("version") == _tag(file, view)
+    is_immutable = request.query.get("version") == _tag(file, view)
     headers = {
-        "Cache-Control": "private, max-age=604800, immutable" if stays else "no-cache",
+        "Cache-Control": "private, max-age=604800, immutable" if is_immutable else "no-cache",
         "X-Content-Type-Options": "nosniff",
     }
     if not _needs_blender(name):
@@ -102,8 +92,8 @@ async def fetch_picture(request: web.Request, farm: Farm) -> web.StreamResponse:
     wanted = Conversion(
         await _path(farm, file), name, request.query.get("pass", ""), exposure, view
     )
-    async with request.app[CONVERTING]:
-        if client_disconnected(request):  # the page has gone on to another frame
+    async with request.app[request_context.CONVERTING]:
+        if request_context.client_disconnected(request):  # the page has gone on to another frame
             return web.Response(status=204)
         png, headers["X-Picture"] = await convert(blender, wanted)
     return web.Response(body=png, content_type="image/png", headers=headers)
@@ -182,7 +172,7 @@ def _frame(request: web.Request) -> int | None:
 
 
 async def _is_changed(request: web.Request, task: Task, file: _File) -> bool:
-    """A file that is a little late is put down to clocks, unless another job wrote there then."""
+    """A slightly newer file counts as clock skew, unless another job wrote there at that time."""
     if not 0 < file.late_ms <= _CLOCKS_DIFFER_MS:
         return file.late_ms > 0
     frame, until_ms = _frame(request), task.updated_ms + 2 * _CLOCKS_DIFFER_MS
@@ -197,7 +187,7 @@ async def _files(request: web.Request, task: Task, job: Job) -> list[_File]:
     """Return the images of the query's frame, its own before those of nodes; else the videos."""
     farm, frame = request.app[FARM], _frame(request)
     stems = list(_expected_stems(task.commands, frame))
-    frames = frames_of_task(task.commands)
+    frames = blender_arguments.frames_of_task(task.commands)
     files = [
         _File(one.path, one.sha, one.blob)
         async for page in farm.manager.files.output_pages(task.key)
@@ -220,9 +210,9 @@ def _expected_stems(commands: bytes, frame: int | None) -> Iterator[str]:
             if command["name"] == VIDEO_COMMAND:
                 yield str(command["parameters"].get("outputFile")).rpartition(".")[0]
         return
-    for command, *_ in render_commands_of_task(commands):
+    for command, *_ in blender_arguments.render_commands_of_task(commands):
         if frame in command.frames and (pattern := command.options.get("output")):
-            yield expected_image_paths(pattern, [frame])[frame]
+            yield blender_arguments.expected_image_paths(pattern, [frame])[frame]
 
 
 def _shared_files(stem: Path, task: Task) -> list[_File]:

@@ -17,15 +17,8 @@ from typing import Final, TypeVar
 import msgspec
 from aiohttp import web
 
-from flamenco_p2p.api.request_context import (
-    FARM,
-    Farm,
-    blob_in_path,
-    empty_response,
-    iter_body,
-    request_id,
-    require_json,
-)
+from flamenco_p2p.api import request_context
+from flamenco_p2p.api.request_context import Farm, blob_in_path, iter_body, request_id
 from flamenco_p2p.api.streaming import stream_json_list
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
@@ -38,7 +31,8 @@ T = TypeVar("T", bound=msgspec.Struct)
 
 READ_BYTES: Final = 16 * 1024  # of a list between two breaks: about a millisecond of work
 ITEMS_PER_TURN: Final = 500
-UPLOAD_PAUSE_S: Final = 600.0  # longest time between two requests of an upload
+UPLOAD_PAUSE_S: Final = 600.0
+"""Files are kept for so long between two requests of an upload, as their checkout comes last."""
 BOOLEAN_VALUES: Final = frozenset(
     ("1", "t", "T", "TRUE", "true", "True", "0", "f", "F", "FALSE", "false", "False")
 )
@@ -66,7 +60,7 @@ async def upload_file(request: web.Request, farm: Farm) -> None:
 
 
 async def checkout_requirements(request: web.Request, farm: Farm) -> web.StreamResponse:
-    _keep_upload(request)
+    farm.transfers.disk_cache.retention.expect_upload(grace_s=UPLOAD_PAUSE_S)
     shaman = farm.manager.shaman
     await shaman.require_available()
     seen: set[Blob] = set()
@@ -96,7 +90,7 @@ async def _read_files(
     request: web.Request, reader: wire.FileListReader[T]
 ) -> AsyncIterator[list[wire.ShamanFileSpec]]:
     """Yield the files of a list in parts, and let other requests run in between."""
-    require_json(request)
+    request_context.require_json(request)
     async for chunk in iter_body(request, READ_BYTES):
         if files := reader.feed(chunk):
             yield files
@@ -112,22 +106,16 @@ async def file_store_check(request: web.Request, farm: Farm) -> wire.ShamanSingl
 
 async def file_store(request: web.Request, farm: Farm) -> web.Response:
     blob = blob_in_path(request)
-    _keep_upload(request)
+    farm.transfers.disk_cache.retention.expect_upload(grace_s=UPLOAD_PAUSE_S)
     _check_headers(request)
     if request.content_length not in (None, blob.size):
         raise ContentMismatch(
             f"The request has {request.content_length} bytes, but the file has {blob.size}.",
             remedy="The file may have changed; submit the job again.",
         )
-    body = iter_body(request)
-    if await farm.manager.shaman.put(blob, body):
-        return empty_response(200)
+    if await farm.manager.shaman.put(blob, iter_body(request)):
+        return request_context.empty_response(200)
     return web.Response(status=208, content_type="text/plain", charset="UTF-8")
-
-
-def _keep_upload(request: web.Request) -> None:
-    """Keep files of uploads: they arrive one after the other, and their checkout comes last."""
-    request.app[FARM].transfers.disk_cache.retention.expect_upload(grace_s=UPLOAD_PAUSE_S)
 
 
 def _check_headers(request: web.Request) -> None:

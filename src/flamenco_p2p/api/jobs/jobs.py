@@ -11,29 +11,16 @@ from aiohttp import web
 from msgspec import UNSET, Raw
 
 from flamenco_p2p import clock
+from flamenco_p2p.api import request_context
 from flamenco_p2p.api.queries import parse_number, read_job_query
-from flamenco_p2p.api.request_context import (
-    FARM,
-    Farm,
-    context_of,
-    read_json,
-    request_id,
-    suppress_if_resent,
-)
+from flamenco_p2p.api.request_context import FARM, Farm, read_json, request_id
 from flamenco_p2p.api.streaming import stream_json_list
 from flamenco_p2p.compiler.job_compiler import UnknownJobType
 from flamenco_p2p.compiler.messages import CompileRequest, JobType
 from flamenco_p2p.config import os_name
+from flamenco_p2p.farm import ids
 from flamenco_p2p.farm.errors import Refused, Unknown
-from flamenco_p2p.farm.ids import (
-    JobId,
-    RequestId,
-    TagId,
-    WorkerId,
-    format_id,
-    format_task_id,
-    parse_id,
-)
+from flamenco_p2p.farm.ids import JobId, RequestId, TagId, format_id, format_task_id, parse_id
 from flamenco_p2p.farm.jobs import Job, JobSpec
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.manager.jobs.control import NoSuchTag
@@ -155,20 +142,20 @@ def _submitted_tag(farm: Farm, text: str) -> TagId | None:
 
 async def fetch_jobs(request: web.Request, farm: Farm) -> web.StreamResponse:
     query, lists = read_job_query(request.query), farm.manager.job_reports.lists
-    ids, total = (None, None) if query is None else await lists.job_ids(query)
-    jobs = (encode(job) async for page in _pages(farm, ids) for job in _render(farm, *page))
+    job_ids, total = (None, None) if query is None else await lists.job_ids(query)
+    jobs = (encode(job) async for page in _pages(farm, job_ids) for job in _render(farm, *page))
     return await stream_json_list(request, "jobs", jobs, total)
 
 
-async def _pages(farm: Farm, ids: Sequence[JobId] | None) -> AsyncIterator[Sequence[Job]]:
-    if ids is None:
+async def _pages(farm: Farm, job_ids: Sequence[JobId] | None) -> AsyncIterator[Sequence[Job]]:
+    if job_ids is None:
         last: JobId | None = None
         while page := await farm.reads.jobs(last, PAGE_SIZE):
             yield page
             last = page[-1].id
     else:
-        for start in range(0, len(ids), PAGE_SIZE):
-            yield await farm.manager.job_reports.lists.jobs(ids[start : start + PAGE_SIZE])
+        for start in range(0, len(job_ids), PAGE_SIZE):
+            yield await farm.manager.job_reports.lists.jobs(job_ids[start : start + PAGE_SIZE])
 
 
 def _render(farm: Farm, *jobs: Job) -> list[wire.Job]:
@@ -186,21 +173,20 @@ async def delete_job_mass(
         body.last_updated_ms,
         request_id(request),
         include_active=body.include_active,
-        is_retry=context_of(request).resent,
+        is_retry=request_context.context_of(request).resent,
     )
 
 
 async def preview_deletion(farm: Farm, job_id: JobId) -> wire.JobDeletionInfo:
     job = await farm.manager.job_control.job(job_id)
-    deletes_checkout = farm.manager.settings.now.shaman_enabled and bool(
-        job.spec.shaman_checkout_id
-    )
+    shaman_enabled = farm.manager.settings.now.shaman_enabled
+    deletes_checkout = shaman_enabled and bool(job.spec.shaman_checkout_id)
     undelivered = await farm.manager.files.awaited_results(job.id)
     return wire.JobDeletionInfo(shaman_checkout=deletes_checkout, undelivered=undelivered)
 
 
 async def delete_job(request: web.Request, farm: Farm, job_id: JobId) -> None:
-    with suppress_if_resent(request, Unknown):
+    with request_context.suppress_if_resent(request, Unknown):
         lose_results = request.query.get("lose_results") == "true"
         await farm.manager.job_control.delete(
             job_id, request_id(request), lose_results=lose_results
@@ -264,7 +250,7 @@ async def remove_job_blocklist(request: web.Request, farm: Farm, job_id: JobId) 
     await farm.manager.job_control.clear_blocks(
         job_id,
         {
-            (WorkerId(worker), entry.task_type)
+            (ids.WorkerId(worker), entry.task_type)
             for entry in entries
             if (worker := parse_id(entry.worker_id)) is not None  # else no worker has this id
         },

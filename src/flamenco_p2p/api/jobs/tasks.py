@@ -7,23 +7,13 @@ from collections.abc import AsyncIterator, Iterator, Sequence
 from aiohttp import web
 from msgspec import structs
 
+from flamenco_p2p.api import request_context
 from flamenco_p2p.api.queries import read_task_query
-from flamenco_p2p.api.request_context import (
-    Farm,
-    request_id,
-    suppress_if_resent,
-    task_in_path_or_404,
-)
+from flamenco_p2p.api.request_context import Farm, request_id, task_in_path_or_404
 from flamenco_p2p.api.streaming import stream_json_list
+from flamenco_p2p.farm import ids
 from flamenco_p2p.farm.errors import Conflict
-from flamenco_p2p.farm.ids import (
-    MAX_TASK_NUMBER,
-    JobId,
-    RequestId,
-    TaskKey,
-    WorkerId,
-    format_task_id,
-)
+from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.context import find_task
 from flamenco_p2p.manager.live_state import LiveState
@@ -38,9 +28,8 @@ async def fetch_job_tasks(request: web.Request, farm: Farm, job_id: JobId) -> we
     query = read_task_query(request.query)
     lists = farm.manager.job_reports.lists
     total = None if query is None else await lists.count_tasks(job_id, query)
-    return await stream_json_list(
-        request, "tasks", _tasks(farm, job_id, query or TaskQuery()), total
-    )
+    tasks = _tasks(farm, job_id, query or TaskQuery())
+    return await stream_json_list(request, "tasks", tasks, total)
 
 
 async def _tasks(farm: Farm, job: JobId, query: TaskQuery) -> AsyncIterator[bytes]:
@@ -60,7 +49,7 @@ def _render_page(
     live_state: LiveState, job: JobId, page: Sequence[ListedTask]
 ) -> Iterator[wire.TaskSummary]:
     """Render what tasks have in common only once: a job may have a hundred thousand."""
-    id_start = format_task_id(TaskKey(job, 0))[:-6]
+    id_start = ids.format_task_id(TaskKey(job, 0))[:-6]
     instants = {ms: rfc3339(ms) for ms in {task.updated_ms for task in page}}
     workers = {
         id_: wire.render_task_worker(id_, None if id_ is None else live_state.named_worker(id_))
@@ -106,7 +95,7 @@ async def set_status_of_tasks(
 
 
 async def try_task_elsewhere(request: web.Request, farm: Farm) -> None:
-    with suppress_if_resent(request, Conflict):
+    with request_context.suppress_if_resent(request, Conflict):
         await farm.manager.failures.move_to_other_worker(
             task_in_path_or_404(request), "Taken from its worker on request", request_id(request)
         )
@@ -116,19 +105,15 @@ async def fetch_task_summaries(
     request: web.Request, farm: Farm, job_id: JobId
 ) -> web.StreamResponse:
     job = await farm.manager.job_control.job(job_id)
-    query = read_task_query(request.query) or TaskQuery()
-    return await stream_json_list(
-        request, "cells", _task_summaries(farm, job.id, query), job.tally.total
-    )
+    cells = _cells(farm, job.id, read_task_query(request.query) or TaskQuery())
+    return await stream_json_list(request, "cells", cells, job.tally.total)
 
 
-async def _task_summaries(farm: Farm, job: JobId, query: TaskQuery) -> AsyncIterator[bytes]:
+async def _cells(farm: Farm, job: JobId, query: TaskQuery) -> AsyncIterator[bytes]:
     after, left = query.after, query.limit
     while left != 0:
-        page = await farm.manager.state_sync.task_summaries(
-            job, after, min(left or PAGE_SIZE, PAGE_SIZE)
-        )
-        if not page:
+        size = min(left or PAGE_SIZE, PAGE_SIZE)
+        if not (page := await farm.manager.state_sync.task_summaries(job, after, size)):
             return
         for cell in page:
             yield encode(cell)[:-1]

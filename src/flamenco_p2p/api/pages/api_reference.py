@@ -27,14 +27,14 @@ async def serve_reference(request: web.Request) -> web.Response:
         raise Unknown(
             "There is no such page.", remedy=f"The API reference is at {REFERENCE_PATH}/."
         )
-    body, contents = await asyncio.to_thread(_render, __version__)
+    body, contents = await asyncio.to_thread(_render)
     return await text_page(request, "The API", body, sidebar=contents)
 
 
 @functools.cache
-def _render(version: str) -> tuple[str, str]:
+def _render() -> tuple[str, str]:
     """Return the reference and its contents as HTML."""
-    api = msgspec.json.decode(openapi_document(version))
+    api = msgspec.json.decode(openapi_document(__version__))
     names = [*(tag["name"] for tag in api["tags"]), "schemas"]
     items = "".join(f'<li><a href="#{escape(name)}">{escape(name)}</a></li>' for name in names)
     contents = (
@@ -94,11 +94,7 @@ def _render_operation(path: str, method: str, operation: dict[str, Any]) -> Iter
 
 def _form_attributes(operation: dict[str, Any]) -> str:
     """Return what `text-page.js` needs to make a form for a request."""
-    parameters = [
-        parameter["name"]
-        for parameter in operation.get("parameters", ())
-        if parameter["in"] == "query"
-    ]
+    parameters = [one["name"] for one in operation.get("parameters", ()) if one["in"] == "query"]
     content = operation.get("requestBody", {}).get("content", {})
     has_json = "application/json" in content
     is_for_workers = "security" in operation
@@ -132,7 +128,6 @@ def _render_schema(name: str, schema: dict[str, Any]) -> Iterator[str]:
 
 
 def _type_text(schema: dict[str, Any]) -> str:
-    """Return a short text for the type of a value."""
     if "$ref" in schema:
         name = escape(schema["$ref"].rpartition("/")[2])
         return f'<a href="#shape-{name}">{name}</a>'

@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache
 from html import escape
+from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -103,7 +104,6 @@ async def serve_document(request: web.Request) -> web.StreamResponse:
 
 
 def _render_index() -> str:
-    """Return all documents with their sections."""
     parts = [
         '<h1>Help</h1><p>Begin with the <a href="/docs/first-steps">first steps</a>. '
         "The other chapters are for looking things up.</p>"
@@ -159,7 +159,6 @@ def _mark(parts: Sequence[str]) -> str:
 
 
 def _render_contents(shown: Document | None) -> str:
-    """Return the list of all documents, with the sections of the one that is shown."""
     items = []
     for document in documents().values():
         is_shown = document is shown
@@ -201,10 +200,7 @@ class Document(Struct, frozen=True):
 
 @cache
 def documents() -> Mapping[str, Document]:
-    """Return all documents by name, in the order of the contents. Blocks.
-
-    They are parsed when somebody first reads them, since Markdown's parser is slow to import.
-    """
+    """Return the documents by name, in the order of the contents. Blocks for a slow import."""
     return {name: _read(name, path, source) for name, (path, source) in _sources().items()}
 
 
@@ -317,21 +313,19 @@ def search(query: str) -> list[Found]:
     tests = [_matches(word, is_last=word is wanted[-1]) for word in wanted]
     stems = {stem(word) for word in words}
     scored = []
-    for number, entry in enumerate(_index()):
+    for entry in _index():
         scores = [_score(entry, is_match) for is_match in tests]
         matches = sum(score > 0 for score in scores)
         if 2 * matches > len(scores):
             coverage = matches / len(scores)
             # Common words decide between headings: "where are my frames".
             alike = _PHRASE_WEIGHT * len(stems & entry.heading.keys()) / len(stems)
-            score = (sum(scores) * coverage**2 + alike) * _FOR_DEVELOPERS.get(
-                entry.document.name, 1.0
-            )
-            scored.append((-score, number, entry))
-    scored.sort(key=lambda one: one[:2])
+            weight = _FOR_DEVELOPERS.get(entry.document.name, 1.0)
+            scored.append(((sum(scores) * coverage**2 + alike) * weight, entry))
+    scored.sort(key=lambda one: -one[0])
     return [
         Found(entry.document, entry.section, _snippet(entry.section.text, tests))
-        for *_, entry in scored[:_MAX_FOUND]
+        for _, entry in scored[:_MAX_FOUND]
     ]
 
 
@@ -349,7 +343,6 @@ def _stems(text: str) -> Counter[str]:
 
 
 def _matches(word: str, *, is_last: bool) -> Callable[[str], bool]:
-    """Return the test for a word's stem in a text."""
     wanted = stem(word)
     if not is_last or len(word) < _MIN_STEM:
         return wanted.__eq__
@@ -357,7 +350,6 @@ def _matches(word: str, *, is_last: bool) -> Callable[[str], bool]:
 
 
 def _score(entry: _Entry, is_match: Callable[[str], bool]) -> float:
-    """Return how much a section says about a word."""
     heading, title, times = (
         sum(count for found, count in counts.items() if is_match(found))
         for counts in (entry.heading, entry.title, entry.text)
@@ -379,18 +371,10 @@ def _snippet(text: str, tests: list[Callable[[str], bool]]) -> tuple[str, ...]:
     end = len(text)
     if end > start + _SNIPPET_LENGTH:
         end = max(start, text.rfind(" ", start, start + _SNIPPET_LENGTH))
-    parts = list(_split(text, start, end, matches))
+    cuts = [at for first, last in matches if start <= first and last <= end for at in (first, last)]
+    parts = [text[first:last] for first, last in pairwise((start, *cuts, end))]
     if start:
         parts[0] = f"… {parts[0]}"
     if end < len(text):
         parts[-1] += " …"
     return tuple(parts)
-
-
-def _split(text: str, start: int, end: int, matches: list[tuple[int, int]]) -> Iterator[str]:
-    for first, last in matches:
-        if start <= first and last <= end:
-            yield text[start:first]
-            yield text[first:last]
-            start = last
-    yield text[start:end]

@@ -21,7 +21,7 @@ from msgspec import Struct
 
 from flamenco_p2p.api.access import is_from_this_machine
 from flamenco_p2p.api.pages.addon_and_redirects import drag_and_drop_link
-from flamenco_p2p.api.request_context import FARM, Farm, is_stranger
+from flamenco_p2p.api.request_context import FARM, is_stranger
 from flamenco_p2p.distribution.archives import is_installed
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import format_id
@@ -103,19 +103,18 @@ def read_page() -> Page:
         for name in files
         if name.endswith(".js") and name != "text-page.js"
     )
-    index = (
-        files.pop(INDEX_FILE)
-        .decode()
-        .replace("<!-- modules -->", modules)
-        .replace(f"{FILES_PATH}/@", base)
-    )
+    index = files.pop(INDEX_FILE).decode().replace("<!-- modules -->", modules)
+    index = index.replace(f"{FILES_PATH}/@", base)
     index = index.replace("(add-on)", escape(drag_and_drop_link()))
     return Page(version, index, files)
 
 
 async def serve_page(request: web.Request) -> web.Response:
     farm = request.app[FARM]
-    other_nodes = "" if is_stranger(request) else _other_node_origins(farm)
+    # The page looks for the other nodes when this one is off.
+    nodes = () if is_stranger(request) else farm.cluster.view().nodes
+    urls = (urlsplit(node.url) for node in nodes if node.id != farm.node_id)
+    other_nodes = " ".join(f"{url.scheme}://{url.netloc}" for url in urls if url.netloc)
     page = await asyncio.to_thread(read_page)
     # For a browser on this machine, its person's name, so that it knows which jobs are theirs.
     person = await asyncio.to_thread(user_name) if is_from_this_machine(request) else ""
@@ -135,31 +134,19 @@ async def serve_page(request: web.Request) -> web.Response:
     )
 
 
-def _other_node_origins(farm: Farm) -> str:
-    """Return the origins of the other nodes; the page looks for them when this node is off."""
-    urls = (urlsplit(node.url) for node in farm.cluster.view().nodes if node.id != farm.node_id)
-    return " ".join(f"{url.scheme}://{url.netloc}" for url in urls if url.netloc)
-
-
 async def serve_file(request: web.Request) -> web.Response:
     page = await asyncio.to_thread(read_page)
     name = request.match_info["path"]
     content = page.files.get(name)
     if content is None or request.match_info["version"] != page.version:
         raise Unknown("There is no such file.", remedy="Reload the page; it has a new version.")
-    content_type = (
-        _CONTENT_TYPES.get(Path(name).suffix) or mimetypes.guess_type(name)[0] or "text/plain"
-    )
-    return web.Response(
-        body=content,
-        headers={
-            hdrs.CONTENT_TYPE: f"{content_type}; charset=utf-8"
-            if content_type.startswith("text/")
-            else content_type,
-            hdrs.CACHE_CONTROL: "public, max-age=31536000, immutable",
-            "X-Content-Type-Options": "nosniff",
-        },
-    )
+    kind = _CONTENT_TYPES.get(Path(name).suffix) or mimetypes.guess_type(name)[0] or "text/plain"
+    headers = {
+        hdrs.CONTENT_TYPE: f"{kind}; charset=utf-8" if kind.startswith("text/") else kind,
+        hdrs.CACHE_CONTROL: "public, max-age=31536000, immutable",
+        "X-Content-Type-Options": "nosniff",
+    }
+    return web.Response(body=content, headers=headers)
 
 
 def add_routes(app: web.Application) -> None:
@@ -171,24 +158,17 @@ def add_routes(app: web.Application) -> None:
 
 
 async def text_page(
-    request: web.Request,
-    title: str,
-    body: str,
-    *,
-    sidebar: str = "",
-    query: str = "",
-    is_help: bool = True,
+    request: web.Request, title: str, body: str, *, sidebar: str = "", query: str = ""
 ) -> web.Response:
-    """Return a page. `body` and `sidebar` are HTML; `query`: what is in the search field."""
+    """`body` and `sidebar` are HTML; only the help has a sidebar. `query`: the searched text."""
     farm = request.app[FARM]
     files = f"{FILES_PATH}/{(await asyncio.to_thread(read_page)).version}"
     styles = "\n".join(
         f'<link rel="stylesheet" href="{files}/styles/{name}.css">' for name in _STYLES
     )
-    name = farm.name
     text = _TEMPLATE.format(
-        title=escape(title), farm=escape(name), files=files, styles=styles, sidebar=sidebar,
-        body=body, query=escape(query), is_help="page" if is_help else "false",
+        title=escape(title), farm=escape(farm.name), files=files, styles=styles, sidebar=sidebar,
+        body=body, query=escape(query), is_help="page" if sidebar else "false",
     )  # fmt: skip
     headers = {
         hdrs.CACHE_CONTROL: "no-cache",

@@ -17,7 +17,7 @@ from aiohttp import hdrs, web
 
 from flamenco_p2p.api.machines import fetch_machines
 from flamenco_p2p.api.pages.farm_page import text_page
-from flamenco_p2p.api.request_context import DOWNLOADS_PATH, FARM, is_stranger
+from flamenco_p2p.api.request_context import DOWNLOADS_PATH, FARM, Farm, is_stranger
 from flamenco_p2p.api.streaming import FileResponse
 from flamenco_p2p.distribution.archives import build_wheel, wheel_name
 from flamenco_p2p.distribution.installation import setup_files
@@ -73,8 +73,7 @@ _POWERSHELL_LINE: Final = (
 )
 
 
-async def get_page(request: web.Request) -> web.Response:
-    farm = request.app[FARM]
+async def get_page(request: web.Request, farm: Farm) -> web.Response:
     machines = msgspec.json.decode((await fetch_machines(request)).text or "{}", type=Machines)
     nodes = () if is_stranger(request) else farm.cluster.view().nodes
     urls = {format_id(node.id): node.url or "" for node in nodes}
@@ -88,7 +87,7 @@ async def get_page(request: web.Request) -> web.Response:
     wheel = await asyncio.to_thread(wheel_name)
     wheel_url = None if wheel is None else f"{_own_url(request)}{DOWNLOADS_PATH}/{wheel}"
     body = render_steps(links, wheel_url, request.headers.get(hdrs.USER_AGENT, ""))
-    return await text_page(request, TITLE, body, is_help=False)
+    return await text_page(request, TITLE, body)
 
 
 def _own_url(request: web.Request) -> str:

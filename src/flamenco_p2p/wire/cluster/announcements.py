@@ -108,14 +108,14 @@ def from_txt_record(
     instance: str, port: int | None, texts: Mapping[bytes, bytes | None]
 ) -> Announcement | None:
     """Return the announcement in an mDNS record; None if it is not ours."""
-    if texts.get(b"format") != str(FORMAT).encode() or port is None:
+    decoded = {key: (value or b"").decode(errors="replace") for key, value in texts.items()}
+    if decoded.get(b"format") != str(FORMAT) or port is None:
         return None
     try:
-        node = bytes.fromhex(instance)
-        life = bytes.fromhex(_text(texts, b"life"))
+        node, life = bytes.fromhex(instance), bytes.fromhex(decoded.get(b"life", ""))
     except ValueError:
         return None
-    name, farm, version = (_text(texts, key) for key in (b"name", b"farm", b"version"))
+    name, farm, version = (decoded.get(key, "") for key in (b"name", b"farm", b"version"))
     return _validated(_Datagram(False, node, life, name, farm, [], version, port))
 
 
@@ -130,10 +130,6 @@ def _validated(sent: _Datagram) -> Announcement | None:
         version=_shorten(sent.version),
         port=sent.port,
     )
-
-
-def _text(texts: Mapping[bytes, bytes | None], key: bytes) -> str:
-    return (texts.get(key) or b"").decode(errors="replace")
 
 
 def _shorten(text: str) -> str:

@@ -34,10 +34,7 @@ def encode_batch(node: NodeId, batch: Sequence[Envelope | msgspec.Raw]) -> bytes
 
 
 def decode_batch(payload: bytes) -> tuple[NodeId, list[Envelope]]:
-    """Return the deciding node and the decisions of a log entry.
-
-    Raises `ProgramTooOld` if this program cannot read the entry.
-    """
+    """Raises `ProgramTooOld` if this program cannot read the log entry."""
     with suppress(msgspec.ValidationError):  # an unknown kind of decision
         if payload[:1] == bytes([VERSION]):
             node, batch = _decoder.decode(payload[1:])

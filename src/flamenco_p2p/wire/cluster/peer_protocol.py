@@ -188,7 +188,6 @@ def decode_state_hash(content: bytes) -> StateHash | None:
 
 
 def is_compatible(ours: Greeting, theirs: Greeting) -> bool:
-    """Return whether both nodes know a common version of the protocol."""
     return max(ours.oldest, theirs.oldest) <= min(ours.protocol, theirs.protocol)
 
 

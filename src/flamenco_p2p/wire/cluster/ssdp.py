@@ -74,7 +74,6 @@ def search_response(url: str, software: str, now: datetime) -> bytes:
 
 
 def alive_notification(url: str, software: str) -> bytes:
-    """Return the announcement of a manager at `url`."""
     return _message(
         *_notice("ssdp:alive"),
         f"LOCATION: {urljoin(url, DESCRIPTION_PATH)}",
@@ -84,7 +83,6 @@ def alive_notification(url: str, software: str) -> bytes:
 
 
 def byebye_notification() -> bytes:
-    """Return the announcement that the manager is leaving."""
     return _message(*_notice("ssdp:byebye"))
 
 

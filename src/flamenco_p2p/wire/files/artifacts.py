@@ -122,10 +122,7 @@ class StoredPart(NamedTuple):
 
 
 class PreviewName(NamedTuple):
-    """The fields of a preview picture's name.
-
-    `preview`: one of the three sizes. `stamp`: later ones are newer.
-    """
+    """`preview`: one of `PREVIEWS`. `stamp`: larger for newer pictures."""
 
     preview: str
     stamp: int
@@ -157,7 +154,6 @@ def preview_part(job: JobId, picture: PreviewName) -> ArtifactPart:
 
 
 def parse_preview_name(part: ArtifactPart) -> PreviewName | None:
-    """Return the fields of a part's name; None if the part is not a preview picture."""
     folder, _, name = part.name.partition("/")
     if folder != PICTURES:
         return None
@@ -174,12 +170,10 @@ def is_thumbnails_part(part: ArtifactPart) -> bool:
 
 
 def format_part_path(part: ArtifactPart) -> str:
-    """Return the path by which nodes name a part."""
     return f"{format_id(part.job)}/{part.name}"
 
 
 def parse_part_path(path: str) -> ArtifactPart | None:
-    """Return the part at a path; None if the path does not name a part."""
     if (match := _PART.fullmatch(path)) is None or (job := parse_id(match["job"])) is None:
         return None
     return ArtifactPart(JobId(job), match["name"])
@@ -190,7 +184,6 @@ def format_part_line(stored: StoredPart) -> str:
 
 
 def parse_part_line(line: str) -> StoredPart | None:
-    """Return None if the line is not valid."""
     path, _, size = line.strip().partition(" ")
     part = parse_part_path(path)
     return None if part is None or not size.isdecimal() else StoredPart(part, int(size))

@@ -51,7 +51,6 @@ _files = msgspec.json.Decoder(ManifestFile)
 
 
 def check_manifest_size(blob: Blob) -> Blob:
-    """Return `blob`, which should be a manifest. Raises `BadManifest` if it is too large."""
     if blob.size > MAX_MANIFEST_BYTES:
         raise BadManifest(
             f"it should have {blob.size:,} bytes, which is too many", remedy="Pack small files."
@@ -65,7 +64,6 @@ def sort_key(path: str) -> str:
 
 
 def encode_manifest(files: Iterable[ManifestFile]) -> Iterator[bytes]:
-    """Yield a manifest in pieces."""
     listed: Sequence[ManifestFile] = sorted(files, key=lambda file: sort_key(file.path))
     head = ManifestHeader(len(listed), sum(file.size for file in listed), VERSION)
     piece = bytearray(_encoder.encode(head) + b"\n")
@@ -78,7 +76,6 @@ def encode_manifest(files: Iterable[ManifestFile]) -> Iterator[bytes]:
 
 
 def decode_header(line: bytes) -> ManifestHeader:
-    """Return the first line's fields. Raises `BadManifest`."""
     try:
         head = _heads.decode(line)
     except (msgspec.DecodeError, UnicodeError):

@@ -48,7 +48,6 @@ def encode_blob_query(blobs: Sequence[Blob]) -> bytes:
 
 
 def decode_blob_query(body: bytes) -> list[Blob] | None:
-    """Return the blobs in a request; None if it is not valid."""
     try:
         requested = msgspec.msgpack.decode(body, type=list[tuple[str, int]])
     except (msgspec.DecodeError, UnicodeError):
@@ -82,7 +81,6 @@ def has_part(available: AvailableParts, part: int) -> bool:
 
 
 def pack_parts(parts: Sequence[bool]) -> bytes:
-    """Return one bit for each part: whether it is available."""
     bits = sum(1 << number for number, here in enumerate(parts) if here)
     return bits.to_bytes(-(-len(parts) // 8), "little")
 

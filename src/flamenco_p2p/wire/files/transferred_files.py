@@ -7,15 +7,9 @@ from typing import Annotated, Final, Literal, cast
 from msgspec import UNSET, Meta, Struct, UnsetType
 
 from flamenco_p2p.farm import files as farm_files
+from flamenco_p2p.farm import ids
 from flamenco_p2p.farm.files import FETCH_REMEDY, MAX_BLOB_BYTES, Blob
-from flamenco_p2p.farm.ids import (
-    NodeId,
-    TaskKey,
-    format_id,
-    format_task_id,
-    parse_id,
-    parse_task_id,
-)
+from flamenco_p2p.farm.ids import NodeId, TaskKey, format_id, format_task_id, parse_task_id
 from flamenco_p2p.wire.files.checkout_manifest import check_manifest_size
 from flamenco_p2p.wire.json import BadBody
 from flamenco_p2p.wire.submissions import WantedWay
@@ -215,7 +209,7 @@ class NodeFiles(Struct, frozen=True, kw_only=True):
 
 
 def parse_checkout(checkout: JobCheckout) -> farm_files.Checkout:
-    home = parse_id(checkout.home)
+    home = ids.parse_id(checkout.home)
     if checkout.home and home is None:
         raise BadBody("The `home` of the job's files should be a node's id, a UUID.")
     return farm_files.Checkout(

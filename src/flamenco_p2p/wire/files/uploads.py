@@ -107,7 +107,6 @@ class NeededFiles(Struct, frozen=True, kw_only=True):
 
 
 def to_blobs(given: GivenFiles | NeededFiles) -> list[Blob]:
-    """Return the blobs of files. Raises `BadBody`."""
     blobs = [parse_blob(file.sha, file.size) for file in given.files]
     valid = [blob for blob in blobs if blob is not None]
     if len(valid) < len(blobs):
@@ -129,7 +128,7 @@ class FileListReader(Generic[T]):
     `type` is the body without its files; errors call the body `what`. All methods raise `BadBody`,
     and `TooLarge` for too many files.
 
-    So 100,000 files are never in memory as text and never delay other requests. The list is the
+    A list of 100,000 files is never in memory as text and never delays other requests. It is the
     property `files` of an object. The reader finds the end of each element by quotes and brackets
     only and decodes the elements in groups. At the end it decodes the object, with an empty list.
     """
@@ -146,13 +145,13 @@ class FileListReader(Generic[T]):
         """Read a piece of the body; return the files that are complete with it."""
         if self._list is not None:
             self._list += data
-            return self._read_list()
+            return self._read_list(self._list)
         self._envelope += data
         if self._before and (begin := _find_list_start(self._envelope)) is not None:
             self._before = False
             self._list = self._envelope[begin:]
             del self._envelope[begin:]
-            return self._read_list()
+            return self._read_list(self._list)
         self._check_size(self._envelope)
         return []
 
@@ -163,9 +162,7 @@ class FileListReader(Generic[T]):
         rest = decode(bytes(self._envelope), self._type, self._what)
         return rest, getattr(rest, "files", [])
 
-    def _read_list(self) -> list[ShamanFileSpec]:
-        pending = self._list
-        assert pending is not None  # noqa: S101 -- feed looks first
+    def _read_list(self, pending: bytearray) -> list[ShamanFileSpec]:
         depth = end = 0
         for token in _TOKEN.finditer(pending):
             match token.lastindex:
