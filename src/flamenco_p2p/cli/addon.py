@@ -18,15 +18,9 @@ from flamenco_p2p.cli.target import target_node
 from flamenco_p2p.distribution.archives import FOLDER, addon_archive
 from flamenco_p2p.farm.errors import InternalError, Refused
 from flamenco_p2p.rules.errors import quote_error
-from flamenco_p2p.worker.programs import (
-    STORE_PROBLEM,
-    BlenderProgram,
-    find_programs,
-    format_version,
-    has_store_blender,
-)
+from flamenco_p2p.worker import programs
 
-MIN_BLENDER_VERSION: Final = (3, 1, 0)
+MIN_VERSION: Final = (3, 1)
 INSTALL_TIMEOUT_S: Final = 120.0
 _SCRIPT: Final = Path(__file__).with_name("addon_in_blender.py")
 
@@ -66,14 +60,12 @@ _blender_option = click.option(
 def install(*, paths: tuple[str, ...]) -> None:
     """Install the add-on into this machine's Blenders, for this user."""
     blenders = _require_blenders(paths, "install")
-    failed = 0
     with tempfile.TemporaryDirectory(prefix="flamenco-p2p-") as folder:
         target = target_node()
         addon = addon_archive(str(target.data_dir) if target.is_named else "", target.manager or "")
         archive = Path(folder) / addon.name
         archive.write_bytes(addon.content)
-        for blender in blenders:
-            failed += not _install_or_remove(blender, str(archive))
+        failed = sum(not _install_or_remove(blender, str(archive)) for blender in blenders)
     if failed:
         raise InternalError(
             f"The add-on could not be installed into {failed} of {len(blenders)} Blenders.",
@@ -97,17 +89,17 @@ def uninstall(*, paths: tuple[str, ...]) -> None:
         )
 
 
-def remove_addon(blenders: Sequence[BlenderProgram]) -> int:
+def remove_addon(blenders: Sequence[programs.BlenderProgram]) -> int:
     """Remove the add-on from these Blenders; return the number of failures."""
     return sum(not _install_or_remove(blender, "") for blender in blenders)
 
 
-def _require_blenders(paths: Sequence[str], act: str) -> list[BlenderProgram]:
+def _require_blenders(paths: Sequence[str], act: str) -> list[programs.BlenderProgram]:
     if blenders := asyncio.run(find_installed_blenders(paths)):
         return blenders
-    if has_store_blender():
+    if programs.has_store_blender():
         raise Refused(
-            STORE_PROBLEM,
+            programs.STORE_PROBLEM,
             remedy=f"In the Store's Blender, {act} the add-on by hand under Preferences > Add-ons; "
             "`flamenco-p2p addon build` writes its file.",
         )
@@ -118,23 +110,19 @@ def _require_blenders(paths: Sequence[str], act: str) -> list[BlenderProgram]:
     )
 
 
-async def find_installed_blenders(paths: Sequence[str] = ()) -> list[BlenderProgram]:
+async def find_installed_blenders(paths: Sequence[str] = ()) -> list[programs.BlenderProgram]:
     """Return the Blenders at `paths`, or all that are installed on this machine."""
-    all_blenders = (await find_programs(paths)).blenders
-    kinds = ("configured",) if paths else ("installed",)
-    return [blender for blender in all_blenders if blender.kind in kinds]
+    kind = "configured" if paths else "installed"
+    return [one for one in (await programs.find_programs(paths)).blenders if one.kind == kind]
 
 
-def _install_or_remove(blender: BlenderProgram, archive: str) -> bool:
-    """Install the add-on into one Blender, or remove it if `archive` is empty.
-
-    Print the outcome, and return whether it succeeded.
-    """
-    name = f"Blender {format_version(blender.version)} ({blender.path})"
-    if blender.version < MIN_BLENDER_VERSION:
+def _install_or_remove(blender: programs.BlenderProgram, archive: str) -> bool:
+    """Print the outcome; return whether it succeeded. An empty `archive` removes the add-on."""
+    name = f"Blender {programs.format_version(blender.version)} ({blender.path})"
+    if blender.version < MIN_VERSION:
         if archive:
             print_note(
-                f"{name} is too old: the add-on needs {format_version(MIN_BLENDER_VERSION[:2])}."
+                f"{name} is too old: the add-on needs {programs.format_version(MIN_VERSION)}."
             )
         return not archive
     script = ("--python-exit-code", "1", "--python", str(_SCRIPT), "--", archive, FOLDER)

@@ -18,7 +18,6 @@ NOT_INSTALLED = "The add-on is not installed"
 
 
 def main(archive: str, name: str) -> None:
-    """Install or remove the add-on, then save the preferences if anything changed."""
     import bpy
 
     if archive:

@@ -41,7 +41,6 @@ def open_app() -> None:
 def dialog_command(
     platform: str, message: str, exists: Callable[[str], object]
 ) -> tuple[str, ...] | None:
-    """Return a command that shows a message; None if the system has no program for that."""
     if platform == "darwin":
         return ("osascript", "-e", "on run texts", "-e", _ALERT, "-e", "end run", _TITLE, message)
     if platform == "win32":

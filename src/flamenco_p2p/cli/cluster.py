@@ -107,7 +107,6 @@ def accept(*, farm: str) -> None:
 
 
 def find_other_farm(text: str, strangers: Iterable[StrangeFarm]) -> StrangeFarm:
-    """Return the other farm with this name or id. Raises `Refused` unless exactly one matches."""
     farms = {one.farm: one for one in strangers}
     try:
         named = [SimpleNamespace(id=one.farm, name=one.name) for one in farms.values()]

@@ -1,7 +1,7 @@
 """Finds all commands in the source text of their modules, as importing these would take a second.
 
 A command is a top-level function under `@click.command` or `@click.group`. The first line of its
-docstring is its summary.
+docstring is its summary. Wheels, downloads and updates all contain the source files.
 """
 
 from __future__ import annotations
@@ -43,11 +43,11 @@ class ListedCommand(NamedTuple):
     summary: str
 
 
-def _find_commands() -> dict[str, ListedCommand]:
+def find_commands(package: Path) -> dict[str, ListedCommand]:
     found = {}
     for section, modules in SECTIONS.items():
         for module in modules:
-            path = Path(__file__).parents[1] / f"{module.replace('.', '/')}.py"
+            path = package / f"{module.replace('.', '/')}.py"
             for function, summary in re.findall(_COMMAND, path.read_text("utf-8")):
                 name = function.rstrip("_").replace("_", "-")
                 found[name] = ListedCommand(section, f"flamenco_p2p.{module}", function, summary)
@@ -55,7 +55,7 @@ def _find_commands() -> dict[str, ListedCommand]:
     return first | found
 
 
-COMMANDS: Final = _find_commands()
+COMMANDS: Final = find_commands(Path(__file__).parents[1])
 
 
 class OptionGroupsCommand(click.Command):

@@ -30,11 +30,12 @@ from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
 from flamenco_p2p.cli.submission import Terminal
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.config import PREFIX
 from flamenco_p2p.distribution.installation import program_command
 from flamenco_p2p.farm.errors import FarmError, InternalError, Refused
 from flamenco_p2p.farm.text import is_or_has
 from flamenco_p2p.library import job_builder
-from flamenco_p2p.library.job_builder import Scene
+from flamenco_p2p.library.job_builder import JobRequest, Scene
 from flamenco_p2p.library.submission import Submitted
 from flamenco_p2p.rules.frames.frame_ranges import count_frames
 from flamenco_p2p.system.node_search import ADDRESS_FILE, read_address
@@ -46,11 +47,8 @@ from flamenco_p2p.worker.programs import (
     NoBlender,
     Programs,
     find_programs,
+    format_version,
 )
-
-DEFAULT_FOLDER: Final = "flamenco-demo"
-DEFAULT_FRAMES: Final = "1-16"
-_CHUNK: Final = 2  # frames per task: starting Blender takes longer than rendering one
 
 NODE_COUNT: Final = 3
 START_TIMEOUT_S: Final = 120.0  # a virus scanner may read each module first
@@ -58,10 +56,8 @@ FORMATION_TIMEOUT_S: Final = 30.0
 ALL_VOTERS_TIMEOUT_S: Final = 8.0  # after that, two voters are enough to survive the kill
 STOP_TIMEOUT_S: Final = 5.0
 _POLL_INTERVAL_S: Final = 0.05
-_LOCALHOST: Final = "127.0.0.1"
-_PREFIX: Final = "FLAMENCO_P2P_"
 # If the killed node was rendering, its task is requeued sooner than by default.
-_SETTINGS: Final = {f"{_PREFIX}WORKER_TIMEOUT_S": "10"}
+_SETTINGS: Final = {f"{PREFIX}WORKER_TIMEOUT_S": "10"}
 _OUTPUT: Final = "output.txt"
 
 _HOW_TO_GET_BLENDER: Final = (
@@ -87,11 +83,11 @@ class Result:
 @click.option(
     "--keep",
     type=click.Path(file_okay=False, path_type=Path),
-    default=Path(DEFAULT_FOLDER),
+    default=Path("flamenco-demo"),
     show_default=True,
     help="Folder for the frames and the video.",
 )
-@click.option("--frames", default=DEFAULT_FRAMES, show_default=True, help="Frames to render.")
+@click.option("--frames", default="1-16", show_default=True, help="Frames to render.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 def demo(*, keep: Path, frames: str, as_json: bool) -> None:
     """Render an example scene on a temporary farm that survives a crash.
@@ -100,12 +96,12 @@ def demo(*, keep: Path, frames: str, as_json: bool) -> None:
     other two finish the job. Only the frames and the video are kept.
     """
     stop_nodes_on_exit()
-    request = job_builder.JobRequest(
+    request = JobRequest(
         file=example_scene(),
         job_type="simple-blender-render",
         settings={
             "frames": frames,
-            "chunk_size": str(_CHUNK),
+            "chunk_size": "2",  # starting Blender takes longer than rendering one frame
             "render_output_root": str(keep.absolute()),
         },
     )
@@ -145,12 +141,7 @@ def demo(*, keep: Path, frames: str, as_json: bool) -> None:
 
 
 async def _run_demo(
-    folder: Path,
-    request: job_builder.JobRequest,
-    scene: job_builder.Scene,
-    programs: Programs,
-    *,
-    quiet: bool,
+    folder: Path, request: JobRequest, scene: Scene, programs: Programs, *, quiet: bool
 ) -> tuple[str, Path, Takeover | None]:
     """Run a farm until it has rendered one job; return the job's status and output folder."""
     async with demo_farm(folder) as farm:
@@ -215,12 +206,12 @@ class DemoNode:
     ) -> Self:
         """Start or restart a node. `settings`: further environment variables."""
         data_dir = folder / name
-        environ = {key: text for key, text in os.environ.items() if not key.startswith(_PREFIX)}
+        environ = {key: text for key, text in os.environ.items() if not key.startswith(PREFIX)}
         with await asyncio.to_thread(_open_output, data_dir) as output:
             process = await asyncio.create_subprocess_exec(
                 *program_command(),
                 *("--data-dir", str(data_dir), "--name", name, "--farm", "Demo"),
-                *("--host", _LOCALHOST, "--port", "0", "--no-discovery", *options),
+                *("--host", "127.0.0.1", "--port", "0", "--no-discovery", *options),
                 "--until-input-ends",
                 stdin=asyncio.subprocess.PIPE,  # ends with the demo, even if that is killed
                 stdout=output,
@@ -254,7 +245,6 @@ class DemoNode:
                     process.kill()
 
     async def shut_down(self) -> None:
-        """Ask the node to stop; kill it if it does not."""
         if self.alive and sys.platform != "win32":  # there, Blender would keep running
             with suppress(ProcessLookupError):
                 self.process.terminate()
@@ -283,18 +273,15 @@ class AnyLiveNode(TargetNode, frozen=True, kw_only=True):
     nodes: tuple[DemoNode, ...]
 
     def answering_folder(self) -> Path:
-        """Return the data folder of the last node that runs, or else of the first node."""
         node = next((node for node in reversed(self.nodes) if node.alive), self.nodes[0])
         return node.data_dir
 
 
 @dataclass(frozen=True, slots=True)
 class Takeover:
-    """The killed manager, the new one, and the seconds without a manager."""
-
     killed: str
-    manager: str
-    seconds: float
+    manager: str  # the new one
+    seconds: float  # without a manager
 
 
 class DemoFarm:
@@ -325,10 +312,8 @@ class DemoFarm:
     async def wait_for_successor(self, killed: DemoNode, since_s: float) -> Takeover:
         while True:
             cluster = await self._cluster()
-            manager = None if cluster is None else cluster.manager
-            if manager is not None and manager.name != killed.name:
-                seconds = round(clock.steady_s() - since_s, 2)
-                return Takeover(killed.name, manager.name, seconds)
+            if cluster and (manager := cluster.manager) and manager.name != killed.name:
+                return Takeover(killed.name, manager.name, round(clock.steady_s() - since_s, 2))
             await asyncio.sleep(_POLL_INTERVAL_S)
 
     async def _cluster(self) -> Cluster | None:
@@ -341,10 +326,7 @@ class DemoFarm:
 
 @asynccontextmanager
 async def demo_farm(folder: Path) -> AsyncIterator[DemoFarm]:
-    """Run three nodes in folders below `folder` while the context lasts; two of them render.
-
-    Raises `InternalError` if one does not start.
-    """
+    """Run three nodes, of which two render. Raises `InternalError` if one does not start."""
     nodes: list[DemoNode] = []
     try:
         nodes.append(await DemoNode.start("demo-1", folder, "--no-worker"))
@@ -365,10 +347,7 @@ async def demo_farm(folder: Path) -> AsyncIterator[DemoFarm]:
 
 @contextmanager
 def ignored_interrupts() -> Iterator[None]:
-    """Let nothing interrupt the end of the nodes, which takes seconds at most.
-
-    `timeout` sends its signal twice, and people press Ctrl+C again.
-    """
+    """For the seconds in which nodes stop: `timeout` signals twice, and people repeat Ctrl+C."""
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:
         yield
@@ -398,11 +377,10 @@ async def require_blender(programs: Programs, requirement: BlenderRequirement) -
     if isinstance(choice, NoBlender):
         installable = not (programs.libraries_missing or await asyncio.to_thread(is_standalone))
         raise Refused(choice.reason, remedy=_HOW_TO_GET_BLENDER if installable else "")
-    return f"{'.'.join(map(str, choice.version))} ({choice.kind}), {choice.path}"
+    return f"{format_version(choice.version)} ({choice.kind}), {choice.path}"
 
 
 async def _install_libraries() -> None:
-    """Install the libraries that the embedded Blender needs. Raises `Refused` if that fails."""
     line = f"apt-get install -y {LIBRARIES_DEBIAN}"
     print_note(f"The embedded Blender needs more system libraries. Installing them: {line}")
     await _apt_get("update")  # if this fails, the present package lists may suffice

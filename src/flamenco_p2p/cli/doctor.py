@@ -44,6 +44,7 @@ from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.features.software.copy_folder import CopyFolder
 from flamenco_p2p.presence.sensor import PresenceSensor
+from flamenco_p2p.rules import firewalls
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
 from flamenco_p2p.rules.doctor import (
     MDNS_PORT,
@@ -57,13 +58,6 @@ from flamenco_p2p.rules.doctor import (
     run_checks,
 )
 from flamenco_p2p.rules.files.network_filesystems import network_filesystem
-from flamenco_p2p.rules.firewalls import (
-    Firewall,
-    iptables_drops_input,
-    nftables_drops_input,
-    read_macos_firewall,
-    read_windows_firewall,
-)
 from flamenco_p2p.system import networks
 from flamenco_p2p.system.disk import mounts, real_path
 from flamenco_p2p.system.errors import connection_error_text, forbids_programs
@@ -197,7 +191,7 @@ def inspect_machine(
         interfaces = ()
     farm_interfaces = select_interfaces(interfaces, "")
     gateways = networks.parse_default_routes(text_of("/proc/net/route").splitlines())  # only Linux
-    searches = _searches(data_dir)
+    searches = _discovery_is_on(data_dir)
     asks_network &= searches
     asked = farm_interfaces if asks_network else ()
     multicast, responders = probe_multicast(asked) if asked else ((), {})
@@ -216,8 +210,7 @@ def inspect_machine(
     ), responders
 
 
-def _searches(data_dir: Path) -> bool:
-    """Return whether settings and options let the node look for others on the network."""
+def _discovery_is_on(data_dir: Path) -> bool:
     config = load_config(data_dir, os.environ, {}).config
     options = dict(one.partition("=")[::2] for one in read_start_options(data_dir))
     host = options.get("--host", config.host)
@@ -264,7 +257,6 @@ def port_of(url: str) -> int:
 
 
 async def query_own_node(url: str) -> Cluster | None:
-    """Return the farm as the node at `url` sees it; None if no node answers."""
     async with FarmClient(url) as farm:
         answer = await _answer_or_error(farm.call(routes.GET_CLUSTER))
     return None if isinstance(answer, _NoAnswer) else answer
@@ -273,16 +265,14 @@ async def query_own_node(url: str) -> Cluster | None:
 async def probe_peers(
     cluster: Cluster, facts: DoctorFacts, responders: Mapping[NodeId, str]
 ) -> DoctorFacts:
-    """Call the farm's nodes, and ask them to connect back; add that to this machine's facts.
-
-    `responders`: from where nodes answered by mDNS.
-    """
+    """Add the farm's other nodes to the facts. `responders`: from where they answered by mDNS."""
     port, addresses = facts.tcp_port, {each.address for each in facts.all_interfaces if each.up}
+    own_hosts = addresses | {"localhost"}
     heard_at = {format_id(node): host for node, host in responders.items()}
     online = (node for node in cluster.nodes if node.online)  # another may have had this address
-    own = next((n for n in online if port_of(n.url) == port and _is_local(n, addresses)), None)
+    own = next((n for n in online if port_of(n.url) == port and _host(n.url) in own_hosts), None)
     others = [node for node in cluster.nodes if node is not own]
-    local = [node.name for node in others if _is_local(node, addresses) and node.online]
+    local = [node.name for node in others if _host(node.url) in own_hosts and node.online]
     limit = asyncio.Semaphore(MAX_CONCURRENT)
 
     async def probe(node: ClusterNode) -> OtherNode:
@@ -373,16 +363,11 @@ async def _answer_or_error(request: Awaitable[T]) -> T | _NoAnswer:
         return _NoAnswer(str(error), error.answered if isinstance(error, FarmSaid) else 0)
 
 
-def _is_local(node: ClusterNode, addresses: set[str]) -> bool:
-    host = _host(node.url)
-    return host in addresses or host == "localhost"
-
-
 def _host(url: str) -> str:
     return urlsplit(url).hostname or ""
 
 
-def active_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
+def active_firewalls(tcp_port: int) -> tuple[firewalls.Firewall, ...] | None:
     """Return the active firewalls; None if unknown."""
     match sys.platform:
         case "linux":
@@ -390,7 +375,7 @@ def active_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
         case "win32":
             return _windows_firewalls(tcp_port)
         case "darwin":
-            return read_macos_firewall(
+            return firewalls.read_macos_firewall(
                 answer_of(_MACOS_FIREWALL_TOOL, "--getglobalstate"),
                 answer_of(_MACOS_FIREWALL_TOOL, "--listapps"),
                 _program_path(),
@@ -399,28 +384,30 @@ def active_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
             return None
 
 
-def _linux_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
-    active: list[Firewall] = []
+def _linux_firewalls(tcp_port: int) -> tuple[firewalls.Firewall, ...] | None:
+    active: list[firewalls.Firewall] = []
     if "enabled=yes" in text_of("/etc/ufw/ufw.conf").replace(" ", "").lower().splitlines():
         rule = re.search(rf"(?m)^ *{tcp_port}(/tcp)? .*ALLOW", answer_of("ufw", "status"))
-        active.append(Firewall(kind="ufw", allows=bool(rule)))
+        active.append(firewalls.Firewall(kind="ufw", allows=bool(rule)))
     if Path("/run/firewalld").exists() and "running" in answer_of("firewall-cmd", "--state"):
         answer = answer_of("firewall-cmd", "--query-port", f"{tcp_port}/tcp")
-        active.append(Firewall(kind="firewalld", allows=answer.strip() == "yes"))
+        active.append(firewalls.Firewall(kind="firewalld", allows=answer.strip() == "yes"))
     if not active and user_id() != 0:
         return None  # only root can read the rules
     if not active:  # ufw and firewalld consist of such rules
         rules = answer_of("nft", "list", "ruleset")
-        if nftables_drops_input(rules):
-            active.append(Firewall(kind="nftables", allows=f" dport {tcp_port} accept" in rules))
+        if firewalls.nftables_drops_input(rules):
+            active.append(
+                firewalls.Firewall(kind="nftables", allows=f" dport {tcp_port} accept" in rules)
+            )
         rules = answer_of("iptables", "-S", "INPUT")
-        if not active and iptables_drops_input(rules):
+        if not active and firewalls.iptables_drops_input(rules):
             allows = f"--dport {tcp_port} -j ACCEPT" in rules
-            active.append(Firewall(kind="iptables", allows=allows))
+            active.append(firewalls.Firewall(kind="iptables", allows=allows))
     return tuple(active)
 
 
-def _windows_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
+def _windows_firewalls(tcp_port: int) -> tuple[firewalls.Firewall, ...] | None:
     """Read the registry: unlike the output of commands, it is not translated."""
     own = r"SYSTEM\CurrentControlSet\Services\SharedAccess\Parameters\FirewallPolicy"
     domain = r"SOFTWARE\Policies\Microsoft\WindowsFirewall"  # overrides the other
@@ -431,7 +418,7 @@ def _windows_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
     keys = (rf"{own}\FirewallRules", rf"{domain}\FirewallRules")
     rules = [str(rule) for key in keys for rule in _read_registry(key).values()]
     in_use = answer_of(*_ACTIVE_PROFILES_COMMAND).strip()
-    return read_windows_firewall(
+    return firewalls.read_windows_firewall(
         settings, rules, int(in_use) if in_use.isdecimal() else 0, _program_path(), tcp_port
     )
 
@@ -493,7 +480,6 @@ def probe_multicast(
 
 
 def probe_broadcast(interfaces: Sequence[Interface]) -> tuple[BroadcastEcho, ...]:
-    """Send a broadcast that nodes ignore to every network, and listen for it."""
     tokens = {secrets.token_bytes(16): n for n in interfaces if n.broadcast and not n.loopback}
     received: set[bytes] = set()
     errors: dict[Interface, str] = {}

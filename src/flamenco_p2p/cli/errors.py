@@ -33,7 +33,6 @@ class ErrorReportingGroup(click.Group):
     def resolve_command(
         self, context: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Return the command that is called; name similar ones if there is none."""
         name = args[0]
         if self.get_command(context, name) is None and not name.startswith("-"):
             from difflib import get_close_matches
@@ -45,10 +44,7 @@ class ErrorReportingGroup(click.Group):
         return super().resolve_command(context, args)
 
     def main(self, *args: Any, **more: Any) -> Any:
-        """Run the program, with “?” for characters that the output's encoding lacks.
-
-        On Windows the encoding is UTF-8: files and pipes would get an old one.
-        """
+        """Print “?” for what cannot be encoded. Windows would give pipes a legacy encoding."""
         encoding = "utf-8" if sys.platform == "win32" else None
         for stream in (sys.stdout, sys.stderr):
             if isinstance(stream, io.TextIOWrapper):
@@ -58,7 +54,6 @@ class ErrorReportingGroup(click.Group):
         return super().main(*args, **more)
 
     def invoke(self, context: click.Context) -> Any:
-        """Run the command; print what it raises, and exit with the matching status."""
         try:
             return super().invoke(context)
         except click.ClickException as error:
@@ -72,9 +67,7 @@ class ErrorReportingGroup(click.Group):
             if isinstance(error, OSError) and error.errno == errno.EPIPE:
                 raise  # the reader of a pipe has ended: click exits quietly
             _report(context, error)
-            context.exit(
-                EXIT_WRONG_INPUT if find_farm_error(error) is not None else EXIT_INTERNAL_ERROR
-            )
+            context.exit(EXIT_WRONG_INPUT if find_farm_error(error) else EXIT_INTERNAL_ERROR)
 
 
 def _with_paths_expanded(words: list[str]) -> Iterator[str]:
@@ -104,7 +97,6 @@ def _report(context: click.Context, error: Exception) -> None:
 
 
 def find_farm_error(error: BaseException) -> FarmError | None:
-    """Return the first `FarmError` of an error or an exception group; None if it has none."""
     if isinstance(error, FarmError):
         return error
     if isinstance(error, BaseExceptionGroup):

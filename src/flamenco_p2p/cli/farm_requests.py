@@ -34,7 +34,6 @@ _NAMES_AT_ONCE: Final = 500
 
 
 def call_farm(request: Request[P, T], /, *args: P.args, **more: P.kwargs) -> T:
-    """Send a request to the node that the command's options name."""
     return call_node(target_node(), request, *args, **more)
 
 

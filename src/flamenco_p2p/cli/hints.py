@@ -78,7 +78,6 @@ def _own_program() -> Path | None:
 
 
 def data_dir_in(arguments: Sequence[str]) -> Path | None:
-    """Return the data folder that the arguments or the environment name, if any."""
     named = os.environ.get("FLAMENCO_P2P_DATA_DIR", "")
     for before, word in pairwise(("", *arguments)):
         if before == "--data-dir" or word.startswith("--data-dir="):

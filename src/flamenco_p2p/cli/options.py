@@ -57,7 +57,6 @@ _CONDITION_OPTIONS: Final = (
 
 
 def farm_options(command: Command) -> Command:
-    """Add the options `--json`, `--manager` and `--data-dir` to a command."""
     return json_option(node_options(command))
 
 

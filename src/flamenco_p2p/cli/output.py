@@ -62,7 +62,6 @@ class ProgressNotes:
         self._printed_s = clock.steady_s()
 
     def show(self, text: str) -> None:
-        """Print a note, unless the last one is recent."""
         if clock.steady_s() - self._printed_s > _PROGRESS_INTERVAL_S:
             self._printed_s = clock.steady_s()
             print_note(text)
@@ -99,7 +98,6 @@ def confirm(question: str, *, yes: bool = False) -> None:
 
 
 def can_ask(*, quiet: bool) -> bool:
-    """Return whether a person in a terminal can answer a question."""
     return not quiet and sys.stdin.isatty() and sys.stderr.isatty()
 
 
@@ -110,7 +108,6 @@ def print_json(answer: Any) -> None:
 
 
 def wants_json() -> bool:
-    """Return whether the running command has got `--json`."""
     return bool(click.get_current_context().meta.get("flamenco_p2p.as_json"))
 
 
@@ -122,7 +119,6 @@ def exit_if_json(answer: Any) -> None:
 
 
 def print_result(answer: Any, text: str) -> None:
-    """Print the result of a command: as JSON, or as text for people."""
     if wants_json():
         print_json(answer)
     elif text:

@@ -33,7 +33,7 @@ class LazyCommandGroup(ErrorReportingGroup):
         return list(COMMANDS)
 
     def get_command(self, _context: click.Context, name: str) -> click.Command | None:
-        """Return a command as the help lists it; None if there is none with this name."""
+        """Return a placeholder with the summary; `resolve_command` imports the real one."""
         listed = COMMANDS.get(name)
         return None if listed is None else click.Command(name, help=listed.summary)
 
@@ -48,7 +48,6 @@ class LazyCommandGroup(ErrorReportingGroup):
     def resolve_command(
         self, context: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Import and return the command that is called."""
         name, command, rest = super().resolve_command(context, args)
         return name, command and import_command(command.name or ""), rest
 

@@ -26,14 +26,7 @@ from msgspec import Raw
 
 from flamenco_p2p import __version__, clock, routes
 from flamenco_p2p.bundled_files import example_scene, is_standalone
-from flamenco_p2p.cli.demo import (
-    AnyLiveNode,
-    DemoNode,
-    ignored_interrupts,
-    picture_size,
-    require_blender,
-    stop_nodes_on_exit,
-)
+from flamenco_p2p.cli import demo
 from flamenco_p2p.cli.doctor import inspect_machine
 from flamenco_p2p.cli.errors import find_farm_error
 from flamenco_p2p.cli.jobs.progress import JobProgress, LineDisplay, TaskFailure
@@ -79,7 +72,6 @@ STEPS: Final[Mapping[StepName, str]] = {
     "results": "The frames and the video are complete",
     "doctor": "Other machines can be found from here",
 }
-"""The steps of the test, in order."""
 _GENERIC_NAMES: Final = frozenset(
     {"admin", "administrator", "blender", "localhost", "node", "render", "root", "user"}
 )
@@ -112,19 +104,18 @@ def selftest(*, report: Path | None) -> None:
     doctor checks the machine. This takes a minute or two. The report is only written to a file, for
     you to send. The exit status is 1 if a test failed.
     """
-    stop_nodes_on_exit()
+    demo.stop_nodes_on_exit()
     with folder_of_this_process() as temporary:
         test = SelfTest(temporary, target_node().data_dir)
         try:
             asyncio.run(test.run())
         finally:  # write a partial report after Ctrl+C, too
-            _write_report(render_report(test.report, _redactions(str(temporary))), report)
+            _write_where_possible(render_report(test.report, _redactions(str(temporary))), report)
     if not test.report.passed:
         click.get_current_context().exit(1)
 
 
-def _write_report(text: str, chosen: Path | None) -> None:
-    """Write the report to the first writable place, and print its path."""
+def _write_where_possible(text: str, chosen: Path | None) -> None:
     for path in _report_paths(chosen):
         try:
             path.write_text(text, encoding="utf-8")
@@ -165,12 +156,11 @@ class SelfTest:
         self._results = folder / "results"
         self._blenders: tuple[str, ...] = ()
         self._programs = Programs()
-        self._node: DemoNode | None = None
+        self._node: demo.DemoNode | None = None
         self._job = JobProgress("", "")
         self._display = _RecordingDisplay()
 
     async def run(self) -> None:
-        """Run all steps; failures are in the report."""
         try:
             can_render = await self._run_step("machine", self._inspect_machine)
             starts = await self._run_step("start", self._start)
@@ -180,7 +170,7 @@ class SelfTest:
                 await self._run_step("results", self._check_results)
         finally:
             if self._node is not None:
-                with ignored_interrupts():
+                with demo.ignored_interrupts():
                     await self._node.shut_down()
         await self._run_step("doctor", self._ask_doctor)
 
@@ -245,11 +235,13 @@ class SelfTest:
         facts["Programs"] = " ".join(f"{each.rstrip('.')}." for each in self._programs.describe())
         scene = await asyncio.to_thread(_scene)
         requirement = BlenderRequirement(scene.saved_by, newer_allowed=True)
-        return f"Found Blender {await require_blender(self._programs, requirement)}."
+        return f"Found Blender {await demo.require_blender(self._programs, requirement)}."
 
     async def _start(self) -> str:
         settings = {f"{PREFIX}BLENDERS": os.pathsep.join(self._blenders)} if self._blenders else {}
-        self._node = await DemoNode.start("selftest", self._folder, "--solo", settings=settings)
+        self._node = await demo.DemoNode.start(
+            "selftest", self._folder, "--solo", settings=settings
+        )
         await self._node.wait_until_ready()
         return ""
 
@@ -279,7 +271,6 @@ class SelfTest:
         )
 
     async def _restart(self) -> str:
-        """Kill the node with its child processes, restart it, and wait for the job's end."""
         assert self._node is not None  # noqa: S101 -- it has rendered
         too_late = self._is_completed()
         await asyncio.to_thread(self._node.kill)
@@ -290,7 +281,6 @@ class SelfTest:
         return "The job was completed before the kill." if too_late else "The job is completed."
 
     async def _check_results(self) -> str:
-        """Compare the results in the folder with the farm's records."""
         await wait_for_results(
             self._target, self._job.id, str(self._results), self._display.notice, print_note
         )
@@ -314,9 +304,9 @@ class SelfTest:
         return f"{count_noun(warnings, 'warning')}." if warnings else "No warnings."
 
     @property
-    def _target(self) -> AnyLiveNode:
+    def _target(self) -> demo.AnyLiveNode:
         assert self._node is not None  # noqa: S101 -- asked after its start only
-        return AnyLiveNode(self._node.data_dir, nodes=(self._node,))
+        return demo.AnyLiveNode(self._node.data_dir, nodes=(self._node,))
 
     def _is_completed(self) -> bool:
         """Return whether the job is completed. Raises `InternalError` if it ended otherwise."""
@@ -350,7 +340,7 @@ def find_result_errors(folder: Path, outputs: Sequence[MadeFile]) -> list[str]:
     problems += [
         f"{path.name} is not a complete image."
         for path in frames
-        if picture_size(path) != PICTURE_SIZE
+        if demo.picture_size(path) != PICTURE_SIZE
     ]
     if len(frames) != FRAME_COUNT:
         problems.append(f"There are {len(frames)} frames instead of {FRAME_COUNT}.")
@@ -408,8 +398,6 @@ def _hardware(folder: Path) -> dict[str, str]:
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """The outcome of one of `STEPS`; `remedy` says what to do if it failed."""
-
     name: StepName
     passed: bool
     seconds: float
@@ -424,12 +412,10 @@ class Step:
 
 @dataclass(slots=True)
 class Report:
-    """The results so far. `logs`: the last lines of each log, by title."""
-
     machine: dict[str, str] = field(default_factory=dict)
     steps: list[Step] = field(default_factory=list)
     findings: Sequence[Finding] = ()
-    logs: dict[str, Sequence[str]] = field(default_factory=dict)
+    logs: dict[str, Sequence[str]] = field(default_factory=dict)  # their last lines, by title
 
     @property
     def passed(self) -> bool:

@@ -65,6 +65,7 @@ def settings(*, key: str | None, values: tuple[str, ...], reset: tuple[str, ...]
 
 
 def _list_settings() -> None:
+    listed = as_result({"settings": call_farm(FarmClient.settings)}, SettingsList)
     rows = [
         (
             setting.key,
@@ -72,9 +73,7 @@ def _list_settings() -> None:
             _format_value(setting.default) if setting.is_set and not setting.secret else "",
             setting.words,
         )
-        for setting in as_result(
-            {"settings": call_farm(FarmClient.settings)}, SettingsList
-        ).settings
+        for setting in listed.settings
     ]
     print_table(("setting", "value", "default", "description"), rows, "There are no settings.")
 
@@ -102,7 +101,6 @@ def _fetch_setting(key: str) -> tuple[ShownSetting, AnyJson]:
 
 
 def _parse_value(key: str, kind: str, values: tuple[str, ...]) -> Any:
-    """Convert typed values to the JSON value of a setting of this kind. Raises `Refused`."""
     if kind == "networks":
         return [each for each in values if each]
     if len(values) > 1:
@@ -195,19 +193,16 @@ def set_variable(*, name: str, audience: str, two_way: bool | None, **options: s
     """Set the variable NAME; values for other platforms are kept."""
     name = normalize_name(name)
     values = {platform: options[platform] for platform in PLATFORMS}
-    known = as_record(_variable(name) or {"name": name}, ShownVariable)
+    known = as_record(_fetch_variable(name) or {"name": name}, ShownVariable)
     variable = changed_variable(known, values, audience) | given({"is_twoway": two_way})
     call_farm(FarmClient.change_settings, {f"variables.{name}": variable})
-    for value in as_result(_variable(name), ShownVariable).values:
+    for value in as_result(_fetch_variable(name), ShownVariable).values:
         suffix = "" if value.audience in ("", "all") else f", for {value.audience}"
         print_line(f"{{{name}}} is {value.value} on {' and '.join(_platforms(value))}{suffix}.")
 
 
 def changed_variable(known: ShownVariable, values: dict[str, str | None], audience: str) -> AnyJson:
-    """Return a variable with new values by platform; None keeps the platform's known values.
-
-    A value for the audience "all" replaces all values of its platform.
-    """
+    """`values`: by platform; None keeps its values. The audience "all" replaces them all."""
     kept = [
         {"platform": platform, "value": one.value, "audience": one.audience or "all"}
         for one in known.values
@@ -226,17 +221,16 @@ def changed_variable(known: ShownVariable, values: dict[str, str | None], audien
 @node_options
 def remove_variable(*, name: str) -> None:
     """Remove the variable NAME; reset it if it is built in."""
-    if not (known := _variable(name)) or not as_record(known, ShownVariable).is_set:
+    if not (known := _fetch_variable(name)) or not as_record(known, ShownVariable).is_set:
         raise Refused(
             f"The variable “{name}” is not set.",
             remedy="List all variables with `flamenco-p2p variables`.",
         )
     call_farm(FarmClient.change_settings, {f"variables.{name}": None})
-    print_line(f"{{{name}}} is {'reset to its default' if _variable(name) else 'removed'}.")
+    print_line(f"{{{name}}} is {'reset to its default' if _fetch_variable(name) else 'removed'}.")
 
 
-def _variable(name: str) -> AnyJson:
-    """Return a variable of the farm; empty if there is none with this name."""
+def _fetch_variable(name: str) -> AnyJson:
     found = select(call_farm(FarmClient.variables), ShownVariable, lambda one: one.name == name)
     return found[0] if found else {}
 

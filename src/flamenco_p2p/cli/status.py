@@ -11,21 +11,11 @@ import click
 from msgspec import Struct
 
 from flamenco_p2p import clock, routes
+from flamenco_p2p.cli import summary
 from flamenco_p2p.cli.farm_requests import as_result, call_farm, select
 from flamenco_p2p.cli.jobs.conditions import waiting_lines
 from flamenco_p2p.cli.options import farm_options
 from flamenco_p2p.cli.output import age_text, print_line, print_lines
-from flamenco_p2p.cli.summary import (
-    failure_lines,
-    label,
-    offers_speed_up,
-    presence_line,
-    progress_text,
-    speed_up_lines,
-    state_of,
-    trouble_line,
-    why_waiting,
-)
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.job_reports import JobState
@@ -87,14 +77,14 @@ def status() -> None:
     for noun, counts in (("Jobs", farm.unfinished_jobs | ended), ("Machines", farm.machines)):
         counted = ", ".join(f"{number} {word}" for word, number in counts.items() if number)
         print_line(f"{noun}: {counted or 'none'}.")
-    print_lines(*map(presence_line, farm.unavailable_workers))
-    print_lines(*(f"{label(job)}: {job.why}" for job in farm.waiting_jobs if job.why))
+    print_lines(*map(summary.presence_line, farm.unavailable_workers))
+    print_lines(*(f"{summary.label(job)}: {job.why}" for job in farm.waiting_jobs if job.why))
     for job in (*farm.failed_jobs, *farm.stuck_jobs):
-        reasons = (*failure_lines(job, ()), *waiting_lines(job))
-        print_line(" ".join((f"{label(job)}: {progress_text(job)}.", *reasons)))
+        reasons = (*summary.failure_lines(job, ()), *waiting_lines(job))
+        print_line(" ".join((f"{summary.label(job)}: {summary.progress_text(job)}.", *reasons)))
     for job in farm.slow_jobs:
-        print_line(" ".join((f"{label(job)}:", *speed_up_lines(job))))
-    print_lines(*map(trouble_line, farm.failing_workers), *status_lines(farm.cluster))
+        print_line(" ".join((f"{summary.label(job)}:", *summary.speed_up_lines(job))))
+    print_lines(*map(summary.trouble_line, farm.failing_workers), *status_lines(farm.cluster))
 
 
 async def _collect_status(farm: FarmClient) -> AnyJson:
@@ -104,7 +94,7 @@ async def _collect_status(farm: FarmClient) -> AnyJson:
     newest: dict[str, str | int] = {"order": "newest", "limit": _MAX_JOBS}
     failed = select(await farm.jobs({"status": "failed", **newest}), Job, _is_recent)
     waiting = await farm.jobs({"status": "queued,active", **newest})
-    away = sorted(select(listed, WorkerSummary, presence_line), key=_silent_first)
+    away = sorted(select(listed, WorkerSummary, summary.presence_line), key=_silent_first)
     return {
         "version": await farm.version(),
         "status": overview.status,
@@ -113,22 +103,22 @@ async def _collect_status(farm: FarmClient) -> AnyJson:
         "jobs": await farm.job_counts(),
         "unfinished_jobs": overview.jobs,
         "workers": dict(Counter(worker.status for worker in workers)),
-        "machines": dict(Counter(map(state_of, workers))),
+        "machines": dict(Counter(map(summary.state_of, workers))),
         "unavailable_workers": away[:_MAX_SHOWN],
         "waiting_jobs": [
-            job | {"why": await why_waiting(farm, as_record(job, Job).id)}
+            job | {"why": await summary.why_waiting(farm, as_record(job, Job).id)}
             for job in select(waiting, Job, _waits_unexplained)[-_MAX_EXPLAINED:]
         ],
         "failed_jobs": select(failed, Job, _needs_attention)[:_MAX_SHOWN],
         "stuck_jobs": select(waiting, Job, _needs_attention)[:_MAX_SHOWN],
-        "slow_jobs": select(waiting, Job, offers_speed_up)[:_MAX_SHOWN],
-        "failing_workers": select(listed, WorkerSummary, trouble_line),
+        "slow_jobs": select(waiting, Job, summary.offers_speed_up)[:_MAX_SHOWN],
+        "failing_workers": select(listed, WorkerSummary, summary.trouble_line),
     }
 
 
 def _silent_first(plain: AnyJson) -> tuple[bool, str]:
     worker = as_record(plain, WorkerSummary)
-    return state_of(worker) != MachineState.NOT_RESPONDING, worker.name
+    return summary.state_of(worker) != MachineState.NOT_RESPONDING, worker.name
 
 
 def _needs_attention(job: Job) -> bool:
@@ -147,7 +137,6 @@ def _is_recent(job: Job) -> bool:
 
 
 def status_lines(cluster: Cluster) -> Iterator[str]:
-    """Yield lines about the farm's manager, nodes and problems, with remedies."""
     manager = cluster.manager
     if manager is None:
         yield "Manager: none can be reached. The nodes elect one as soon as enough are connected."

@@ -87,7 +87,6 @@ def failure_lines(job: Job, errors: Iterable[JobError]) -> Iterator[str]:
 
 
 def speed_up_lines(job: Job) -> Iterator[str]:
-    """Yield what Persistent Data gains in a job, and how to get that."""
     if (speed_up := job.summary.speed_up) is None:
         return
     if speed_up.is_used or job.status in ENDED_STATUSES:
@@ -98,7 +97,6 @@ def speed_up_lines(job: Job) -> Iterator[str]:
 
 
 def offers_speed_up(job: Job) -> bool:
-    """Return whether Persistent Data would make a job faster, and is not used."""
     return job.summary.speed_up is not None and not job.summary.speed_up.is_used
 
 
@@ -127,7 +125,6 @@ async def why_waiting(farm: FarmClient, job: str) -> str:
 
 
 def reasons_text(reasons: Sequence[WaitingReason]) -> str:
-    """Return the reasons that are not normal, with their remedies."""
     is_running = any(reason.code == "running" for reason in reasons)
     normal = _NORMAL_REASONS | {"limit", "busy"} if is_running else _NORMAL_REASONS
     unusual = [reason for reason in reasons if reason.code not in normal]
@@ -153,7 +150,6 @@ def presence_line(worker: WorkerSummary) -> str:
 
 
 def trouble_line(worker: WorkerSummary) -> str:
-    """Return what people should know about a worker's failures, with the command that helps."""
     if not worker.trouble:
         return ""
     return f"{worker.name}: {worker.trouble} To use it again: {wake_command(worker)}"

@@ -13,7 +13,7 @@ from rich.segment import Segment
 from rich.table import Table
 from rich.text import Text
 
-from flamenco_p2p.cli.output import escape_controls, print_line
+from flamenco_p2p.cli.output import escape_controls, print_line, wants_json
 
 STYLES: Final = {
     word: style
@@ -52,18 +52,13 @@ class _Console(Console):
         self, renderable: RenderableType, options: ConsoleOptions | None = None
     ) -> Iterable[Segment]:
         if isinstance(renderable, Text) and escape_controls(renderable.plain) != renderable.plain:
-            renderable = _escape_text(renderable)
+            style = renderable.spans[0].style if renderable.spans else ""
+            renderable = renderable.blank_copy(escape_controls(renderable.plain))
+            renderable.stylize(style)
         return super().render(renderable, options)
 
 
-def _escape_text(text: Text) -> Text:
-    escaped = text.blank_copy(escape_controls(text.plain))
-    escaped.stylize(text.spans[0].style if text.spans else "")
-    return escaped
-
-
 def console() -> Console:
-    """Return a console for stdout; where that is no terminal, lines are 200 characters wide."""
     result = _Console(highlight=False, markup=False, emoji=False)
     if not result.is_terminal:
         result.width = _NON_TERMINAL_WIDTH
@@ -116,7 +111,7 @@ def _print_plain_table(columns: Sequence[str], rows: Sequence[Sequence[str]]) ->
 
 def rows_for_reader() -> int | None:
     """Return how many rows of a long list to request: a page for a terminal; None: all."""
-    return MAX_STYLED_ROWS if sys.stdout.isatty() else None
+    return MAX_STYLED_ROWS if sys.stdout.isatty() and not wants_json() else None
 
 
 def _needed_width(column: str, cells: Sequence[str | Text]) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -18,51 +19,38 @@ _CONTEXT_KEY_PREFIX: Final = "flamenco_p2p."
 Command = TypeVar("Command", bound=Callable[..., Any])
 
 
-def data_dir_option(*, envvar: str | None = None) -> Callable[[Command], Command]:
-    """Return the option `--data-dir`; the last one given wins."""
-    return click.option(
-        "--data-dir",
-        type=click.Path(file_okay=False, path_type=Path),
-        envvar=envvar,
-        expose_value=False,
-        callback=_store_option,
-        is_eager=True,
-        help="Data folder of this machine's node. Default: one in this user's data folder.",
-    )
+def _store_option(context: click.Context, parameter: click.Parameter, value: Any) -> None:
+    if value is not None:
+        stored = value.absolute() if isinstance(value, Path) else value
+        context.meta[f"{_CONTEXT_KEY_PREFIX}{parameter.name}"] = stored
 
 
-def manager_option(*, envvar: str | None = None) -> Callable[[Command], Command]:
-    """Return the option `--manager`; the last one given wins."""
-    return click.option(
-        "--manager",
-        metavar="URL",
-        envvar=envvar,
-        expose_value=False,
-        callback=_store_option,
-        is_eager=True,
-        help="Address of the node to send commands to. Default: this machine's node.",
-    )
+# Commands read these with `target_node` and `wants_json`; the last one given wins.
+_stored_option = partial(click.option, expose_value=False, callback=_store_option)
+data_dir_option = partial(
+    _stored_option,
+    "--data-dir",
+    type=click.Path(file_okay=False, path_type=Path),
+    is_eager=True,
+    help="Data folder of this machine's node. Default: one in this user's data folder.",
+)
+manager_option = partial(
+    _stored_option,
+    "--manager",
+    metavar="URL",
+    is_eager=True,
+    help="Address of the node to send commands to. Default: this machine's node.",
+)
+json_option = _stored_option(
+    "--json", "as_json", is_flag=True, help="Print JSON, as the API returns it."
+)
 
 
 def node_options(command: Command) -> Command:
-    """Add the options `--manager` and `--data-dir` to a command."""
     return manager_option()(data_dir_option()(command))
 
 
-def json_option(command: Command) -> Command:
-    """Add the option `--json`; see `wants_json`."""
-    return click.option(
-        "--json",
-        "as_json",
-        is_flag=True,
-        expose_value=False,
-        callback=_store_option,
-        help="Print JSON, as the API returns it.",
-    )(command)
-
-
 def target_node() -> TargetNode:
-    """Return the node that the running command is for."""
     return target_node_in(click.get_current_context())
 
 
@@ -71,9 +59,3 @@ def target_node_in(context: click.Context) -> TargetNode:
     folder = context.meta.get(f"{_CONTEXT_KEY_PREFIX}data_dir")
     manager = context.meta.get(f"{_CONTEXT_KEY_PREFIX}manager")
     return TargetNode(folder or default_folder(), manager, is_named=folder is not None)
-
-
-def _store_option(context: click.Context, parameter: click.Parameter, value: Any) -> None:
-    if value is not None:
-        stored = value.absolute() if isinstance(value, Path) else value
-        context.meta[f"{_CONTEXT_KEY_PREFIX}{parameter.name}"] = stored

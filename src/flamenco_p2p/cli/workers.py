@@ -10,6 +10,7 @@ import msgspec
 from rich.text import Text
 
 from flamenco_p2p import routes
+from flamenco_p2p.cli import output
 from flamenco_p2p.cli.farm_requests import (
     as_result,
     call,
@@ -21,15 +22,6 @@ from flamenco_p2p.cli.farm_requests import (
     worker_details,
 )
 from flamenco_p2p.cli.options import complete_worker, farm_options, yes_option
-from flamenco_p2p.cli.output import (
-    ago,
-    confirm,
-    exit_if_json,
-    print_line,
-    print_lines,
-    print_result,
-    short_id,
-)
 from flamenco_p2p.cli.summary import label, presence_line, state_of, trouble_line
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.client.base_client import AnyJson, as_record
@@ -88,15 +80,16 @@ TIME_FIELDS = frozenset({"days_of_week", "start_time", "end_time"})
 def workers(*, tag: str | None, **filters: str | None) -> None:
     """List all machines with their status, Blender versions, GPUs, tags and schedules."""
     query = given(filters | {"tag": None if tag is None else call_farm(find_tag_id, tag)})
-    exit_if_json({"workers": (found := call_farm(_matching_workers, query))})
+    found = call_farm(_matching_workers, query)
+    output.exit_if_json({"workers": found})
     matches = as_record(found, list[Worker])
     rows = [_worker_row(one) for one in matches]
     no_workers = "There are no such machines." if query else "No machine renders yet."
     if any(state_of(one) == MachineState.NOT_RESPONDING for one in matches):
-        print_lines(call(routes.GET_CLUSTER).disconnected)
+        output.print_lines(call(routes.GET_CLUSTER).disconnected)
     print_table([*rows[0]] if rows else (), ([*row.values()] for row in rows), no_workers)
     detailed = (one for one in matches if one.presence and one.presence.text != state_of(one))
-    print_lines(*map(presence_line, detailed), *map(trouble_line, matches))
+    output.print_lines(*map(presence_line, detailed), *map(trouble_line, matches))
 
 
 async def _matching_workers(farm: FarmClient, query: dict[str, str]) -> list[AnyJson]:
@@ -115,15 +108,15 @@ def _worker_row(worker: Worker) -> dict[str, str | Text]:
     task, times = worker.task, worker.sleep_schedule
     is_silent = state_of(worker) == MachineState.NOT_RESPONDING  # then only its timeout is known
     return {
-        "machine": short_id(worker.id),
+        "machine": output.short_id(worker.id),
         "name": worker.name,
         "status": _status_text(worker),
         "works on": task.name if task and task.status == "active" else "",
         "Blenders": ", ".join(f"{one.version} {one.kind}" for one in worker.blenders or ()),
-        "renders with": _devices_text(worker),
+        "renders with": _cycles_devices_text(worker),
         "tags": ", ".join(one.name for one in worker.tags or ()),
         "sleeps": _sleep_times(times) if times and times.is_active else "",
-        "seen": "" if is_silent else ago(worker.last_seen or ""),
+        "seen": "" if is_silent else output.ago(worker.last_seen or ""),
     }
 
 
@@ -138,8 +131,7 @@ def _status_text(worker: Worker) -> Text:
     return shown
 
 
-def _devices_text(worker: Worker) -> str:
-    """Return what Cycles uses on a worker's machine; empty if that is unknown."""
+def _cycles_devices_text(worker: Worker) -> str:
     known = [one.devices for one in worker.blenders or () if one.devices]
     texts = dict.fromkeys(map(describe_cycles, known))
     if len(texts) > 1:  # only some of the Blenders can use the card
@@ -170,18 +162,18 @@ def worker(*, name: str, action: str, now: bool, yes: bool) -> None:
     """
     before = call_farm(find_worker, name)
     if action == "delete":
-        confirm(f"Delete {label(before)}?", yes=yes)
+        output.confirm(f"Delete {label(before)}?", yes=yes)
         call(routes.DELETE_WORKER, before.id)
-        exit_if_json({"id": before.id, "was_deleted": True})
-        print_line(f"{label(before)} is deleted. If it still runs, the farm rejects it.")
+        output.exit_if_json({"id": before.id, "was_deleted": True})
+        output.print_line(f"{label(before)} is deleted. If it still runs, the farm rejects it.")
         return
     lazy = not now and action != "wake"
     call_farm(FarmClient.request_worker_status, before.id, STATUS_BY_ACTION[action], lazy=lazy)
     after = call_for_result(routes.FETCH_WORKER, before.id)
     if action == "wake" and before.trouble and after.status == "awake":
-        print_line(f"{label(after)} gets work again; its failures are forgotten.")
+        output.print_line(f"{label(after)} gets work again; its failures are forgotten.")
     else:
-        print_line(_request_text(after))
+        output.print_line(_request_text(after))
 
 
 def _request_text(worker: Worker) -> str:
@@ -209,7 +201,7 @@ def tags(context: click.Context, /) -> None:
     for tag in as_result({"tags": call_farm(FarmClient.tags)}, WorkerTagList).tags:
         tagged = call(routes.FETCH_WORKERS, query={"tag": tag.id or ""}).workers
         names = ", ".join(one.name for one in tagged)
-        rows.append((short_id(tag.id or ""), tag.name, names, tag.description or ""))
+        rows.append((output.short_id(tag.id or ""), tag.name, names, tag.description or ""))
     no_tags = "There are no tags. Create one: flamenco-p2p tags create NAME"
     print_table(("tag", "name", "workers", "description"), rows, no_tags)
 
@@ -221,7 +213,9 @@ def tags(context: click.Context, /) -> None:
 def create(*, name: str, description: str | None) -> None:
     """Create a tag."""
     tag = as_result(call_farm(FarmClient.create_tag, name, description or ""), WorkerTag)
-    print_line(f"The tag “{tag.name}” is created. Assign it: flamenco-p2p tags assign MACHINE TAG…")
+    output.print_line(
+        f"The tag “{tag.name}” is created. Assign it: flamenco-p2p tags assign MACHINE TAG…"
+    )
 
 
 @tags.command()
@@ -231,10 +225,11 @@ def create(*, name: str, description: str | None) -> None:
 @farm_options
 def rename(*, tag: str, name: str, description: str | None) -> None:
     """Rename TAG to NAME."""
-    old = call(routes.FETCH_TAG, tag_id := call_farm(find_tag_id, tag))
+    tag_id = call_farm(find_tag_id, tag)
+    old = call(routes.FETCH_TAG, tag_id)
     call_farm(FarmClient.update_tag, tag_id, name, description)
     new = call_for_result(routes.FETCH_TAG, tag_id)
-    print_line(f"The tag “{old.name}” is renamed to “{new.name}”.")
+    output.print_line(f"The tag “{old.name}” is renamed to “{new.name}”.")
 
 
 @tags.command()
@@ -246,10 +241,11 @@ def delete(*, tag: str, yes: bool) -> None:
 
     Jobs with this tag stay with the machines that had it.
     """
-    name = call(routes.FETCH_TAG, tag_id := call_farm(find_tag_id, tag)).name
-    confirm(f"Delete the tag “{name}”?", yes=yes)
+    tag_id = call_farm(find_tag_id, tag)
+    name = call(routes.FETCH_TAG, tag_id).name
+    output.confirm(f"Delete the tag “{name}”?", yes=yes)
     call(routes.DELETE_TAG, tag_id)
-    print_result({"id": tag_id, "was_deleted": True}, f"The tag “{name}” is deleted.")
+    output.print_result({"id": tag_id, "was_deleted": True}, f"The tag “{name}” is deleted.")
 
 
 @tags.command()
@@ -266,7 +262,7 @@ def assign(*, worker: str, wanted: tuple[str, ...], no_tags: bool) -> None:
     call_farm(FarmClient.set_worker_tags, worker_id, ids)
     after = call_for_result(routes.FETCH_WORKER, worker_id)
     names = ", ".join(f"“{tag.name}”" for tag in after.tags or ())
-    print_line(f"{label(after)} has {f'the tags {names}' if names else 'no tags'}.")
+    output.print_line(f"{label(after)} has {f'the tags {names}' if names else 'no tags'}.")
 
 
 @click.command()
@@ -300,14 +296,14 @@ def use(*, worker: str, when: str | None, **changes: Any) -> None:
         lambda farm: farm.change_machine_use(node, values) if values else farm.machine_use(node)
     )
     settings = as_result({"worker": details.id, **answer}, UseSettings)
-    print_line(f"{label(details)} {SENTENCES[settings.use]}.")
+    output.print_line(f"{label(details)} {SENTENCES[settings.use]}.")
     if settings.use in (UseSetting.AUTO, UseSetting.IDLE):
-        print_line(f"It counts as idle after {settings.away_after} without input.")
+        output.print_line(f"It counts as idle after {settings.away_after} without input.")
     if settings.render_on_battery:
-        print_line("It also renders on battery.")
+        output.print_line("It also renders on battery.")
     reason = details.availability and details.availability.reason
     if reason and not values and settings.use != UseSetting.NEVER:
-        print_line(f"Now it is {reason}.")
+        output.print_line(f"Now it is {reason}.")
 
 
 @click.command()
@@ -384,11 +380,11 @@ def schedule(
             new_schedule["is_active"] = not off
         call_farm(FarmClient.set_sleep_schedule, worker_id, new_schedule)
     details = call_farm(FarmClient.worker, worker_id)
-    exit_if_json(details.get("sleep_schedule", {}))
+    output.exit_if_json(details.get("sleep_schedule", {}))
     now = as_record(details, Worker)
-    print_line(_schedule_text(now))
+    output.print_line(_schedule_text(now))
     if now.sleep_schedule:
-        print_line(_explain_schedule(now.sleep_schedule))
+        output.print_line(_explain_schedule(now.sleep_schedule))
 
 
 def _explain_schedule(schedule: WorkerSleepSchedule) -> str:
@@ -403,7 +399,6 @@ def _explain_schedule(schedule: WorkerSleepSchedule) -> str:
 
 
 def _schedule_from_render_times(text: str) -> AnyJson:
-    """Return the schedule of a worker that renders at these times. Raises `Refused`."""
     if text in PRESETS:
         if not PRESETS[text].is_active:
             return {"is_active": False}  # keep its times

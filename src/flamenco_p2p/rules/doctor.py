@@ -47,19 +47,15 @@ _FIRST_MACOS_THAT_ASKS: Final = 15
 
 
 class BroadcastEcho(Struct, frozen=True, kw_only=True):
-    """Whether a message to all machines on one network came back; `error`: why it was not sent."""
-
     interface: Interface
-    heard: bool
-    error: str = ""
+    heard: bool  # a message to all machines on this network came back
+    error: str = ""  # why it was not sent
 
 
 class DataDisk(Struct, frozen=True, kw_only=True):
-    """The disk of the data folder. `network`: its file system's name if it is a network drive."""
-
-    path: str
-    free: int
-    network: str | None = None
+    path: str  # of the data folder
+    free: int  # bytes
+    network: str | None = None  # its file system, if it is a network drive
     noexec: bool = False
 
 
@@ -69,44 +65,32 @@ class BlenderDevices(Struct, frozen=True, kw_only=True):
 
 
 class OwnNode(Struct, frozen=True, kw_only=True):
-    """This machine's node. `notes`: its warnings about the farm.
-
-    `connects_to_all`: false for most nodes of a large farm. `foreign_nodes`: names of nodes of
-    other farms.
-    """
-
     name: str
     port: int
     version: str
     manager_known: bool
     unreachable_addresses: tuple[str, ...] = ()
-    notes: tuple[str, ...] = ()
-    connects_to_all: bool = True
-    foreign_nodes: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()  # its warnings about the farm
+    connects_to_all: bool = True  # false for most nodes of a large farm
+    foreign_nodes: tuple[str, ...] = ()  # names of nodes of other farms
 
 
 class OtherNode(Struct, frozen=True, kw_only=True):
-    """Another node of the farm, as seen from this machine.
-
-    `online`: our own node is connected to it. `seen_s`: how long ago it was last seen. `reached`:
-    it answers here. `can_call_back`: it can connect to our node; None: not tested. `clock_skew_s`:
-    its clock minus ours. `multicast`: its mDNS answers arrive here. `has_moved`: something else
-    answers at its address.
-    """
+    """Another node of the farm, as seen from this machine."""
 
     name: str
     host: str
     port: int
-    online: bool
-    seen_s: float | None
+    online: bool  # our own node is connected to it
+    seen_s: float | None  # how long ago
     version: str = ""
-    reached: bool = False
+    reached: bool = False  # it answers the doctor
     unreachable_reason: str = ""
-    can_call_back: bool | None = None
+    can_call_back: bool | None = None  # it can connect to our node; None: not tested
     call_back_error: str = ""
-    clock_skew_s: float | None = None
-    multicast: bool = False
-    has_moved: bool = False
+    clock_skew_s: float | None = None  # its clock minus ours
+    multicast: bool = False  # its mDNS answers arrive here
+    has_moved: bool = False  # something else answers at its address
 
     @property
     def was_seen_recently(self) -> bool:
@@ -118,26 +102,16 @@ class OtherNode(Struct, frozen=True, kw_only=True):
 
 
 class FailingWorker(Struct, frozen=True, kw_only=True):
-    """A worker that fails what others complete. `wake_command`: lets it get tasks again."""
-
     name: str
     trouble: str
-    wake_command: str
+    wake_command: str  # lets it get tasks again
 
 
 class DoctorFacts(Struct, frozen=True, kw_only=True):
-    """All facts about a machine. `farm_interfaces`: those of `all_interfaces` that the farm uses.
-
-    `default_interface`: the interface to the internet, or "". `gateway_answers`, `firewalls`: None:
-    unknown. `other_local_nodes`: names of further nodes on this machine. `may_stay_awake`: whether
-    logind lets the node prevent sleep; None: there is no logind. `macos`: its version, else 0.
-    `searches`: whether the node is set to look for others on the network.
-    """
-
     all_interfaces: tuple[Interface, ...]
-    farm_interfaces: tuple[Interface, ...]
-    searches: bool = True
-    default_interface: str = ""
+    farm_interfaces: tuple[Interface, ...]  # those that the farm uses
+    searches: bool = True  # the node is set to look for others on the network
+    default_interface: str = ""  # to the internet
     gateway_answers: bool | None = None
     multicast: tuple[BroadcastEcho, ...] = ()
     broadcast: tuple[BroadcastEcho, ...] = ()
@@ -146,18 +120,17 @@ class DoctorFacts(Struct, frozen=True, kw_only=True):
     blenders: tuple[BlenderDevices, ...] = ()
     unusable_blenders: tuple[str, ...] = ()  # why, in sentences
     presence: Presence | None = None
-    may_stay_awake: bool | None = None
-    macos: int = 0
+    may_stay_awake: bool | None = None  # logind lets the node prevent sleep; None: no logind
+    macos: int = 0  # its version, else 0
     failing_workers: tuple[FailingWorker, ...] = ()
     own_node: OwnNode | None = None
     other_nodes: tuple[OtherNode, ...] = ()
-    other_local_nodes: tuple[str, ...] = ()
+    other_local_nodes: tuple[str, ...] = ()  # names of further nodes on this machine
     tcp_port: int = 8080
     udp_port: int = 8079
 
 
 def run_checks(facts: DoctorFacts) -> tuple[Finding, ...]:
-    """Return all findings: about the machine, then its network, then the other nodes."""
     checks = (
         _check_node, _check_disk, _check_rendering, _check_failing_workers, _check_presence,
         _check_sleep, _check_local_network, _check_single_node, _check_interfaces,

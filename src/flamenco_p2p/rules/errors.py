@@ -103,7 +103,7 @@ _REMEDIES: Final = {
     r"has no graphics card|memory of this machine's graphics card": (
         "Let processors render the job, or add a machine with a suitable graphics card."
     ),
-    _MEMORY_MESSAGES: ("Give the job the tag of machines with more memory, or simplify the scene."),
+    _MEMORY_MESSAGES: "Give the job the tag of machines with more memory, or simplify the scene.",
     r"ended from outside": (
         "On that machine, find what ends Blender: a person, a script, a virus scanner, or "
         "other programs that fill the memory."
@@ -129,7 +129,7 @@ _REMEDIES: Final = {
     rf"{_MISSING_FILE}|no files found": (
         "Make the file available on that machine, or pack it into the .blend."
     ),
-    _GPU_MESSAGES: ("Restart that machine and update the graphics driver, or render on the CPU."),
+    _GPU_MESSAGES: "Restart that machine and update the graphics driver, or render on the CPU.",
     r"longer than the limit": (
         "Render with fewer samples, or raise the time limit in the farm's settings."
     ),
@@ -212,7 +212,6 @@ def _error_group(
 
 
 def tasks_to_describe(error: ErrorGroup) -> list[int]:
-    """Return the numbers of an error's tasks that `describe_failure` wants to know more about."""
     return parse_frames(error.task_numbers)[:_MAX_TASKS]
 
 
@@ -225,9 +224,8 @@ def describe_failure(error: ErrorGroup, names: Sequence[str], frames: Collection
         return ""
     numbers = {number for text in frames if text for number in parse_frames(text)}
     noun = {0: "", 1: "Frame "}.get(len(numbers), "Frames ")
-    parts, most = (
-        (format_frames(numbers).split(","), _MAX_RANGES) if numbers else (names, _MAX_NAMES)
-    )
+    parts = format_frames(numbers).split(",") if numbers else names
+    most = _MAX_RANGES if numbers else _MAX_NAMES
     rest = " and more" if error.tasks > _MAX_TASKS or len(parts) > most else ""
     return f"{noun}{', '.join(parts[:most])}{rest}: {error.text}"
 
@@ -259,7 +257,6 @@ def needs_new_file(message: str) -> bool:
 
 
 def concerns_whole_scene(message: str) -> bool:
-    """Return whether all frames of the scene fail for this reason."""
     return _mentions(message, r"has no camera|has no scene|does not know the render format")
 
 
@@ -278,7 +275,6 @@ def add_memory_use(why: str, used_bytes: int, installed_bytes: int) -> str:
 
 
 def error_in(line: str) -> str:
-    """Return the text of the error that a line reports, or ""."""
     match = _ERROR.match(line)
     return "" if match is None else match[1]
 
@@ -291,7 +287,6 @@ def error_line(lines: Iterable[str]) -> str:
 
 
 def quote_error(lines: Iterable[str]) -> str:
-    """Return `error_line` as a sentence."""
     line = error_line(lines)
     return f"Its output: {line.removesuffix('.')}." if line else "It printed nothing."
 
@@ -303,7 +298,6 @@ def explain_connection_error(message: str) -> str:
 
 
 def explain_certificate_error(reason: str) -> str:
-    """Return the end of a sentence and a remedy, given OpenSSL's reason."""
     return ". ".join(certificate_problem(reason, "the manager's machine"))
 
 

@@ -40,16 +40,10 @@ _WINDOWS_REMEDIES: Final[dict[FirewallObstacle, str]] = {
 
 
 class Firewall(Struct, frozen=True, kw_only=True):
-    """An active firewall. `allows`: its rules are known to allow the farm's port.
-
-    The firewalls of Windows and macOS have rules for programs: `program` is ours, `obstacles` are
-    the reasons why it is blocked.
-    """
-
     kind: Literal["ufw", "firewalld", "nftables", "iptables", "Windows Firewall", "macOS Firewall"]
-    allows: bool = False
-    program: str = ""
-    obstacles: tuple[FirewallObstacle, ...] = ()
+    allows: bool = False  # its rules are known to allow the farm's port
+    program: str = ""  # ours: Windows and macOS have rules for programs
+    obstacles: tuple[FirewallObstacle, ...] = ()  # why the program is blocked
 
 
 def nftables_drops_input(rules: str) -> bool:
@@ -186,16 +180,12 @@ def firewall_remedy(firewall: Firewall, tcp: int, udp: Sequence[int]) -> str:
             advice = " ".join(_WINDOWS_REMEDIES[obstacle] for obstacle in firewall.obstacles)
             return advice.format(program=firewall.program)
         case "macOS Firewall":
-            return _macos_remedy(firewall)
-
-
-def _macos_remedy(firewall: Firewall) -> str:
-    where = "System Settings > Network > Firewall > Options"
-    if "all is blocked" in firewall.obstacles:
-        return f"Turn off “Block all incoming connections” in {where}."
-    program = shlex.quote(firewall.program)
-    return (
-        f"Allow incoming connections for the program in {where}, or in a terminal:\n"
-        "sudo /usr/libexec/ApplicationFirewall/socketfilterfw "
-        f"--add {program} --unblockapp {program}"
-    )
+            where = "System Settings > Network > Firewall > Options"
+            if "all is blocked" in firewall.obstacles:
+                return f"Turn off “Block all incoming connections” in {where}."
+            program = shlex.quote(firewall.program)
+            return (
+                f"Allow incoming connections for the program in {where}, or in a terminal:\n"
+                "sudo /usr/libexec/ApplicationFirewall/socketfilterfw "
+                f"--add {program} --unblockapp {program}"
+            )

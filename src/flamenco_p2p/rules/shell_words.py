@@ -1,4 +1,4 @@
-"""Split a line of arguments into words, and join words into a line.
+"""Split a line of arguments into words; this undoes `shlex.join`.
 
 Both `shellSplit` in job types and `exeArgs` on the worker use this. It is not a shell: nothing is
 expanded. Python's `shlex.split` treats some backslashes and comments differently.
@@ -9,8 +9,6 @@ backslash makes the next character literal. `#` at the start of a word begins a 
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Iterable
 from typing import Final
 
 from flamenco_p2p.farm.errors import Refused
@@ -26,28 +24,16 @@ def split(text: str) -> list[str]:
     """Return the words of `text` in order. Raises `BadQuoting`."""
     words = []
     at = 0
-    while (at := _start_of_word(text, at)) < len(text):
-        word, at = _read_word(text, at)
-        words.append(word)
-    return words
-
-
-def join(argv: Iterable[str]) -> str:
-    """Return a line that `split` splits into exactly `argv`."""
-    return shlex.join(argv)
-
-
-def _start_of_word(text: str, at: int) -> int:
-    """Return where the next word begins, after white space and comments; the end if none does."""
     while at < len(text):
-        if text[at] == "#":
+        if text[at] in _SEPARATORS:
+            at += 1
+        elif text[at] == "#":
             line_end = text.find("\n", at)
             at = len(text) if line_end < 0 else line_end
-        elif text[at] not in _SEPARATORS:
-            break
         else:
-            at += 1
-    return at
+            word, at = _read_word(text, at)
+            words.append(word)
+    return words
 
 
 def _read_word(text: str, at: int) -> tuple[str, int]:
@@ -64,11 +50,10 @@ def _read_word(text: str, at: int) -> tuple[str, int]:
                     remedy="Remove the backslash at the end, or write two for a literal one.",
                 )
             word.append(text[at])
+        elif char == quote:
+            quote = ""
         elif quote:
-            if char == quote:
-                quote = ""
-            else:
-                word.append(char)
+            word.append(char)
         elif char in "\"'":
             quote = char
         elif char in _SEPARATORS:

@@ -17,10 +17,7 @@ MAX_DURATION_MS: Final = 100 * 365 * 24 * 3_600_000
 
 
 def parse_duration(text: str) -> int:
-    """Return the milliseconds of a duration in Go's notation, or in words such as “5 minutes”.
-
-    Raises `ValueError` with a reason.
-    """
+    """Return milliseconds, from Go's notation or words like “5 minutes”. Raises `ValueError`."""
     text = text.strip()
     if text in ("0", "+0", "-0"):
         return 0

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from shlex import join
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.rules.shell_words import BadQuoting, join, split
+from flamenco_p2p.rules.shell_words import BadQuoting, split
 from tests.sweeps import FEWER_EXAMPLES
 
 

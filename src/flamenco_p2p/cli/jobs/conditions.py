@@ -61,7 +61,6 @@ def _print(job_id: str) -> None:
 
 
 def condition_lines(job: Job) -> Iterator[str]:
-    """Yield a job's conditions, what it still waits for, and what it holds up."""
     conditions = job.conditions or JobConditions()
     awaited = conditions.after or ()
     listed = call(routes.FETCH_JOBS).jobs if awaited else []
@@ -83,7 +82,6 @@ def condition_lines(job: Job) -> Iterator[str]:
 
 
 def waiting_lines(job: Job) -> Iterator[str]:
-    """Yield what a job still waits for, and what it holds up."""
     summary = job.summary
     yield from filter(None, (summary.waits_for, summary.holds_up))
     if summary.is_held_up:

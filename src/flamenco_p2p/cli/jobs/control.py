@@ -42,7 +42,7 @@ from flamenco_p2p.wire.jobs import FramesWanted, Job, JobBlocklistEntry
 from flamenco_p2p.wire.tasks import Task
 
 _REASON: Final = "asked for in a terminal"
-_LOSE_RESULTS_FLAG: Final = "--lose-results"
+
 
 jobs_argument = click.argument("jobs", nargs=-1, metavar="JOB…", shell_complete=complete_job)
 tasks_option = click.option(
@@ -223,9 +223,8 @@ def tag(*, job: Job, name: str | None, no_tag: bool) -> None:
     """
     if (name is None) is not no_tag:
         raise Refused("Which tag?", remedy="Give its name, or --none.")
-    call_farm(
-        FarmClient.set_job_tag, job.id, None if name is None else call_farm(find_tag_id, name)
-    )
+    tag_id = None if name is None else call_farm(find_tag_id, name)
+    call_farm(FarmClient.set_job_tag, job.id, tag_id)
     job = call_for_result(routes.FETCH_JOB, job.id, fresh=True)
     who = "All machines" if no_tag else f"Only machines with the tag {name}"
     print_line(f"{who} can work on {label(job)}.")
@@ -260,7 +259,7 @@ def blocklist(*, job: Job, clear: bool) -> None:
 @jobs_argument
 @click.option("--for-good", is_flag=True, help="Delete permanently; works on deleted jobs, too.")
 @click.option(
-    _LOSE_RESULTS_FLAG, is_flag=True, help="With --for-good: also delete undelivered results."
+    "--lose-results", is_flag=True, help="With --for-good: also delete undelivered results."
 )
 @yes_option
 @farm_options
@@ -270,9 +269,7 @@ def delete(*, jobs: tuple[str, ...], for_good: bool, lose_results: bool, yes: bo
     The job stops. `restore` brings it back; after 7 days it is deleted permanently, with its logs.
     """
     if lose_results and not for_good:
-        raise Refused(
-            f"{_LOSE_RESULTS_FLAG} deletes results permanently.", remedy="Add --for-good."
-        )
+        raise Refused("--lose-results deletes results permanently.", remedy="Add --for-good.")
     if not for_good:
         if not yes and (note := waiting_note(call_farm(_find_jobs, jobs, FarmClient.jobs))):
             confirm(f"{note}Delete anyway?")
@@ -292,12 +289,11 @@ def delete(*, jobs: tuple[str, ...], for_good: bool, lose_results: bool, yes: bo
             print_note(
                 f"{short_id(job)} stays until its undelivered results have arrived: "
                 f"{list_some(results)}. To lose them: flamenco-p2p delete {job} --for-good "
-                f"{_LOSE_RESULTS_FLAG}"
+                f"--lose-results"
             )
 
 
 def _deletion_question(jobs: tuple[str, ...], *, lose_results: bool) -> str:
-    """Return what to ask before jobs are deleted permanently; results that get lost are named."""
     selected = call_farm(_find_jobs, jobs, _all_jobs)
     previews = [call(routes.PREVIEW_DELETION, job.id) for job in selected if lose_results]
     lost = [path for preview in previews for path in preview.undelivered]
@@ -327,16 +323,21 @@ async def _all_jobs(farm: FarmClient) -> list[AnyJson]:
 
 def _change_jobs(jobs: tuple[str, ...], change: Change, among: ListJobs = FarmClient.jobs) -> None:
     """Change jobs; one that the farm refuses does not keep the others from being changed."""
-    changed, refusals = [], []
-    for job in call_farm(_find_jobs, jobs, among):
-        try:
-            call_farm(change, job.id)
-            changed.append(job)
-        except FarmSaid as error:
-            if len(jobs) == 1:
-                raise
-            refusals.append(f"{label(job)}: {error}")
-    after = {as_record(one, Job).id: one for one in call_farm(_all_jobs)}
+    changed: list[Job] = []
+    refusals: list[str] = []
+
+    async def change_each(farm: FarmClient) -> list[AnyJson]:
+        for job in await _find_jobs(farm, jobs, among):
+            try:
+                await change(farm, job.id)
+                changed.append(job)
+            except FarmSaid as error:
+                if len(jobs) == 1:
+                    raise
+                refusals.append(f"{label(job)}: {error}")
+        return await _all_jobs(farm)
+
+    after = {as_record(one, Job).id: one for one in call_farm(change_each)}
     print_result(
         {"jobs": [after.get(job.id, {"id": job.id, "was_deleted": True}) for job in changed]},
         "\n".join(_outcome_text(job, after.get(job.id)) for job in changed),
@@ -367,7 +368,8 @@ def _change_tasks(tasks: tuple[str, ...], change: Change) -> None:
     ids = [call_farm(find_task, text)[0].id for text in tasks]
     for task_id in ids:
         call_farm(change, task_id)
-    exit_if_json({"tasks": (changed := [call_farm(FarmClient.task, one) for one in ids])})
+    changed = [call_farm(FarmClient.task, one) for one in ids]
+    exit_if_json({"tasks": changed})
     for task in as_record(changed, list[Task]):
         print_line(f"{task.name} is {task.status}.")
 

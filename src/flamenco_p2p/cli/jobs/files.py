@@ -9,18 +9,9 @@ from pathlib import Path
 import click
 
 from flamenco_p2p import routes
+from flamenco_p2p.cli import output
 from flamenco_p2p.cli.farm_requests import as_result, call, call_farm, call_for_result
 from flamenco_p2p.cli.options import complete_job, farm_options
-from flamenco_p2p.cli.output import (
-    ProgressNotes,
-    count_text,
-    exit_if_json,
-    print_line,
-    print_lines,
-    print_note,
-    short_id,
-    wants_json,
-)
 from flamenco_p2p.cli.summary import label, state_text
 from flamenco_p2p.cli.tables import print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
@@ -45,17 +36,15 @@ def files(*, job: str | None) -> None:
     if job is None:
         _print_disk_usage(call_for_result(routes.FETCH_NODE_FILES))
         return
-    token, limit = (
-        local_node_token(target_node()) or "",
-        None if wants_json() else rows_for_reader(),
-    )
+    token = local_node_token(target_node()) or ""
+    limit = rows_for_reader()
     found = call_farm(lookup.find_job_or_deleted, job)
     answer = call_farm(FarmClient.job_files, found.id, token)
     results = call_farm(_first_outputs, found.id, limit)
     job_files = as_result(answer | {"results": results}, JobFiles)
-    print_lines(f"{label(found)}, {state_text(found)}.", *_location_lines(job_files))
+    output.print_lines(f"{label(found)}, {state_text(found)}.", *_location_lines(job_files))
     if job_files.outputs:
-        print_lines(job_files.delivery_trouble())
+        output.print_lines(job_files.delivery_trouble())
         nodes = {node.id: node.name for node in call(routes.GET_CLUSTER).nodes}
         rows = [
             (one.saved_as or one.path, size_text(one.size), _status_text(one),
@@ -64,19 +53,19 @@ def files(*, job: str | None) -> None:
         ]  # fmt: skip
         print_table(("result", "size", "status", "copies"), rows, "There are no results yet.")
         if len(results) == limit and (total := job_files.outputs.files) > limit:
-            print_note(f"These are the first {limit} of {total:,} results. A pipe gets all.")
+            output.print_note(f"These are the first {limit} of {total:,} results. A pipe gets all.")
 
 
 async def _first_outputs(farm: FarmClient, job: str, limit: int | None) -> list[AnyJson]:
     outputs: list[AnyJson] = []
     async with aclosing(farm.job_outputs(job)) as all_outputs:
-        while len(outputs) != limit and (output := await anext(all_outputs, None)):
-            outputs.append(output)
+        while len(outputs) != limit and (result := await anext(all_outputs, None)):
+            outputs.append(result)
     return outputs
 
 
-def _status_text(output: MadeFile) -> str:
-    return "in the video" if output.in_video else "delivered" if output.home else "pending"
+def _status_text(result: MadeFile) -> str:
+    return "in the video" if result.in_video else "delivered" if result.home else "pending"
 
 
 def _location_lines(job_files: JobFiles) -> Iterator[str]:
@@ -87,7 +76,7 @@ def _location_lines(job_files: JobFiles) -> Iterator[str]:
     known = (one for one in inputs.holders if one.name)  # the others were removed
     holders = [one.name + ("" if one.online else " (not connected)") for one in known]
     yield (
-        f"The job has {count_text(inputs.files, 'file')}, {size_text(inputs.size_bytes)}. "
+        f"The job has {output.count_text(inputs.files, 'file')}, {size_text(inputs.size_bytes)}. "
         f"Copies are on: {', '.join(holders) or 'no machine'}."
     )
     if job_files.home:
@@ -101,20 +90,19 @@ def _location_lines(job_files: JobFiles) -> Iterator[str]:
 
 
 def _print_disk_usage(usage: NodeFiles) -> None:
-    print_line(
+    output.print_line(
         f"Job files use {size_text(usage.used_bytes)} of the disk. Their limit is "
         f"{size_text(usage.quota_bytes)}; {size_text(usage.free_bytes)} are free."
     )
     if downloading := usage.coming_bytes:
-        print_line(
+        output.print_line(
             f"Downloading {size_text(downloading)}, at {size_text(usage.coming_bytes_per_s)}/s."
         )
     if upload_rate := usage.going_bytes_per_s:
-        print_line(f"Uploading to other machines at {size_text(upload_rate)}/s.")
-    if usage.trouble:
-        print_line(usage.trouble)
+        output.print_line(f"Uploading to other machines at {size_text(upload_rate)}/s.")
+    output.print_lines(usage.trouble or "")
     rows = [
-        (short_id(one.job_id), one.name, size_text(one.inputs_bytes),
+        (output.short_id(one.job_id), one.name, size_text(one.inputs_bytes),
          size_text(one.results_bytes),
          "until space is needed: others have copies" if one.spare else "while the job needs it")
         for one in usage.kept
@@ -141,15 +129,15 @@ def fetch(*, job: str, folder: Path | None) -> None:
         )
     name = found.name.replace("/", "_").strip(". ") or found.id
     target = (folder or Path(safe_checkout_path(name))).absolute()
-    token, notes = local_node_token(target_node()), ProgressNotes()
+    token, notes = local_node_token(target_node()), output.ProgressNotes()
 
     def show(count: FetchCount, _path: Path) -> None:
         notes.show(f"{count.files} results downloaded.")
 
-    fetched = call_farm(fetch_job, found, target, token, show, print_note)
-    exit_if_json({"folder": str(target), "files": fetched.files, "fetched": fetched.new})
-    print_line(
+    fetched = call_farm(fetch_job, found, target, token, show, output.print_note)
+    output.exit_if_json({"folder": str(target), "files": fetched.files, "fetched": fetched.new})
+    output.print_line(
         f"{fetched.files} results of {label(found)} are in {target}; {fetched.new} of them are new."
     )
     if found.status in ("active", "queued"):
-        print_note("The job is not finished. Fetch again later to get further results.")
+        output.print_note("The job is not finished. Fetch again later to get further results.")

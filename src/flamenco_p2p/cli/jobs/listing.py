@@ -9,6 +9,7 @@ import click
 from msgspec import UNSET
 
 from flamenco_p2p import routes
+from flamenco_p2p.cli import summary
 from flamenco_p2p.cli.farm_requests import (
     as_result,
     call_farm,
@@ -19,25 +20,7 @@ from flamenco_p2p.cli.farm_requests import (
 )
 from flamenco_p2p.cli.jobs.conditions import condition_lines
 from flamenco_p2p.cli.options import complete_job, complete_job_type, farm_options, job_argument
-from flamenco_p2p.cli.output import (
-    ago,
-    duration,
-    print_line,
-    print_lines,
-    print_note,
-    short_id,
-    wants_json,
-)
-from flamenco_p2p.cli.summary import (
-    StateFilter,
-    activity_text,
-    failure_lines,
-    label,
-    progress_text,
-    speed_up_lines,
-    state_text,
-    why_waiting,
-)
+from flamenco_p2p.cli.output import ago, duration, print_line, print_lines, print_note, short_id
 from flamenco_p2p.cli.tables import coloured, print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.base_client import AnyJson, as_record
@@ -99,7 +82,7 @@ def jobs(*, job: str | None, tag: str | None, deleted: bool, **filters: str | in
         _print_details(job)
         return
     query = given(filters)
-    if wanted := StateFilter(str(filters["status"])) if filters["status"] else None:
+    if wanted := summary.StateFilter(str(filters["status"])) if filters["status"] else None:
         query["status"] = wanted.statuses
     limit = None if wanted is None or wanted.is_exact else int(query.pop("limit", 0)) or None
     if deleted:
@@ -111,9 +94,9 @@ def jobs(*, job: str | None, tag: str | None, deleted: bool, **filters: str | in
     rows = [
         (
             short_id(job.id),
-            title(job),
-            coloured(state_text(job)),
-            progress_text(job),
+            summary.title(job),
+            coloured(summary.state_text(job)),
+            summary.progress_text(job),
             str(job.priority),
             job.type,
             ago(job.updated),
@@ -145,19 +128,19 @@ async def _collect_report(farm: FarmClient, text: str, token: str) -> AnyJson:
 def _print_details(text: str) -> None:
     token = local_node_token(target_node()) or ""
     job = as_result(call_farm(_collect_report, text, token), JobReport)
-    print_lines(*detail_lines(job), job.delivery_trouble, *failure_lines(job, job.errors))
+    print_lines(*detail_lines(job), job.delivery_trouble, *summary.failure_lines(job, job.errors))
     for error in job.errors if job.eta and job.eta.is_failing else ():
         if not error.failure and not error.is_consequence:
             print_line(f"Being tried again after: {first_sentence(error.example.message)}")
     print_lines(*condition_lines(job), *doubtful_frame_lines(job.doubtful_frames))
-    print_lines(*machine_time_lines(job.machine_time), *speed_up_lines(job))
+    print_lines(*machine_time_lines(job.machine_time), *summary.speed_up_lines(job))
     if job.status not in ("completed", "canceled", "failed") and not job.at_work:
         print_note(f"To see why it waits: flamenco-p2p why {short_id(job.id)}")
 
 
 def detail_lines(job: JobReport) -> Iterator[str]:
-    activity = "" if job.status == "failed" and job.summary.state else activity_text(job)
-    yield f"{label(job)}, {state_text(job)}, {progress_text(job)}. {activity}".rstrip()
+    activity = "" if job.status == "failed" and job.summary.state else summary.activity_text(job)
+    yield f"{summary.label(job)}, {summary.state_text(job)}, {summary.progress_text(job)}. {activity}".rstrip()
     if job.summary.noun != "frame":
         counted = ", ".join(f"{number} {status}" for status, number in job.tasks.items())
         yield f"Tasks: {counted or 'none'}."
@@ -192,11 +175,10 @@ def doubtful_frame_lines(frames: Iterable[DoubtfulFrame]) -> Iterator[str]:
 
 
 def machine_time_lines(time: JobMachineTime) -> Iterator[str]:
-    """Yield how long machines worked on a job, and how much of that was rendering."""
     if not time.seconds:
         return
-    summary = f", {time.summary}" if time.summary else ""
-    yield f"Machine time {duration(time.seconds)}{summary}."
+    share = f", {time.summary}" if time.summary else ""
+    yield f"Machine time {duration(time.seconds)}{share}."
     if time.advice:
         yield time.advice
 
@@ -235,7 +217,7 @@ def tasks(*, job: Job, statuses: tuple[str, ...], after: int) -> None:
     JOB is a name, an id or the start of an id, or "last" for the newest job. A terminal gets the
     first 500 tasks; a pipe, a file and --json get all.
     """
-    limit = None if wants_json() else rows_for_reader()
+    limit = rows_for_reader()
     query: dict[str, str | int] = {
         "status": ",".join(statuses),
         "after": task_id(job.id, after),
@@ -243,8 +225,10 @@ def tasks(*, job: Job, statuses: tuple[str, ...], after: int) -> None:
     }
     answer = {"tasks": call_farm(FarmClient.job_tasks, job.id, query)}
     job_tasks = as_result(answer, JobTasksSummary).tasks
-    why = call_farm(why_waiting, job.id) if job.status == "queued" else ""
-    print_line(f"{title(job)}, {state_text(job)}. {why or activity_text(job)}".rstrip())
+    why = call_farm(summary.why_waiting, job.id) if job.status == "queued" else ""
+    print_line(
+        f"{summary.title(job)}, {summary.state_text(job)}. {why or summary.activity_text(job)}".rstrip()
+    )
     rows = [
         (
             str(task.index_in_job),

@@ -33,7 +33,6 @@ def why(*, what: str) -> None:
 
     TASK is JOB/NUMBER, JOB/NAME, an id or the start of an id.
     """
-
     try:
         job = call_farm(find_job, what)
     except NoMatch:

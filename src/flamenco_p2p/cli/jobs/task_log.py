@@ -97,7 +97,8 @@ def _list_matching_tasks(job: str, text: str) -> None:
         names = await task_names(farm, job_id, matches)
         return [one | {"name": names.get(task, "")} for task, one in matches.items()]
 
-    exit_if_json({"tasks": (tasks := call_farm(request))})
+    tasks = call_farm(request)
+    exit_if_json({"tasks": tasks})
     rows = [(one.name, str(one.count), one.line) for one in as_record(tasks, list[_Match])]
     print_table(("task", "lines", "first line"), rows, "No log contains this text.")
 
@@ -137,8 +138,7 @@ async def _follow_log(target: TargetNode, tail: _Tail) -> None:
             raise
         except FarmError:
             print_note(NO_NODE_NOTICE)
-        cost_s = clock.steady_s() - started_s
-        await asyncio.sleep(polling_pause_s(_POLL_INTERVAL_S, cost_s))
+        await asyncio.sleep(polling_pause_s(_POLL_INTERVAL_S, clock.steady_s() - started_s))
 
 
 class LineFilter:
@@ -165,7 +165,6 @@ class LineFilter:
         return "".join(f"{line}\n" for line in lines if self._pattern.search(line))
 
     def flush(self) -> str:
-        """Return the unfinished last line if it matches."""
         rest, self._rest = self._rest, ""
         return rest if self._pattern is not None and rest and self._pattern.search(rest) else ""
 
@@ -196,6 +195,5 @@ class _Tail:
         return status in _UNFINISHED
 
     def close(self) -> None:
-        """Print the rest of the last line."""
         self._output.write(self._line_filter.flush())
         self._output.flush()

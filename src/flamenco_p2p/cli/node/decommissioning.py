@@ -40,7 +40,7 @@ from flamenco_p2p.system.node_search import OWN_FOLDER, read_address, read_token
 _START_TIMEOUT_S: Final = 30.0
 _STOP_TIMEOUT_S: Final = 60.0
 _POLL_INTERVAL_S: Final = 0.2
-_LOSE_RESULTS_FLAG: Final = "--lose-results"
+
 
 _CACHES: Final = ("blenders", "devices", "python")
 
@@ -90,7 +90,7 @@ def stop() -> None:
 
 @click.command()
 @yes_option
-@click.option(_LOSE_RESULTS_FLAG, is_flag=True, help="Leave even if this loses results.")
+@click.option("--lose-results", is_flag=True, help="Leave even if this loses results.")
 @data_dir_option()
 def leave(*, yes: bool, lose_results: bool) -> None:
     """Remove this machine's node from the farm.
@@ -106,20 +106,19 @@ def leave(*, yes: bool, lose_results: bool) -> None:
     except FarmError as error:
         if lose_results:
             raise
-        raise _with_way_out(error, "leave") from error
+        raise _suggest_losing_results(error, "leave") from error
     print_line(f"This machine has left the farm “{name}”.")
 
 
-def _with_way_out(error: FarmError, command: str) -> Refused:
-    """Return an error that also says how to lose results knowingly."""
-    remedy = f"{error.remedy} To {command} anyway, add {_LOSE_RESULTS_FLAG}."
+def _suggest_losing_results(error: FarmError, command: str) -> Refused:
+    remedy = f"{error.remedy} To {command} anyway, add --lose-results."
     return Refused(error.problem, remedy=remedy.strip())
 
 
 @click.command()
 @yes_option
 @click.option(
-    _LOSE_RESULTS_FLAG,
+    "--lose-results",
     is_flag=True,
     help="Uninstall even if this loses results or jobs that no other machine has.",
 )
@@ -154,7 +153,6 @@ def uninstall(*, yes: bool, lose_results: bool) -> None:
 
 
 def _last_copy_warning(data_dir: Path) -> str:
-    """Return a warning if the farm may end with this node; else ""."""
     loss = (
         "this is the only copy of the farm's jobs, logs and settings. To keep them, let another "
         "machine join first."
@@ -162,10 +160,8 @@ def _last_copy_warning(data_dir: Path) -> str:
     is_last = None if (data_dir / PEERS_FILE).exists() else True
     if (url := read_address(data_dir)) is not None:
         with suppress(FarmError):
-            cluster = call_node(
-                TargetNode(data_dir, url), lambda farm: farm.call(routes.GET_CLUSTER)
-            )
-            is_last = len(cluster.nodes) <= 1
+            node = TargetNode(data_dir, url)
+            is_last = len(call_node(node, lambda farm: farm.call(routes.GET_CLUSTER)).nodes) <= 1
     if is_last is None:
         return f"If the farm has no other machine, {loss}"
     return f"The farm has no other machine: {loss}" if is_last else ""
@@ -179,7 +175,7 @@ def _leave_and_stop(target: TargetNode, *, lose_results: bool) -> DataFolder:
                 call_node(node, _leave_farm, token, lose_results=lose_results)
             except FarmError as error:
                 if not lose_results:
-                    raise _with_way_out(error, "uninstall") from error
+                    raise _suggest_losing_results(error, "uninstall") from error
             return _stop_node(node, token)
     except InternalError:
         if not lose_results:
@@ -206,10 +202,7 @@ async def _leave_farm(farm: FarmClient, token: str, *, lose_results: bool) -> No
 
 @contextmanager
 def _running_node(target: TargetNode) -> Iterator[tuple[TargetNode, str]]:
-    """Yield this machine's running node and its token; start the node if it does not run.
-
-    Raises `InternalError` if it does not start.
-    """
+    """Yield this machine's node, started if necessary, and its token. Raises `InternalError`."""
     try:
         DataFolder(target.data_dir).release()
     except Conflict:
@@ -226,7 +219,7 @@ def _running_node(target: TargetNode) -> Iterator[tuple[TargetNode, str]]:
                 raise InternalError(
                     "This machine's node does not start, so it cannot copy its data elsewhere.",
                     remedy="Find the reason with `flamenco-p2p`. To uninstall anyway, add "
-                    f"{_LOSE_RESULTS_FLAG}.",
+                    "--lose-results.",
                 )
             time.sleep(_POLL_INTERVAL_S)
         yield _local_node("uninstall")
@@ -279,7 +272,7 @@ def _request_stop(node: TargetNode, token: str) -> bool:
         if error.answered == HTTPStatus.FORBIDDEN:
             raise
     except FarmError:
-        pass  # it starts or ends just now
+        pass  # it is starting or stopping
     return False
 
 
@@ -309,7 +302,7 @@ def removal_summary(data_dir: Path, blenders: Sequence[str]) -> Iterator[str]:
     download = installation()
     for path in [] if download is None else download.installed_paths():
         yield f"the program: {path}"
-    if (uninstaller := _uninstaller()) is not None:
+    if (uninstaller := _windows_uninstaller()) is not None:
         yield f"the program: {uninstaller.parent}"
 
 
@@ -356,31 +349,29 @@ def remove_program() -> str:
                 remedy="Delete it yourself.",
             ) from None
         return f"{done} You can also delete the downloaded file."
-    if (uninstaller := _uninstaller()) is not None:
+    if (uninstaller := _windows_uninstaller()) is not None:
         subprocess.Popen([uninstaller, "/S"], cwd=uninstaller.anchor)  # noqa: S603 -- this program's own
         return f"{done} Its folder is deleted in a moment."
     if (folder := standalone_folder()) is not None:
         app = folder.parents[1] if folder.parent.name == "Contents" else folder
         return f"To finish, delete the program: {app}"
-    return f"To finish, run: {_package_command()}"
+    return f"To finish, run: {_package_uninstall_command()}"
 
 
-def _uninstaller() -> Path | None:
-    """Return the uninstaller that the Windows installer created, if there is one."""
+def _windows_uninstaller() -> Path | None:
     folder = standalone_folder()
     path = None if folder is None else folder / "uninstall.exe"
     return path if path is not None and path.exists() else None
 
 
-def _package_command() -> str:
-    """Return the command that uninstalls this program's Python package."""
+def _package_uninstall_command() -> str:
     above = {parent.name for parent in Path(sys.prefix).parents}
     if "pipx" in above:
         return "pipx uninstall flamenco-p2p"
     if {"uv", "tools"} <= above:
         return "uv tool uninstall flamenco-p2p"
     is_windows = sys.platform == "win32"
-    if Path(sys.prefix).name == ".flamenco-p2p":  # the line of `/get` made it for this program
+    if Path(sys.prefix).name == ".flamenco-p2p":  # the command from `/get` made it for this program
         remove = "Remove-Item -Recurse -LiteralPath" if is_windows else "rm -r"
         return f"{remove} {_quoted(sys.prefix)}"
     return f"{'& ' if is_windows else ''}{_quoted(sys.executable)} -m pip uninstall flamenco-p2p"

@@ -25,10 +25,7 @@ MAX_FILE_BYTES: Final = 2_000_000
 
 _FILE_FORMAT: Final = "%(asctime)s.%(msecs)03d %(levelname)-7s %(name)s: %(message)s"
 # They log the start of each task, and that the farm does not answer.
-_TASK_LOGGERS: Final = (
-    "flamenco_p2p.worker.tasks.task_runner",
-    "flamenco_p2p.worker.loop",
-)
+_TASK_LOGGERS: Final = ("flamenco_p2p.worker.tasks.task_runner", "flamenco_p2p.worker.loop")
 
 
 @contextmanager
@@ -87,21 +84,19 @@ class _LogFile(RotatingFileHandler):
 
     def emit(self, record: logging.LogRecord) -> None:
         """Write a record, to a new file if another program, such as logrotate, has moved it."""
+        path = Path(self.baseFilename)
         with suppress(OSError):
-            if self.stream is not None and not self._is_in_place(self.stream.fileno()):
+            if self.stream is not None and not (
+                path.exists() and os.path.samestat(path.stat(), os.fstat(self.stream.fileno()))
+            ):
                 self.stream.close()
                 self.stream = None  # opened again when needed
         super().emit(record)
-
-    def _is_in_place(self, file: int) -> bool:
-        path = Path(self.baseFilename)
-        return path.exists() and os.path.samestat(path.stat(), os.fstat(file))
 
     def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802
         """Ignore a record that cannot be written."""
 
     def close(self) -> None:
-        """Close the file, even if its end cannot be written."""
         with suppress(OSError):
             super().close()
 

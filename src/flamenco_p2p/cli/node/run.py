@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import ExitStack, asynccontextmanager, contextmanager
 from pathlib import Path
 from threading import Thread
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import urlsplit
 
 import click
@@ -22,7 +22,7 @@ from flamenco_p2p import __version__, clock
 from flamenco_p2p.cli.errors import EXIT_INTERNAL_ERROR, find_farm_error
 from flamenco_p2p.cli.node.log_setup import LEVELS, node_log
 from flamenco_p2p.cli.node.signals import StopSignals, wake_loop_on_signals
-from flamenco_p2p.cli.output import print_line, print_note
+from flamenco_p2p.cli.output import print_line, print_lines, print_note
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
 from flamenco_p2p.config import (
     ALL_INTERFACES,
@@ -67,8 +67,6 @@ STABLE_AFTER_S = 10 * 60.0
 _FARM_WAIT_S = 15.0
 _OTHER_START_S = 60.0
 _ANSWER_S = 12.0  # a node that starts may hold a request for ten seconds
-
-MARK: Final = "temporary"
 
 
 class RestartLimit:
@@ -139,8 +137,8 @@ def run(
             if url is not None:
                 print_line(f"This machine's node is running already. Its page: {url}")
                 return click.launch(url)
-            time.sleep(0.25)  # the other node starts or ends just now
-            if signals.has_come:
+            time.sleep(0.25)  # the other node is starting or stopping
+            if signals.received:
                 return 0
 
 
@@ -191,7 +189,7 @@ def _run_with_updates(start: _Start, *, open_page: bool) -> int:
     print_line(f"The node restarts with version {end.order.build.version}.")
     supervisor.begin_canary(data_dir, end.order)
     if is_supervised:
-        return 0 if signals.has_come else supervisor.EXIT_FOR_UPDATE
+        return 0 if signals.received else supervisor.EXIT_FOR_UPDATE
     arguments = [one for one in sys.argv[1:] if one != "--open"]
     return supervisor.supervise(data_dir, [*arguments, *end.options], signals)
 
@@ -226,7 +224,7 @@ def _run_with_restarts(start: _Start, *, open_page: bool, is_supervised: bool) -
             ):
                 open_page, config = False, replace(config, returns=False)
                 print_note(str(end))
-                if signals.has_come:
+                if signals.received:
                     return 0
                 if not starts.allows_restart(clock.steady_s()):
                     raise end
@@ -280,7 +278,7 @@ def _is_in_use(folder: Path) -> bool:
 
 def check_temporary(config: Config, flags: Mapping[str, Any], data_dir: Path) -> None:
     """Refuse a temporary node that could not work, or would harm a farm; else mark its folder."""
-    mark = data_dir / MARK
+    mark = data_dir / "temporary"
     if not config.temporary:
         if flags.get("leave_after") or flags.get("warning_url"):
             raise Refused(
@@ -308,12 +306,9 @@ def check_temporary(config: Config, flags: Mapping[str, Any], data_dir: Path) ->
 
 
 def _unusable(data_dir: Path, error: OSError) -> Refused:
-    return Refused(
-        f"The data folder {data_dir} cannot be used: {error.strerror}.",
-        remedy="Free some space on its disk."
-        if is_disk_full(error)
-        else "Choose another one with --data-dir.",
-    )
+    is_full = is_disk_full(error)
+    remedy = "Free some space on its disk." if is_full else "Choose another one with --data-dir."
+    return Refused(f"The data folder {data_dir} cannot be used: {error.strerror}.", remedy=remedy)
 
 
 def _run_until_exit(
@@ -341,19 +336,17 @@ async def _stoppable_node(
             until_end.enter_context(signals.calling(lambda _: soon(node.stop_requested.set)))
             yield node
     if node.stop_requested.is_set():
-        signals.has_come = True
+        signals.received = True
 
 
 async def _run_node(
     config: Config, folder: DataFolder, log_file: Path, signals: StopSignals, *, open_page: bool
 ) -> FarmError | _Update | int:
-    """Run the node; return its exit status, or its fatal error."""
     wake_loop_on_signals()
     await asyncio.to_thread(_complete_installation)  # before any hint names its command
     async with _stoppable_node(config, folder, signals) as node:
-        for line in _startup_lines(config, node, folder.path, log_file):
-            print_line(line)
-        if open_page and not signals.has_come:  # a browser may only return when it is closed
+        print_lines(*_startup_lines(config, node, folder.path, log_file))
+        if open_page and not signals.received:  # a browser may only return when it is closed
             Thread(target=click.launch, args=[node.url], daemon=True).start()
         async with background(_introduce(config, node)) as group:
             stop = group.create_task(node.stop_requested.wait())
@@ -372,16 +365,15 @@ async def _run_node(
                 return EXIT_NO_FARM
             print_line(f"Leaving the farm: {reason}.")
             return 0
-        if signals.has_come or not node.update.done():
+        if signals.received or not node.update.done():
             print_note(
                 "Stopping; running frames are requeued. Press Ctrl+C again to stop at once, "
                 "without saving the newest ones."
             )
-    if signals.has_come:
+    if signals.received:
         return 0
-    return _Update(
-        node.update.result(), () if config.port == node.port else (f"--port={node.port}",)
-    )
+    options = () if config.port == node.port else (f"--port={node.port}",)
+    return _Update(node.update.result(), options)
 
 
 def _startup_lines(
@@ -389,8 +381,10 @@ def _startup_lines(
 ) -> Iterator[str]:
     yield f"flamenco-p2p {__version__}: node “{config.name}”"
     yield f"  on this machine  {node.url}"
-    for address in _lan_addresses() if config.host in ALL_INTERFACES else ():
-        yield f"  on the network   http://{address}:{node.port}"
+    for each in networks.interfaces() if config.host in ALL_INTERFACES else ():
+        if each.up and not each.loopback and not each.network.is_link_local:
+            address = f"[{each.address}]" if each.is_ipv6 else each.address
+            yield f"  on the network   http://{address}:{node.port}"
     if node.port_was_taken:
         yield f"  note             port {config.port} is taken, so this node uses {node.port}"
     if config.temporary:
@@ -428,23 +422,10 @@ async def _introduce(config: Config, node: RunningNode) -> None:
     print_line("Submit a scene with `flamenco-p2p submit FILE.blend`. Stop with Ctrl+C.")
 
 
-def _lan_addresses() -> list[str]:
-    """Return the addresses at which other machines can reach this one."""
-    return [
-        f"[{each.address}]" if each.is_ipv6 else each.address
-        for each in networks.interfaces()
-        if each.up and not each.loopback and not each.network.is_link_local
-    ]
-
-
 def farm_line(
     view: ClusterView, others: Sequence[NodeView], join: Sequence[str], host: str = ""
 ) -> str:
-    """Return a sentence about a node's farm.
-
-    `others`: its other machines. `join`: those that the node was told to join. `host`: the address
-    on which it listens.
-    """
+    """`join`: the machines that the node was told to join. `host`: where it listens."""
     if online := [node for node in others if node.online]:
         manager = next((f"“{one.name}”" for one in online if one.id == view.manager), None)
         names = list_some([node.name for node in online])

@@ -29,7 +29,7 @@ class StopSignals:
     """
 
     def __init__(self) -> None:
-        self.has_come = False
+        self.received = False
         self._first_s: float | None = None
         self._number: int = signal.SIGTERM
         self._stop: Callable[[int], object] | None = None
@@ -50,7 +50,7 @@ class StopSignals:
         """Call `stop` with the first signal's number; at once if one has come before."""
         self._stop = stop
         try:
-            if self.has_come:
+            if self.received:
                 self._limit.cancel()
                 stop(self._number)
             yield
@@ -65,9 +65,9 @@ class StopSignals:
             _force_exit()
 
     def _request_stop(self, number: int) -> None:
-        if self.has_come:
+        if self.received:
             return
-        self.has_come, self._number = True, number
+        self.received, self._number = True, number
         if self._stop is None:
             self._limit.start()
         else:

@@ -25,7 +25,7 @@ from flamenco_p2p.rules.jobs.estimates import (
     Pace,
     TaskDuration,
     failing_estimate,
-    is_sound,
+    is_reliable,
     pace_of,
     remaining_work,
 )
@@ -153,7 +153,7 @@ class Forecast(ManagerPart):
     async def _measure(self, due: Mapping[JobId, Job], leases: Mapping[JobId, list[Hold]]) -> None:
         earlier = self._earlier_times = {j: t for j, t in self._earlier_times.items() if j in due}
         paces = self._paces = {job: pace for job, pace in self._paces.items() if job in due}
-        new = [job for job in due.values() if job.id not in earlier and not is_sound(job.tally)]
+        new = [job for job in due.values() if job.id not in earlier and not is_reliable(job.tally)]
         for job in new[:MAX_HISTORY_LOOKUPS]:
             earlier[job.id] = await self._history.previous_job_duration(job, clock.now_ms())
             paces.pop(job.id, None)

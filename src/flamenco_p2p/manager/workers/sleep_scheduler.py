@@ -28,9 +28,7 @@ from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import WAKES_WHEN_NEEDED, SleepSchedule, StatusRequest, Takes, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
-from flamenco_p2p.manager.workers.availability import (
-    CapableWorkers,
-)
+from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, job_sort_key
 from flamenco_p2p.rules.workers import sleep as rules
 
@@ -229,7 +227,7 @@ class MachineWaker(ManagerPart):
     async def check(self, now_s: float) -> None:
         """Call the machines that are needed, if it is time for it."""
         for worker_id, calls in list(self._calls.items()):
-            if self._holds.leases_of(worker_id) or calls.are_over(now_s):
+            if self._holds.leases_of(worker_id) or calls.have_expired(now_s):
                 del self._calls[worker_id]
         asleep = await self._sleeping(self._live_state.workers.values(), now_s)
         self._show_sleep(asleep)

@@ -30,18 +30,15 @@ OUTPUT_SETTINGS: Final = (OUTPUT_PATH_SETTING, OUTPUT_ROOT_SETTING, "video_folde
 
 
 class AwaitedJob(Struct, frozen=True, kw_only=True):
-    """A job that delivers its results to this machine.
-
-    `root`: its output folder, with slashes. `folders`: those in it into which it saves; none:
-    unknown. They include their subfolders, except "": `root` itself may be a whole project.
-    `is_delivered`: its results are there, unless somebody has changed or moved them.
-    """
+    """A job that delivers its results to this machine."""
 
     id: str
     name: str
-    root: bytes
+    root: bytes  # its output folder, with slashes
+    # Where in `root` it saves; none: unknown. They include their subfolders, except "", as `root`
+    # itself may be a whole project.
     folders: tuple[str, ...]
-    is_delivered: bool = False
+    is_delivered: bool = False  # its results are there, unless somebody has changed or moved them
 
     @property
     def path(self) -> str:
@@ -61,20 +58,15 @@ class AwaitedJob(Struct, frozen=True, kw_only=True):
 
 
 class AwaitedFiles(Struct, frozen=True, kw_only=True):
-    """Results of another job that a scene reads.
-
-    `folder`: where they are among its results; `place`: in the checkout. `names`: a pattern for
-    their paths in that folder. `needed`: how people know them; "" if no frame shows them.
-    `only_newer`: the checkout has them already, but frames may be rendered again.
-    """
+    """Results of another job that a scene reads."""
 
     job_id: str
     job_name: str
-    folder: str
-    place: str
-    names: str
-    needed: str = ""
-    only_newer: bool = False
+    folder: str  # among that job's results
+    place: str  # in the checkout
+    names: str  # a pattern for their paths in that folder
+    needed: str = ""  # how people know them; "" if no frame shows them
+    only_newer: bool = False  # the checkout has them already, but frames may be rendered again
 
     @property
     def job(self) -> JobId:
@@ -104,7 +96,6 @@ def saved_folders(settings: Mapping[str, Any], name: str = "") -> tuple[str, ...
 
 
 def read_list(content: bytes) -> list[AwaitedFiles]:
-    """Return what the file `LIST_PLACE` says. Raises `Refused`."""
     try:
         listed = msgspec.json.decode(content, type=list[AwaitedFiles])
         for one in listed:

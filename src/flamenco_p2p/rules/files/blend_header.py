@@ -19,10 +19,7 @@ _HEADER: Final = re.compile(rb"BLENDER(?:[-_][vV]([0-9]{3})|[0-9]{2}[-_][0-9]{2}
 
 
 def compression_of(head: bytes) -> Compression | None:
-    """Return how a .blend that begins with `head` is compressed; None if it is no .blend.
-
-    Whether a compressed file is a .blend is only known after decompressing its beginning.
-    """
+    """Return None if this is no .blend; a compressed file may still turn out to be none."""
     if head.startswith(b"\x28\xb5\x2f\xfd"):
         return "zstd"
     if head.startswith(b"\x1f\x8b"):
@@ -31,11 +28,6 @@ def compression_of(head: bytes) -> Compression | None:
 
 
 def blender_version_of(head: bytes) -> tuple[int, int] | None:
-    """Return the version of the Blender that saved the file, such as (2, 93) or (5, 0).
-
-    `head`: the decompressed beginning. None if this is no header of a .blend.
-    """
+    """Return, for example, (2, 93), given the decompressed beginning; None if it is no .blend."""
     header = _HEADER.match(head)
-    if header is None:
-        return None
-    return divmod(int(header[1] or header[2]), 100)
+    return divmod(int(header[1] or header[2]), 100) if header else None

@@ -49,15 +49,14 @@ class CheckoutLayout:
     def __init__(self, paths: Iterable[str], found_by_name: Iterable[tuple[str, str]] = ()) -> None:
         paths = list(paths)
         self._top = _droppable_top(paths)
-        names: dict[Parts, set[str]] = {}
+        self._names: dict[Parts, set[str]] = {}
         for path in paths:
             parts = self._parts(path)
             for depth in range(len(parts), 0, -1):
-                known = names.setdefault(parts[: depth - 1], set())
+                known = self._names.setdefault(parts[: depth - 1], set())
                 if parts[depth - 1] in known:
                     break
                 known.add(parts[depth - 1])
-        self._names = names
         self._fixed: set[Parts] = set()
         for folder, path in found_by_name:
             start, end = self._parts(folder), self._parts(path)
@@ -66,7 +65,7 @@ class CheckoutLayout:
             self._fixed.update(end[:depth] for depth in range(shared + 1, len(end) + 1))
         self._collisions = {
             folder: twins
-            for folder, all in names.items()
+            for folder, all in self._names.items()
             if (twins := _collision_numbers(all, {n for n in all if (*folder, n) in self._fixed}))
         }
         self._folders: dict[Parts, str] = {(): ""}
@@ -92,15 +91,14 @@ class CheckoutLayout:
             above = self._folder(parts[:-1])
             known = posixpath.join(above, self._unique_name(parts[:-1], parts[-1]))
             if (
-                not self._stays(parts)
+                not self._stays_in_parent(parts)
                 and len(known) + self._length_below(parts) + len("/2~") > MAX_PATH_LENGTH
             ):
                 known = f"{DEEP_FOLDER}/{_digest('/'.join(parts))}"
             self._folders[parts] = known
         return known
 
-    def _stays(self, folder: Parts) -> bool:
-        """Return whether a folder has to stay in the one above it."""
+    def _stays_in_parent(self, folder: Parts) -> bool:
         return folder in self._fixed or folder[-1].startswith(CACHES)
 
     def _length_below(self, folder: Parts) -> int:
@@ -108,7 +106,7 @@ class CheckoutLayout:
         longest = 0
         for name in self._names.get(folder, ()):
             below, length = (*folder, name), len(_portable_name(name))
-            if below in self._names and self._stays(below):
+            if below in self._names and self._stays_in_parent(below):
                 length += 1 + self._length_below(below)
             longest = max(longest, length)
         return longest
@@ -172,11 +170,9 @@ def _collision_numbers(names: set[str], fixed: set[str]) -> dict[str, int]:
 
 
 class _Name(NamedTuple):
-    """A name in parts. `number`: of the frame or tile, a mark that stands for it, or ""."""
-
     caches: str
     head: str
-    number: str
+    number: str  # of the frame or tile, a mark that stands for it, or ""
     tail: str
     ending: str
 

@@ -55,14 +55,15 @@ class PlatformFileNames:
         self._open_folders = [_Folder("", "", {collision_key(LONG_PATHS_FOLDER)})]
 
     def __call__(self, path: str) -> str:
-        """Return the path of a file below the checkout on this machine."""
         if self._keeps_names:
             return path
         *folders, name = path.split("/")
         self._enter_folder(folders)
         local = self._open_folders[-1].local + self._unique_name(name)
         if self._is_windows and len(local) > MAX_PATH_LENGTH and not self._for_results:
-            return _shortened(path, name)
+            digest = hashlib.sha256(path.encode()).hexdigest()[:20]
+            ending = re.search(r"\.[A-Za-z0-9]{1,9}\Z", name)
+            return f"{LONG_PATHS_FOLDER}/{digest}{ending[0] if ending else ''}"
         return local
 
     def _enter_folder(self, folders: list[str]) -> None:
@@ -71,12 +72,10 @@ class PlatformFileNames:
         shared_depth = len(posixpath.commonprefix([known, folders]))
         del self._open_folders[shared_depth + 1 :]
         for name in folders[shared_depth:]:
-            self._open_folders.append(
-                _Folder(name, f"{self._open_folders[-1].local}{self._unique_name(name)}/", set())
-            )
+            local = f"{self._open_folders[-1].local}{self._unique_name(name)}/"
+            self._open_folders.append(_Folder(name, local, set()))
 
     def _unique_name(self, name: str) -> str:
-        """Return a valid name that differs from all others in the open folder."""
         if self._is_windows:
             name = with_stand_ins(name) if self._for_results else escaped(name)
         taken, unique, number = self._open_folders[-1].taken, name, 1
@@ -103,12 +102,6 @@ def short_result_path(path: str) -> str:
 def collision_key(name: str) -> str:
     """Return a key that is equal for names that some platform cannot distinguish."""
     return unicodedata.normalize("NFC", unicodedata.normalize("NFC", name).casefold())
-
-
-def _shortened(path: str, name: str) -> str:
-    digest = hashlib.sha256(path.encode()).hexdigest()[:20]
-    ending = re.search(r"\.[A-Za-z0-9]{1,9}\Z", name)
-    return f"{LONG_PATHS_FOLDER}/{digest}{ending[0] if ending else ''}"
 
 
 class InvalidPath(Refused):
@@ -152,9 +145,8 @@ def _check(path: str) -> None:
         raise _invalid_path(path, "it is not relative")
     for name in path.split("/"):
         if name in ("", ".", ".."):
-            raise _invalid_path(
-                path, f"“{name}” is not allowed" if name else "a name in it is empty"
-            )
+            why = f"“{name}” is not allowed" if name else "a name in it is empty"
+            raise _invalid_path(path, why)
 
 
 def _safe_folder_name(name: str) -> str:
@@ -190,9 +182,8 @@ def split_number(name: str) -> NumberedName:
 def frame_name_pattern(name: str) -> re.Pattern[str]:
     """Return a pattern for all frames of a sequence; a name without a number matches itself."""
     head, number, tail = split_number(name)
-    return re.compile(
-        re.escape(head) + ("[0-9]+" if number.isdecimal() else number) + re.escape(tail)
-    )
+    numbers = "[0-9]+" if number.isdecimal() else number
+    return re.compile(re.escape(head) + numbers + re.escape(tail))
 
 
 def tile_name_pattern(name: str) -> re.Pattern[str]:

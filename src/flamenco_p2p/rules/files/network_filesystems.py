@@ -26,10 +26,8 @@ _UNSTABLE_INODE_FILESYSTEMS: Final = frozenset({"vfat", "msdos", "exfat", "fat32
 
 
 class Mount(Struct, frozen=True):
-    """A mounted disk. `point`: its folder; `kind`: its file system."""
-
     point: str
-    kind: str
+    kind: str  # its file system
     options: str = ""
 
 
@@ -50,7 +48,6 @@ def network_filesystem(path: str, mounts: Iterable[Mount]) -> str | None:
 
 
 def has_stable_inodes(path: str, mounts: Iterable[Mount]) -> bool:
-    """Return whether the file at an absolute path always keeps its inode number."""
     mount = _find_mount(path, mounts)
     kind = "" if mount is None else mount.kind
     return kind.lower() not in _UNSTABLE_INODE_FILESYSTEMS and not kind.startswith("fuse.")

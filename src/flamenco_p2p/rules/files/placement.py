@@ -66,11 +66,9 @@ def _rank(content_id: bytes, node: NodeId) -> bytes:
 
 
 class DiskQuota(NamedTuple):
-    """The use of a disk. `quota_bytes`: what jobs may use; `free_bytes`: free on the disk."""
-
     used_bytes: int
-    quota_bytes: int
-    free_bytes: int
+    quota_bytes: int  # what jobs may use
+    free_bytes: int  # on the whole disk
 
     @property
     def available_bytes(self) -> int:
@@ -121,7 +119,6 @@ def would_render(job: ExpectedJob, worker: Worker, availability: Availability) -
 
 
 def awaited_machine_note(machine: str, jobs: Sequence[str]) -> str:
-    """Return that the results of jobs with these names wait for a machine."""
     names = list_some([f"“{name}”" for name in dict.fromkeys(jobs)])
     return (
         f"Results of {names} are not delivered yet, as {machine} cannot be reached. {FETCH_REMEDY}"

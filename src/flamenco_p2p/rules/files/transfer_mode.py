@@ -40,7 +40,6 @@ class TransferChoice(NamedTuple):
 def choose_transfer_mode(
     blendfile: str, shared_folders: Iterable[str], wanted: Literal["auto", "shared", "peer"]
 ) -> TransferChoice:
-    """Return how a job's files reach the workers. `shared_folders`: those that all machines see."""
     if wanted == "peer":
         return TransferChoice("peer", "The job's files are copied to the machines, as you chose.")
     for folder in shared_folders:
@@ -103,19 +102,14 @@ def portable_settings(
         return value
 
     converted = {key: portable(value) for key, value in settings.items()}
-    _check_output_path(_text_setting(converted, OUTPUT_PATH_SETTING))
-    return converted
-
-
-def _check_output_path(path: str) -> None:
-    """Raise `Refused` now for a path that would be rejected after the first frame."""
-    if path.startswith(f"{OUTPUTS_REFERENCE}/"):
-        try:
-            validate_file_path(path.removeprefix(f"{OUTPUTS_REFERENCE}/"))
+    frames = _text_setting(converted, OUTPUT_PATH_SETTING)
+    if frames.startswith(f"{OUTPUTS_REFERENCE}/"):
+        try:  # now, rather than after the first frame
+            validate_file_path(frames.removeprefix(f"{OUTPUTS_REFERENCE}/"))
         except InvalidPath as error:
-            raise Refused(
-                error.problem, remedy="Rename the job, or choose another output folder."
-            ) from None
+            remedy = "Rename the job, or choose another output folder."
+            raise Refused(error.problem, remedy=remedy) from None
+    return converted
 
 
 def local_path(path: str, output: str) -> str:
@@ -159,11 +153,7 @@ def _was_used(view: FolderView) -> bool:
 def folders_in(texts: Iterable[str], folders: Mapping[str, str]) -> dict[str, str]:
     """Return those of the shared folders, by name, in which a task's paths are."""
     texts = list(texts)
-    return {
-        name: folder
-        for name, folder in folders.items()
-        if any(is_inside(text, folder) for text in texts)
-    }
+    return {name: path for name, path in folders.items() if any(is_inside(t, path) for t in texts)}
 
 
 def windows_drives_in(texts: Iterable[str]) -> list[str]:

@@ -47,13 +47,8 @@ _IMAGE_EXTENSION: Final = re.compile(
 
 
 class RenderCommand(NamedTuple):
-    """One render command with the options before it, and its frames.
-
-    `frames` is empty if they are relative to the scene's own, or only the blend file defines them.
-    """
-
-    options: Mapping[str, str]
-    frames: Sequence[int]
+    options: Mapping[str, str]  # those before it
+    frames: Sequence[int]  # empty if they depend on the scene's own range
 
 
 def render_commands(args: Sequence[str]) -> Iterator[RenderCommand]:
@@ -72,7 +67,6 @@ def render_commands(args: Sequence[str]) -> Iterator[RenderCommand]:
 
 
 def split_at_script_arguments(args: Sequence[str]) -> tuple[Sequence[str], Sequence[str]]:
-    """Return the arguments before `--`, and the rest, which belongs to scripts."""
     at = args.index("--") if "--" in args else len(args)
     return args[:at], args[at:]
 
@@ -91,9 +85,8 @@ def _listed_frames(text: str) -> Sequence[int]:
 
 def _animation_frames(options: Mapping[str, str]) -> Sequence[int]:
     try:
-        frames = range(
-            int(options["start"]), int(options["end"]) + 1, int(options.get("step", "1"))
-        )
+        start, end = int(options["start"]), int(options["end"])
+        frames = range(start, end + 1, int(options.get("step", "1")))
     except (KeyError, ValueError):
         return ()
     return frames if len(frames) <= MAX_FRAMES else ()

@@ -43,15 +43,9 @@ FALSE_ALARMS_WHILE_IDLE: Final = 20
 
 
 class FrameLook(NamedTuple):
-    """What a frame looks like.
-
-    `cells`: the mean colours, row by row, three bytes each. `size`: of the frame, in pixels; (0, 0)
-    if it is unknown. `invalid`: the share of pixels that are NaN.
-    """
-
-    cells: bytes
-    size: tuple[int, int] = (0, 0)
-    invalid: float = 0.0
+    cells: bytes  # the mean colours, row by row, three bytes each
+    size: tuple[int, int] = (0, 0)  # of the frame, in pixels; (0, 0): unknown
+    invalid: float = 0.0  # the share of pixels that are NaN
 
 
 def find_fault(

@@ -19,7 +19,6 @@ from typing import Final, NamedTuple
 MAX_FRAMES: Final = 1_000_000
 """More frames are a typing mistake, and would fill the node's memory."""
 
-# Patterns are compiled at their first use, so that commands start sooner.
 THOUSANDS_SEPARATOR: Final = r"(?:^|[^0-9])[1-9][0-9]?,0[0-9]{2}(?:[^0-9]|$)"
 _PART: Final = (
     r"(?i)\+?([0-9]+)"
@@ -53,18 +52,14 @@ class InvalidPart(ValueError):
 
 
 class TooManyFrames(ValueError):
-    """The text has more than `MAX_FRAMES`."""
-
     def __init__(self, count: int) -> None:
         super().__init__(count)
         self.count = count
 
 
 class FrameRange(NamedTuple):
-    """Consecutive frames, both ends included."""
-
     first: int
-    last: int
+    last: int  # included
 
     @property
     def length(self) -> int:
@@ -84,10 +79,7 @@ def read_ranges(text: str) -> list[FrameRange]:
 
 
 def merge_ranges(spans: Iterable[FrameRange]) -> list[FrameRange]:
-    """Return the same frames as sorted ranges that neither overlap nor touch.
-
-    Backwards ranges have no frames and are left out.
-    """
+    """Return sorted ranges that neither overlap nor touch; backwards ones have no frames."""
     merged: list[FrameRange] = []
     for span in sorted(span for span in spans if span.first <= span.last):
         if merged and span.first <= merged[-1].last + 1:
@@ -115,7 +107,6 @@ def _refuse_too_many(count: int) -> None:
 
 
 def _normalize_characters(text: str) -> str:
-    """Return a text with plain digits, dashes and separators instead of similar characters."""
     if not text.isascii():
         text = "".join(
             chr(ord(one) - 0xFEE0)

@@ -8,16 +8,7 @@ from typing import Final
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.text import truncate
-from flamenco_p2p.rules.frames.frame_grammar import (
-    MAX_FRAMES,
-    THOUSANDS_SEPARATOR,
-    FrameRange,
-    InvalidPart,
-    NoFrames,
-    TooManyFrames,
-    merge_ranges,
-    read_ranges,
-)
+from flamenco_p2p.rules.frames import frame_grammar as grammar
 
 _HOW_TO_WRITE: Final = 'Write frames like "1-10, 20, 25..30", or "1-10x3" for every third one.'
 
@@ -30,53 +21,47 @@ class InvalidFrames(Refused):
 
 
 def parse_frames(text: str) -> list[int]:
-    """Return the frames of `text`, sorted and without duplicates.
-
-    Raises `InvalidFrames` if it is invalid, or has no frames or more than `MAX_FRAMES`.
-    """
-    spans = _parse_ranges(text)
-    if not spans:
-        raise InvalidFrames(
-            text.strip(),
-            "empty range",
-            remedy="The first frame comes after the last one: write the smaller number first.",
-        )
+    """Return sorted, distinct frames, at least one. Raises `InvalidFrames`."""
+    if not (spans := _parse_ranges(text)):
+        remedy = "The first frame comes after the last one: write the smaller number first."
+        raise InvalidFrames(text.strip(), "empty range", remedy=remedy)
     return [frame for span in spans for frame in range(span.first, span.last + 1)]
 
 
 def count_frames(text: str) -> int:
-    """Return how many different frames `text` has; 0 if all its ranges run backwards.
-
-    Raises `InvalidFrames` if it is invalid or has more than `MAX_FRAMES`.
-    """
+    """Count distinct frames; 0 if all ranges run backwards. Raises `InvalidFrames`."""
     return sum(span.length for span in _parse_ranges(text))
 
 
 def format_frames(frames: Iterable[int]) -> str:
     """Return the shortest text for `frames`: `5`, two neighbours `5,6`, three or more `5-7`."""
-    return ",".join(_format_range(span) for span in merge_ranges(FrameRange(f, f) for f in frames))
+    return ",".join(
+        _format_range(span)
+        for span in grammar.merge_ranges(grammar.FrameRange(f, f) for f in frames)
+    )
 
 
-def _parse_ranges(text: str) -> list[FrameRange]:
+def _parse_ranges(text: str) -> list[grammar.FrameRange]:
     text = text.strip()
     try:
-        return read_ranges(text)
-    except NoFrames:
-        raise InvalidFrames(
-            "", "empty range", remedy=f"Enter the frames. {_HOW_TO_WRITE}"
-        ) from None
-    except InvalidPart as error:
+        return grammar.read_ranges(text)
+    except grammar.NoFrames:
+        remedy = f"Enter the frames. {_HOW_TO_WRITE}"
+        raise InvalidFrames("", "empty range", remedy=remedy) from None
+    except grammar.InvalidPart as error:
         problem = f'"{truncate(error.part)}" is neither a frame nor a range of frames'
         raise InvalidFrames(text, problem, remedy=_remedy_for(error.part)) from None
-    except TooManyFrames as error:
-        remedy = f"A job has at most {MAX_FRAMES:,} frames: check the last frame, or split it."
+    except grammar.TooManyFrames as error:
+        remedy = (
+            f"A job has at most {grammar.MAX_FRAMES:,} frames: check the last frame, or split it."
+        )
         raise InvalidFrames(text, f"{error.count:,} frames", remedy=remedy) from None
 
 
 def _remedy_for(part: str) -> str:
     if not part:
         return "Remove the extra comma."
-    if re.search(THOUSANDS_SEPARATOR, part):
+    if re.search(grammar.THOUSANDS_SEPARATOR, part):
         return 'Write large numbers without separators, as in "1000-1200".'
     if re.fullmatch(r"[0-9]+(\s+[0-9]+)+", part):
         first, *_, last = numbers = part.split()
@@ -86,7 +71,7 @@ def _remedy_for(part: str) -> str:
     return _HOW_TO_WRITE
 
 
-def _format_range(span: FrameRange) -> str:
+def _format_range(span: grammar.FrameRange) -> str:
     if span.length == 1:
         return str(span.first)
     return f"{span.first}{',' if span.length == 2 else '-'}{span.last}"

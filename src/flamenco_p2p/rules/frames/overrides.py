@@ -175,23 +175,20 @@ def is_override_script(code: str) -> bool:
 
 
 def _statements(name: str, value: OverrideValue) -> Sequence[str]:
-    """Return the statements that set an override. Raises `Refused` if it is wrong."""
     if (known := _BY_NAME.get(name)) is not None:
         return known(value)
     path = name.strip().removeprefix("bpy.context.scene.").removeprefix("bpy.data.")
     if not _PATH.fullmatch(path) or not ("." in path or "[" in path):
         raise _unknown(name)
     target = _in_blender(path)
-    if not (key := _LAST_KEY.fullmatch(target)):
-        return [f"{target}; {target} = {_expression(value)}"]
+    if key := _LAST_KEY.fullmatch(target):
+        target = f"{key[1]}[{key[2]}]"
     # A property must exist. A custom one keeps its type, or Blender ignores it.
-    number = isinstance(value, int | float) and not isinstance(value, bool)
-    owner = f"{key[1]}[{key[2]}]"
-    if not number:
-        return [f"{owner}; {owner} = {_expression(value)}"]
-    typed = f"type({owner})({value!r})"
+    if not key or type(value) not in (int, float):
+        return [f"{target}; {target} = {_expression(value)}"]
+    typed = f"type({target})({value!r})"
     fits = _check(f"{typed} in ({value!r}, '{value!r}')", f"Its type cannot hold {value}.")
-    return [fits, f"{owner} = {typed}"]
+    return [fits, f"{target} = {typed}"]
 
 
 def _in_blender(path: str) -> str:

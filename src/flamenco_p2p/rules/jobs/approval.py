@@ -36,10 +36,8 @@ def is_in_review(job: Job) -> bool:
 
 
 class ReviewedTask(NamedTuple):
-    """A task that renders test frames, and the number of the pause that depends on it."""
-
-    no: int
-    pause: int
+    no: int  # of a task that renders test frames
+    pause: int  # the number of the pause that depends on it
     commands: bytes
 
 
@@ -57,9 +55,7 @@ class EarlyTask(NamedTuple):
 
 
 class PendingPause(NamedTuple):
-    """A pause that a job has not passed. `tasks`: in order, so the pause is the last one."""
-
-    tasks: Sequence[EarlyTask]
+    tasks: Sequence[EarlyTask]  # in order, so the pause is the last one
 
     @property
     def no(self) -> int:
@@ -72,7 +68,6 @@ class PendingPause(NamedTuple):
 
     @property
     def is_stuck(self) -> bool:
-        """Whether none of its tasks runs or can start."""
         return not any(one.is_ready or one.is_active for one in self.tasks)
 
 

@@ -71,15 +71,15 @@ class TaskDuration(Struct, frozen=True):
 
 
 class Pace(NamedTuple):
-    """Seconds per step. `is_sound`: the usual time is reliable enough to show."""
+    """Seconds per step. `is_reliable`: the usual time may be shown."""
 
     quick: float
     usual: float
     slow: float
-    is_sound: bool = True
+    is_reliable: bool = True
 
 
-def is_sound(tally: Tally) -> bool:
+def is_reliable(tally: Tally) -> bool:
     """Return whether enough of a job's tasks are finished to know how long the others take."""
     done, total = tally.done, tally.total
     return done >= min(MIN_FINISHED_TASKS, max(1, total - 1)) and done * _MIN_SHARE >= total
@@ -89,16 +89,15 @@ def pace_of(
     tally: Tally, own: Sequence[TaskDuration], earlier: Sequence[TaskDuration] = ()
 ) -> Pace | None:
     """Return a job's pace from its finished tasks, or from the previous job of its file."""
-    if own and is_sound(tally):
+    if own and is_reliable(tally):
         return _pace(own)
     if not own and not earlier:
         return None
     quick, usual, slow, _ = _pace(earlier or own)
-    return Pace(quick / _UNCERTAINTY, usual, slow * _UNCERTAINTY, is_sound=bool(earlier))
+    return Pace(quick / _UNCERTAINTY, usual, slow * _UNCERTAINTY, is_reliable=bool(earlier))
 
 
 def failing_estimate(failed_in_a_row: int) -> JobEstimate | None:
-    """Return why a job has no estimate, if its attempts keep failing."""
     if failed_in_a_row < FAILING:
         return None
     return JobEstimate(why=f"Its last {failed_in_a_row} attempts have failed.", is_failing=True)
@@ -218,27 +217,20 @@ def split_phases(
 def rendering_report(
     time: MachineTime, worker_name: Callable[[WorkerId], str]
 ) -> RenderingReport | None:
-    """Return how much of a job's time was rendering; None if that is unknown."""
     total, rendering = sum(time.uses.values()), time.uses.get(TimeUse.RENDERING, 0.0)
     if not rendering or time.uses.get(TimeUse.UNKNOWN, 0.0) > _NEGLIGIBLE * total:
         return None  # no task renders, or Flamenco's own workers did
     share = rendering / total
-    advice = "" if share >= _HIGH_SHARE else _advice(time, worker_name)
+    others = {use: time.uses[use] for use in time.uses if use not in _WITHOUT_ADVICE}
+    use = max(others, key=others.__getitem__, default=None)
+    advice, least_s = "", max(_WORTH_ADVICE_S, _WORTH_ADVICE * total)
+    if share < _HIGH_SHARE and use is not None and others[use] >= least_s:
+        advice = f"{_percentage(others[use] / total)} went into {_sentence(use, time, worker_name)}"
     return RenderingReport(share, f"{_percentage(share)} of it rendering", advice)
 
 
 def _percentage(share: float) -> str:
     return f"{100 * share:.0f} %"
-
-
-def _advice(time: MachineTime, worker_name: Callable[[WorkerId], str]) -> str:
-    """Return where most of the other time went and what would help; "" if nothing stands out."""
-    total = sum(time.uses.values())
-    others = {use: time.uses[use] for use in time.uses if use not in _WITHOUT_ADVICE}
-    use = max(others, key=others.__getitem__, default=None)
-    if use is None or others[use] < max(_WORTH_ADVICE_S, _WORTH_ADVICE * total):
-        return ""
-    return f"{_percentage(others[use] / total)} went into {_sentence(use, time, worker_name)}"
 
 
 def _sentence(use: TimeUse, time: MachineTime, worker_name: Callable[[WorkerId], str]) -> str:
@@ -262,6 +254,4 @@ def _failures(failures: Mapping[WorkerId, int], worker_name: Callable[[WorkerId]
     text = "a failed attempt" if count == 1 else f"{count} failed attempts"
     if 2 * most <= count or not (name := worker_name(worker)):
         return text
-    if most < count:
-        return f"{text}, {most} of them on {name}"
-    return f"{text} on {name}"
+    return f"{text}, {most} of them on {name}" if most < count else f"{text} on {name}"

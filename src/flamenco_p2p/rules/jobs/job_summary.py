@@ -43,10 +43,8 @@ _NUMBERS_IN_NAME: Final = re.compile(r"\d+(?:[-.,_ ]+\d+)*")
 
 
 class _Frames(NamedTuple):
-    """What a job's settings say about its frames. `test`: "" for none, "small" or "full" size."""
-
     number: int
-    test: str
+    test: str  # "" for none, "small" or "full" size
     has_video: bool = False
 
     def lacks_test_frame(self, job: Job) -> bool:
@@ -70,7 +68,7 @@ class _Frames(NamedTuple):
 
 
 def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> JobSummary:
-    """Return a job's state and progress. `machines`: at work on it. `obstacle`: why none can be."""
+    """`machines`: how many work on the job. `obstacle`: why none can."""
     before = int(job.spec.type == BAKES_FIRST)
     frames = _read_frames(job.spec.settings, job.steps_total - before)
     if job.spec.type in (_RENDERS_FRAMES, BAKES_FIRST) and job.epoch > _FIRST_EPOCH:
@@ -125,10 +123,7 @@ def progress_text(
 
 
 def _failures(job: Job, missing: int | None, test: str) -> str:
-    """Return how many parts of a job failed; `missing`: frames that are not done, if it has any.
-
-    The farm counts tasks, and a task may have several frames.
-    """
+    """`missing`: frames that are not done. The farm counts tasks, which may have several."""
     tally = job.tally
     if not tally.failed:
         return ""
@@ -153,10 +148,9 @@ def _stop_reason(activity: str) -> str:
     return f"{end_sentence(stop_text(activity))} {remedy_for(normalize_message(activity))}".strip()
 
 
-def job_state(job: Job, machines: int) -> JobState:
-    """Return a job's state for people; `machines`: how many work on it."""
+def job_state(job: Job, machines_at_work: int) -> JobState:
     if job.status is JobStatus.ACTIVE:
-        return JobState.RENDERING if machines else JobState.WAITING
+        return JobState.RENDERING if machines_at_work else JobState.WAITING
     state = _STATES.get(job.status, JobState.WAITING)
     is_paused = state in (JobState.PAUSED, JobState.PAUSING)
     return JobState.APPROVAL if is_paused and job.cause is Cause.TEST_FRAMES else state
@@ -199,10 +193,7 @@ def _with_added(frames: _Frames, settings: bytes, steps: int) -> _Frames:
 def headline(
     jobs: Mapping[JobState, int], machines: Collection[WorkerId], failed: int, *, is_paused: bool
 ) -> str:
-    """Return what the farm does.
-
-    `jobs`: how many are in each state; `machines`: at work; `failed`: jobs that need attention.
-    """
+    """Say what the farm does. `machines`: those at work; `failed`: jobs that need attention."""
     if is_paused and machines:
         finish = "finishes its frame" if len(machines) == 1 else "finish their frames"
         return f"The farm is paused, and {_count(len(machines), 'machine')} {finish}."
@@ -217,9 +208,8 @@ def headline(
         (paused, "is", "are", "paused, and nothing else is to be rendered"),
     ):
         if count:
-            return (
-                f"{_count(count, 'job')} {singular if count == 1 else plural} {rest}.".capitalize()
-            )
+            verb = singular if count == 1 else plural
+            return f"{_count(count, 'job')} {verb} {rest}.".capitalize()
     if failed:
         verb = "needs" if failed == 1 else "need"
         return f"Nothing to render, but {_count(failed, 'failed job')} {verb} attention."

@@ -96,7 +96,6 @@ def _has_scene(job: Job) -> bool:
 
 
 def _half_the_samples(overrides: Overrides) -> Overrides:
-    """Return the override for half of the present samples; none if they cannot be fewer."""
     # An override of the property itself could undo `samples`.
     name = next((one for one in _SAMPLE_PROPERTIES if one in overrides), "samples")
     found = _SAMPLES.fullmatch(str(overrides.get(name, "100%")))
@@ -124,7 +123,6 @@ def obstacle(job: Job, workers: Collection[Worker]) -> Obstacle | None:
 
 
 def _repaired(job: Job, kind: RepairKind, workers: Collection[Worker]) -> Job:
-    """Return a job as it is after a repair; unchanged if that makes no difference."""
     device = job.spec.device
     if kind is RepairKind.BLENDER:
         return job.with_choice(None)

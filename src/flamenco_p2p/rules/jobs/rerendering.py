@@ -35,9 +35,7 @@ PackedTask = tuple[int, str, str, int, int, bytes]
 
 
 class CompiledTask(Struct, frozen=True):
-    """A task that the script created. `depends_on`: numbers of other tasks of the script."""
-
-    no: int
+    no: int  # in the script, not in the job; so are those of `depends_on`
     name: str
     type: str
     priority: int
@@ -60,15 +58,9 @@ class TaskPage(NamedTuple):
 
 
 class RerenderPlan(NamedTuple):
-    """What to requeue and to add.
-
-    There is at least one page, and `requeued` goes with the first. No task is in an earlier page
-    than one that it depends on.
-    """
-
-    requeued: tuple[int, ...]
+    requeued: tuple[int, ...]  # sent with the first page
     added: tuple[int, ...]
-    pages: list[TaskPage]
+    pages: list[TaskPage]  # at least one; no task comes before one that it depends on
 
 
 def first_task_number(
@@ -110,11 +102,8 @@ def plan_rerender(
             known[task.no] = match
         numbers[task.no] = first_no + task.no - 1 if match is None else match.no
     affected = _with_dependents({t.no for t in tasks if t.name not in shared_names}, tasks)
-    requeued = {
-        no
-        for no, task in known.items()
-        if no in affected or task.state in (TaskState.FAILED, TaskState.CANCELED)
-    }
+    given_up = (TaskState.FAILED, TaskState.CANCELED)
+    requeued = {no for no, task in known.items() if no in affected or task.state in given_up}
     new = [task for task in _in_dependency_order(tasks) if task.no not in known]
     requeued_tasks = [task for task in tasks if task.no in requeued]
     return RerenderPlan(

@@ -33,49 +33,33 @@ _LONGEST_PAUSE_MS: Final = 30 * 60_000
 
 
 class FailureThresholds(Struct, frozen=True, kw_only=True):
-    """How often a task is tried, and after how many failures a worker is blocked."""
-
     max_tries: int
     blocklist_threshold: int
 
 
 class FailedTry(Struct, frozen=True, kw_only=True):
-    """A failed attempt at a task. `cause`: its message without frames, files and addresses."""
-
     task: int
     worker: WorkerId
-    cause: str
+    cause: str  # its message without frames, files and addresses
 
 
 class FailureFacts(Struct, frozen=True, kw_only=True):
-    """What is known when a worker has failed a task.
+    """What is known when a worker has failed a task."""
 
-    `tries`: the failed ones of this task since it was last queued, the present one last. `untried`:
-    how many available workers could run it and have not tried yet. `others`: how many other
-    available workers could run such tasks. `doubtful`: workers that fail what others complete.
-    `may_repeat`: a worker can get a task again that it has failed; older members do not allow it.
-    `done_by_others`: how many tasks of this type and job others have completed that the worker had
-    failed; 0 if it completes some of them, too, or nothing at all.
-    """
-
-    tries: tuple[FailedTry, ...]
-    untried: int
-    others: int
-    doubtful: frozenset[WorkerId] = frozenset()
-    may_repeat: bool = True
+    tries: tuple[FailedTry, ...]  # of this task since it was last queued, the present one last
+    untried: int  # available workers that could run it and have not tried yet
+    others: int  # other available workers that could run such tasks
+    doubtful: frozenset[WorkerId] = frozenset()  # workers that fail what others complete
+    may_repeat: bool = True  # a worker can get a task that it has failed; not with older members
+    # Tasks of this type and job that the worker has failed and others have completed; 0 if it
+    # completes some of them, too, or nothing at all.
     done_by_others: int = 0
 
 
 class FailureVerdict(Struct, frozen=True, kw_only=True):
-    """What follows from one failure.
-
-    `hard`: the task fails. `block`: the worker gets no more tasks of this type in this job.
-    `tries_left`: for the log.
-    """
-
-    hard: bool
-    block: bool
-    tries_left: int
+    hard: bool  # the task fails
+    block: bool  # the worker gets no more tasks of this type in this job
+    tries_left: int  # for the log
 
 
 def judge_failure(facts: FailureFacts, thresholds: FailureThresholds) -> FailureVerdict:
@@ -117,33 +101,24 @@ def is_fault_of_scene(tries: tuple[FailedTry, ...], others: int, task_count: int
 
 
 class FailureInARow(Struct, frozen=True, kw_only=True):
-    """A failure since the worker's last success.
-
-    `is_shared`: others have failed this task, too, so it says nothing about the worker.
-    `done_by_others`: another one has completed it.
-    """
+    """A failure since the worker's last success."""
 
     task: TaskKey
     ended_ms: int
     message: str
     done_by_others: bool = False
-    is_shared: bool = False
+    is_shared: bool = False  # others have failed this task, too: it says nothing about the worker
 
 
 class LosingStreak(Struct, frozen=True, kw_only=True):
-    """What a worker has failed since its last success.
+    """What a worker has failed since its last success."""
 
-    `tries`: all failed attempts. `tasks`: how many tasks nobody else has failed; `done_by_others`:
-    how many of these others have completed. `message`: their most frequent one. `jobs`: they belong
-    to these. `last_ms`: when the worker last failed.
-    """
-
-    tries: int = 0
-    tasks: int = 0
-    done_by_others: int = 0
-    message: str = ""
-    last_ms: int = 0
-    jobs: frozenset[JobId] = frozenset()
+    tries: int = 0  # all failed attempts
+    tasks: int = 0  # that nobody else has failed
+    done_by_others: int = 0  # of these tasks
+    message: str = ""  # their most frequent one
+    last_ms: int = 0  # when the worker last failed
+    jobs: frozenset[JobId] = frozenset()  # of these tasks
 
     @property
     def is_long(self) -> bool:
@@ -170,7 +145,6 @@ class LosingStreak(Struct, frozen=True, kw_only=True):
 
     @property
     def sentence(self) -> str:
-        """What people should know about the worker, or ""."""
         if self.spans_jobs and not self.is_proven:
             return end_sentence(
                 f"It failed everything in the last {len(self.jobs)} jobs: {self.message}"

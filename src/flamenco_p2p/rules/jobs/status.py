@@ -109,10 +109,7 @@ def task_status(
 
 
 def count_by_status(tally: Tally, soft_failed: int, job: JobStatus) -> dict[TaskStatus, int]:
-    """Return how many tasks of a job have each status, without zeros.
-
-    `soft_failed`: how many of the tasks that wait or are ready have failed on a worker.
-    """
+    """Omits zeros. `soft_failed`: how many waiting or ready tasks have failed on a worker."""
     counts = Counter[TaskStatus]()
     for number, state, leased, failed in (
         (tally.done, TaskState.DONE, False, 0),
@@ -184,7 +181,6 @@ INITIAL_STATES = {
 
 
 def initial_state(requested: JobStatus) -> DesiredState:
-    """Return the state of a job that is submitted with a status. Raises `Refused`."""
     action = JOB_ACTIONS.get(requested)
     if action is None or action not in INITIAL_STATES:
         raise Refused(
@@ -228,10 +224,7 @@ def job_action(requested: JobStatus, now: JobStatus) -> JobAction | None:
 
 
 def task_action(requested: TaskStatus, now: TaskStatus) -> TaskAction | None:
-    """Return the action for a request to set a task's status from `now` to `requested`, or None.
-
-    As for jobs, a status that people decide gets an action even if the task has it already.
-    """
+    """As in `job_action`, a status that people decide gets an action even if the task has it."""
     if requested is now and now in (TaskStatus.ACTIVE, TaskStatus.SOFT_FAILED, TaskStatus.PAUSED):
         return None
     if (action := TASK_ACTIONS.get(requested)) is None:

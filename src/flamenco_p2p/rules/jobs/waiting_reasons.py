@@ -42,8 +42,6 @@ _BY_STATUS: Final = {
     ),
 }
 
-PLATFORM_NAMES: Final = {"linux": "Linux", "windows": "Windows", "darwin": "macOS"}
-
 _PERMANENT_OBSTACLES: Final = {
     WorkerCode.TYPE: Code.NO_TYPE,
     WorkerCode.TAG: Code.NO_TAG,
@@ -64,54 +62,36 @@ class Dependency(Struct, frozen=True, kw_only=True):
 
 
 class TaskFacts(Struct, frozen=True, kw_only=True):
-    """What has to be known about a task to explain why it waits.
-
-    `unmet_dependencies`: how many tasks it waits for; `dependencies`: some of them, failed and
-    canceled ones first. `ahead_in_job`: how many ready tasks of the same job and type come first.
-    """
-
     task: Task
     failed_by: frozenset[WorkerId] = frozenset()
     unmet_dependencies: int = 0
-    dependencies: tuple[Dependency, ...] = ()
-    ahead_in_job: int = 0
+    dependencies: tuple[Dependency, ...] = ()  # some unmet ones, failed and canceled ones first
+    ahead_in_job: int = 0  # ready tasks of the same job and type that come first
 
 
 class FarmContext(Struct, frozen=True, kw_only=True):
-    """What has to be known about the farm to explain why a job waits.
-
-    `task_of_worker`: the task that each worker runs, and its name. `tags`: the names of all tags.
-    `blocked`: workers that get no more tasks of a type of this job. `jobs_ahead`, `tasks_ahead`:
-    how many jobs with ready tasks come first, and how many ready tasks they have. `held_back`: the
-    manager is new and does not assign tasks of older jobs yet. `missing_files_reason`: why the
-    job's files are unavailable, or "". `declined`: workers that returned a task of this job and get
-    none for now, each with its reason. `wakes_at_ms`: when workers that sleep by their schedule
-    wake up. `in_use`: workers that do not render this job at the moment, as people come first at
-    their machines, each with the reason. `missing_variables`: those without a value on a system,
-    by task type and system. `condition`: what the job waits for, or its limit; `is_held`: that
-    keeps all its tasks from starting. `place`: why other jobs come first.
-    """
+    """What has to be known about the farm to explain why a job waits."""
 
     workers: tuple[Worker, ...]
-    task_of_worker: Mapping[WorkerId, tuple[TaskKey, str]] = {}
+    task_of_worker: Mapping[WorkerId, tuple[TaskKey, str]] = {}  # with the task's name
     tags: Mapping[TagId, str] = {}
-    blocked: frozenset[tuple[WorkerId, str]] = frozenset()
-    jobs_ahead: int = 0
+    blocked: frozenset[tuple[WorkerId, str]] = frozenset()  # from a task type of this job
+    jobs_ahead: int = 0  # with ready tasks
     sharers: tuple[str, ...] = ()  # people and projects whose jobs take turns with it
-    tasks_ahead: int = 0
+    tasks_ahead: int = 0  # the ready ones of `jobs_ahead`
     farm_is_paused: bool = False
     has_provider: bool = False
     provider_trouble: str = ""
-    held_back: bool = False
+    held_back: bool = False  # the manager is new, and does not assign tasks of older jobs yet
     missing_files_reason: str = ""
-    declined: Mapping[WorkerId, str] = {}
-    wakes_at_ms: Mapping[WorkerId, int] = {}
-    in_use: Mapping[WorkerId, str] = {}
+    declined: Mapping[WorkerId, str] = {}  # why they returned a task of this job, and get none now
+    wakes_at_ms: Mapping[WorkerId, int] = {}  # by their schedules
+    in_use: Mapping[WorkerId, str] = {}  # why people at these machines come before this job
     trouble: Mapping[WorkerId, str] = {}
-    missing_variables: Mapping[tuple[str, str], tuple[str, ...]] = {}
-    condition: Reason | None = None
-    is_held: bool = False
-    place: str = ""
+    missing_variables: Mapping[tuple[str, str], tuple[str, ...]] = {}  # by task type and system
+    condition: Reason | None = None  # what the job waits for, or its limit
+    is_held: bool = False  # the condition keeps all its tasks from starting
+    place: str = ""  # why other jobs come first
     presence: Mapping[WorkerId, MachinePresence] = {}
 
     def presence_of(self, worker: Worker) -> MachinePresence:
@@ -121,10 +101,7 @@ class FarmContext(Struct, frozen=True, kw_only=True):
 def job_waiting_reasons(
     job: Job, ready_types: tuple[str, ...], context: FarmContext
 ) -> tuple[Reason, ...]:
-    """Return why a job does not continue, or not faster; at least one reason.
-
-    `ready_types`: the types of the job's tasks that could be assigned now.
-    """
+    """Return at least one reason. `ready_types`: of the tasks that could be assigned now."""
     if (job_reason := _job_wide_reason(job, context)) is not None:
         return (job_reason,)
     reasons = []
@@ -176,7 +153,6 @@ def _with_condition(reasons: list[Reason], context: FarmContext) -> list[Reason]
 
 
 def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
-    """Return why none of a job's tasks can be assigned, or None."""
     if job.delete_requested_ms is not None:
         return Reason(Code.DELETING, "The job is being deleted.")
     if job.status is JobStatus.FAILED:
@@ -331,10 +307,8 @@ def _busy_reason(work: str, context: FarmContext, ahead: int, codes: set[WorkerC
 def worker_eligibility(
     job: Job, task_type: str, failed_by: frozenset[WorkerId], context: FarmContext, worker: Worker
 ) -> WorkerEligibility:
-    """Return what stops a worker from running a task, if anything; permanent obstacles first."""
-    code, sentence = _permanent_obstacle(
-        job, task_type, failed_by, context, worker
-    ) or _temporary_obstacle(job, context, worker)
+    permanent = _permanent_obstacle(job, task_type, failed_by, context, worker)
+    code, sentence = permanent or _temporary_obstacle(job, context, worker)
     until_ms = context.wakes_at_ms.get(worker.id) if code is WorkerCode.ASLEEP else None
     return WorkerEligibility(
         id=worker.id, name=worker.name, code=code, sentence=sentence, until_ms=until_ms
@@ -352,10 +326,8 @@ def _permanent_obstacle(
         case WorkerCode.FILES:
             return code, "It cannot copy the job's files; only machines with flamenco-p2p can."
         case WorkerCode.DEVICE:
-            return (
-                code,
-                f"The scene's add-ons only run on {_platform_name(job.spec.device.platform)}.",
-            )
+            system = _platform_name(job.spec.device.platform)
+            return code, f"The scene's add-ons only run on {system}."
         case WorkerCode.BLENDER:
             return _blender_obstacle(job, worker)
         case _:
@@ -434,10 +406,9 @@ def _no_suitable_worker(
     """Return what even the most suitable worker, `best`, lacks."""
     code = _PERMANENT_OBSTACLES[best.code]
     suitable = next(one for one in context.workers if one.id == best.id)
+    has_blender = any(one.blenders for one in context.workers)
     match code:
-        case Code.NO_TYPE if task_type == BLENDER_TASK_TYPE and not any(
-            one.blenders for one in context.workers
-        ):
+        case Code.NO_TYPE if task_type == BLENDER_TASK_TYPE and not has_blender:
             sentence = f"No machine can {_work_of(task_type)}: no working Blender was found yet."
             remedy = _how_to_get_blender(job)
         case Code.NO_TYPE:
@@ -497,7 +468,6 @@ def _how_to_get_blender(job: Job) -> str:
 
 
 def _missing_device(job: Job, suitable: Worker) -> tuple[str, str]:
-    """Return which device no worker has, and what helps. `suitable`: the most suitable worker."""
     need = job.spec.device
     if features := lacking_features(job.spec, suitable.blenders):
         return (
@@ -539,7 +509,7 @@ def _tag_name(job: Job, context: FarmContext) -> str:
 
 
 def _platform_name(platform: str) -> str:
-    return PLATFORM_NAMES.get(platform, platform)
+    return {"linux": "Linux", "windows": "Windows", "darwin": "macOS"}.get(platform, platform)
 
 
 def _memory_text(mib: int) -> str:

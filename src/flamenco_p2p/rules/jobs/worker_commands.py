@@ -45,7 +45,6 @@ def commands_for_worker(
     platform: str,
     job_name: str = "",
 ) -> bytes:
-    """Return a task's commands with the job's overrides, and the variables of a platform."""
     if not overrides and b"{" not in commands.replace(b'{"', b""):
         return commands  # no variables: all braces start a JSON object
     changed = apply_overrides(msgspec.json.decode(commands), overrides)

@@ -63,31 +63,26 @@ _FAR_S: Final = 100 * 365 * 24 * 3600
 
 
 class Remaining(NamedTuple):
-    """What is left of a job. `pace`: None if nothing is known. `pool`: its machines.
-
-    `running_s`: how long each of its running steps has run. `after`: jobs that are not completed.
-    """
+    """What is left of a job."""
 
     entry: QueuedJob
     steps: int
     tasks: int
     pace: Pace | None
-    running_s: Sequence[float] = ()
-    pool: int = 0
+    running_s: Sequence[float] = ()  # how long each of its running steps has run
+    pool: int = 0  # its machines, as a `Resource`
     start_s: float = 0.0
-    after: Sequence[Link] = ()
+    after: Sequence[Link] = ()  # jobs that are not completed
 
 
 class Queue(NamedTuple):
-    """All that a forecast needs. `first`: the small jobs that go before others."""
-
     jobs: Sequence[Remaining]
     periods: Sequence[Period]
     standings: Mapping[str, float]
     used_s: Mapping[str, float]
     agreed: Mapping[str, int]
     limits: Mapping[str, int]
-    first: frozenset[JobId]
+    first: frozenset[JobId]  # the small jobs that go before others
     is_fair: bool
 
     @classmethod
@@ -115,7 +110,7 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
     known = [job.pace.usual for job in queue.jobs if job.pace is not None]
     usual = median(known) if known else 1.0
     slow_s = max(usual * _GUESS_FACTOR, _SLOW_GUESS_S)
-    guess = Pace(usual / _GUESS_FACTOR, usual, slow_s, is_sound=False)
+    guess = Pace(usual / _GUESS_FACTOR, usual, slow_s, is_reliable=False)
     paces = {job.entry.id: job.pace or guess for job in queue.jobs}
     outcomes = [
         _ends(queue, {job: pace.quick for job, pace in paces.items()}),
@@ -137,16 +132,15 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
             quick, likely, slow = (ends[id_] for ends in outcomes)
             turn_s = SLACK_S / likely.machines if takes_turns and id_ not in queue.first else 0.0
             # The last task runs alone, and the first one may have to wait for a machine.
-            late_s = (
-                turn_s + max([tasks_s[id_], *job.running_s]) + (0.0 if job.running_s else busy_s)
-            )
+            wait_s = 0.0 if job.running_s else busy_s
+            late_s = turn_s + max([tasks_s[id_], *job.running_s]) + wait_s
             early_s = min(turn_s, quick.at_s / 2) + (tasks_s[id_] / 2 if job.running_s else 0.0)
-            is_sound = paces[id_].is_sound
+            is_reliable = paces[id_].is_reliable
             estimates[id_] = JobEstimate(
                 earliest_s=round(max(job.start_s, min(quick.at_s, likely.at_s) / margin - early_s)),
-                likely_s=round(likely.at_s) if is_sound else None,
+                likely_s=round(likely.at_s) if is_reliable else None,
                 latest_s=round(max(slow.at_s, likely.at_s) * margin + late_s),
-                why="" if is_sound else TOO_FEW,
+                why="" if is_reliable else TOO_FEW,
             )
     _respect_dependencies(queue, outcomes[1], estimates)
     return estimates
@@ -166,14 +160,13 @@ def _respect_dependencies(
     for job in sorted(dependent, key=lambda one: (ends[one.entry.id].at_s, one.entry)):
         own = estimates[job.entry.id]
         if own.earliest_s is not None:
-            before = (estimates[link.job].earliest_s or 0 for link in job.after)
+            before = (estimates[awaited.job].earliest_s or 0 for awaited in job.after)
             estimates[job.entry.id] = structs.replace(own, earliest_s=max(own.earliest_s, *before))
 
 
 def _ends(
     queue: Queue, step_s: Mapping[JobId, float], later: Sequence[Demand] = ()
 ) -> dict[JobId, End]:
-    """Return the ends of the jobs, given the duration of their steps."""
     demands = [_demand(queue, job, step_s[job.entry.id]) for job in queue.jobs]
     limits: dict[Resource, float] = {
         name: queue.limits.get(name, 0) for job in queue.jobs for name in job.entry.limits
@@ -181,8 +174,8 @@ def _ends(
     periods = [Period(one.start_s, {**one.machines, **limits}) for one in queue.periods]
     ends = _Simulation([*demands, *later], queue).run(periods)
     for job in sorted(queue.jobs, key=lambda one: one.entry):
-        for link in job.after:  # frame by frame, it runs beside that job
-            own, other = ends.pop(job.entry.id, None), ends.get(link.job)
+        for awaited in job.after:  # frame by frame, it runs beside that job
+            own, other = ends.pop(job.entry.id, None), ends.get(awaited.job)
             if own is not None and other is not None:
                 ends[job.entry.id] = own._replace(at_s=max(own.at_s, other.at_s))
     return ends
@@ -200,7 +193,7 @@ def _demand(queue: Queue, job: Remaining, step_s: float) -> Demand:
         machines=max(1, min(job.tasks, entry.max_machines or job.tasks)),
         resources=(*{0, job.pool}, *entry.limits),
         start_s=job.start_s,
-        after=tuple(link.job for link in job.after if not link.by_frame),
+        after=tuple(awaited.job for awaited in job.after if not awaited.by_frame),
     )
 
 
@@ -218,31 +211,25 @@ def _later_jobs(queue: Queue) -> list[Demand]:
 
 
 class Demand(NamedTuple):
-    """What a job needs. `seconds`: machine time. `machines`: how many it can use."""
-
     created_ms: int
     id: JobId
     priority: float
     account: str
-    seconds: float
-    machines: float
+    seconds: float  # the machine time that a job needs
+    machines: float  # how many it can use
     resources: tuple[Resource, ...] = (0,)
     start_s: float = 0.0
     after: tuple[JobId, ...] = ()
 
 
 class Period(NamedTuple):
-    """How many machines each resource has from a time on."""
-
     start_s: float
-    machines: Mapping[Resource, float]
+    machines: Mapping[Resource, float]  # how many each resource has
 
 
 class End(NamedTuple):
-    """When a job ends, and how many machines it has then."""
-
     at_s: float
-    machines: float
+    machines: float  # how many the job has when it ends
 
 
 class _Simulation:
@@ -260,12 +247,11 @@ class _Simulation:
         """Return the end of each job that has one. The first period starts at 0."""
         for period, end_s in zip(periods, [*(p.start_s for p in periods[1:]), inf], strict=True):
             while self._now_s < end_s and (self._queue or self._waiting):
-                self._admit()
-                self._step(self._allot(dict(period.machines)), end_s)
+                self._queue_ready_jobs()
+                self._step(self._allot_machines(dict(period.machines)), end_s)
         return self._ends
 
-    def _admit(self) -> None:
-        """Queue the jobs that wait no longer."""
+    def _queue_ready_jobs(self) -> None:
         waiting, self._waiting = self._waiting, []
         # An account that had no work has not saved up its share meanwhile.
         level = min(map(self._standings.__getitem__, self._weights), default=0.0)
@@ -279,8 +265,7 @@ class _Simulation:
         if accounts != self._weights.keys():
             self._weights = weights(accounts, self._agreed)
 
-    def _allot(self, free: dict[Resource, float]) -> dict[Demand, float]:
-        """Return how many machines the jobs have now."""
+    def _allot_machines(self, free: dict[Resource, float]) -> dict[Demand, float]:
         machines: dict[Demand, float] = {}
         for priority in sorted(self._queue, reverse=True):
             by_account = self._queue[priority]
@@ -383,11 +368,11 @@ def priority_outlook(
     )  # fmt: skip
 
 
-def _person(job: Job) -> str:
-    return (job.spec.owner or job.spec.submitter).partition("@")[0]
-
-
 def _middle_s(estimate: JobEstimate) -> int:
     if estimate.likely_s is not None:
         return estimate.likely_s
     return ((estimate.earliest_s or 0) + (estimate.latest_s or 0)) // 2
+
+
+def _person(job: Job) -> str:
+    return (job.spec.owner or job.spec.submitter).partition("@")[0]

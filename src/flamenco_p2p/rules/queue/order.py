@@ -16,14 +16,7 @@ from typing import Final, NamedTuple, TypeVar
 
 from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.rules.queue.shares import (
-    SLACK_S,
-    USUAL_PRIORITY,
-    Charge,
-    Ledger,
-    account_name,
-    minutes_text,
-)
+from flamenco_p2p.rules.queue import shares
 
 SMALL_STEPS: Final = 16
 """A job with no more frames and other steps is small."""
@@ -33,7 +26,7 @@ Machines = dict[WorkerId, int]  # how many seats each has
 P = TypeVar("P")
 T = TypeVar("T")
 
-AHEAD_S: Final = 1.5 * SLACK_S
+AHEAD_S: Final = 1.5 * shares.SLACK_S
 """Each machine of an account counts as this much time that it is about to get.
 
 Otherwise all machines would change to the account that is behind, and soon back again.
@@ -53,14 +46,12 @@ _CHARGE_EVERY_S: Final = 1.0
 
 
 class QueuedJob(NamedTuple):
-    """What decides a job's place in the queue. `max_machines`: 0 for any number."""
-
     created_ms: int
     id: JobId
     priority: int
     account: str
     is_small: bool = False
-    max_machines: int = 0
+    max_machines: int = 0  # 0: any number
     limits: tuple[str, ...] = ()
 
     @classmethod
@@ -107,7 +98,7 @@ class Seats:
 
     def begin(self, key: Hashable, machine: WorkerId, job: QueuedJob, now_s: float) -> None:
         """Give a new seat to a machine that begins a task."""
-        kind = job.account, job.priority > USUAL_PRIORITY, job.is_small
+        kind = job.account, job.priority > shares.USUAL_PRIORITY, job.is_small
         if (meter := self._meters.get(kind)) is None:
             meter = self._meters[kind] = _Meter(now_s)
         meter.advance(now_s)
@@ -144,9 +135,8 @@ class Seats:
 
     def update(self, job: QueuedJob, now_s: float) -> None:
         """Let the seats in a job count for its present account, priority and limits."""
-        for key, (machine, before, meter) in list(
-            self._seats.items() if job.id in self.of_job else ()
-        ):
+        seats = list(self._seats.items()) if job.id in self.of_job else []
+        for key, (machine, before, meter) in seats:
             if before.id == job.id and before != job:
                 self.leave(key, now_s)
                 if meter is None:
@@ -154,12 +144,14 @@ class Seats:
                 else:
                     self.begin(key, machine, job, now_s)
 
-    def read_meters(self, now_s: float) -> tuple[list[Charge], list[Charge]]:
+    def read_meters(self, now_s: float) -> tuple[list[shares.Charge], list[shares.Charge]]:
         """Return the machine time since the last call: all of it, and that of small jobs."""
         charges, small = [], []
         for (account, is_urgent, is_small), meter in list(self._meters.items()):
             meter.advance(now_s)
-            charge = Charge(account, meter.seconds, is_urgent, meter.has_begun and not is_small)
+            charge = shares.Charge(
+                account, meter.seconds, is_urgent, meter.has_begun and not is_small
+            )
             charges.append(charge)
             if is_small:
                 small.append(charge)
@@ -170,7 +162,6 @@ class Seats:
 
 
 def count_others(machines: Machines | None, machine: WorkerId | None) -> int:
-    """Return how many of these machines are not this one."""
     return 0 if machines is None else len(machines) - (machine in machines)
 
 
@@ -188,10 +179,9 @@ def _add(machines: Machines, machine: WorkerId) -> None:
 
 
 def _remove(machines: Machines, machine: WorkerId) -> None:
-    if machines[machine] == 1:
+    machines[machine] -= 1
+    if not machines[machine]:
         del machines[machine]
-    else:
-        machines[machine] -= 1
 
 
 _ByAccount = dict[str, list[QueuedJob]]  # the oldest first
@@ -200,7 +190,7 @@ _ByAccount = dict[str, list[QueuedJob]]  # the oldest first
 class JobOrder:
     """The jobs that may get machines. `limits`: how many machines each shared limit allows."""
 
-    def __init__(self, ledger: Ledger) -> None:
+    def __init__(self, ledger: shares.Ledger) -> None:
         self.ledger = ledger
         self.seats = Seats()
         self.jobs: dict[JobId, QueuedJob] = {}
@@ -241,7 +231,6 @@ class JobOrder:
             self._update_weights()
 
     def add_task_time(self, job: JobId, seconds: float) -> None:
-        """Note how long a machine has had a task."""
         if job in self.jobs:
             total_s, count = self._task_times.get(job, (0.0, 0))
             self._task_times[job] = total_s + seconds, count + 1
@@ -254,14 +243,13 @@ class JobOrder:
         total_s, count = self._task_times.get(job.id, (UNTRIED_TASK_S, 1))
         return total_s / count
 
-    def use_ledger(self, ledger: Ledger, now_s: float) -> None:
+    def use_ledger(self, ledger: shares.Ledger, now_s: float) -> None:
         """Go on with a ledger that was counted up to now, perhaps by another clock."""
         self.seats.read_meters(now_s)
         self.ledger, ledger.decayed_s = ledger, now_s
         self._update_weights()
 
     def charge(self, now_s: float) -> None:
-        """Bring the ledger up to date."""
         if abs(now_s - self._charged_s) < _CHARGE_EVERY_S:
             return
         self._charged_s = now_s
@@ -302,10 +290,7 @@ class JobOrder:
         *,
         outside: bool = False,
     ) -> Iterator[QueuedJob]:
-        """Yield the jobs, the next one first; they may change meanwhile.
-
-        `open_job`: the one whose file the machine has open, if it has more tasks.
-        """
+        """Yield jobs, which may change meanwhile. `open_job`: open there, and has more tasks."""
         self.charge(now_s)
         staying = None if open_job is None else self.jobs.get(open_job)
         in_order = self._longest_first if outside else list.copy
@@ -344,7 +329,7 @@ class JobOrder:
         places, of_account = [], self.seats.of_account
         stays, slack_s = None, 0.0
         if staying is not None and staying.priority == priority:
-            stays, slack_s = staying.account, max(0.0, SLACK_S - self._task_s(staying))
+            stays, slack_s = staying.account, max(0.0, shares.SLACK_S - self._task_s(staying))
         for account, jobs in by_account.items():
             standing, weight, used_s = self._terms.get(account) or self._terms_of(account)
             machines = of_account.get(account, ())
@@ -376,12 +361,12 @@ def why_behind(order: JobOrder, job: QueuedJob, first: QueuedJob, name: str) -> 
     if not order.is_fair or first.account == job.account:
         return f"“{name}” was submitted earlier"
     pair = first.account, job.account
-    who, own = map(account_name, pair)
+    who, own = map(shares.account_name, pair)
     theirs_s, own_s = (order.ledger.used_s.get(one, 0.0) for one in pair)
     weight, own_weight = (order.ledger.weights.get(one, 1.0) for one in pair)
     if weight != own_weight:
         return f"{who} is further below the agreed share than {own}"
     if own_s - theirs_s < 60:
         return f"{who} and {own} take turns"
-    times = " against ".join(minutes_text(seconds) for seconds in (theirs_s, own_s))
+    times = " against ".join(shares.minutes_text(seconds) for seconds in (theirs_s, own_s))
     return f"{who} has had less of the farm lately than {own} ({times})"

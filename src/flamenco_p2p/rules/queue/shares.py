@@ -61,12 +61,10 @@ def account_of(person: str, project: str, agreed: Collection[str]) -> str:
 
 
 def account_of_job(spec: JobSpec, agreed: Collection[str]) -> str:
-    """Return who pays for a job: its project, its owner, or its submitter."""
     return account_of(spec.owner or spec.submitter, spec.metadata.get("project", ""), agreed)
 
 
 def account_name(account: str) -> str:
-    """Return an account as a sentence names it."""
     return f"the {account}" if account.startswith(_PROJECT) else account or "an unnamed submitter"
 
 
@@ -90,12 +88,10 @@ def weights(accounts: Collection[str], agreed: Mapping[str, int]) -> dict[str, f
 
 
 class Charge(NamedTuple):
-    """Machine time of an account. `was_next`: it got a machine because it was its turn."""
-
     account: str
-    seconds: float
+    seconds: float  # of machine time
     is_urgent: bool
-    was_next: bool
+    was_next: bool  # it got a machine because it was its turn
 
 
 class Ledger:

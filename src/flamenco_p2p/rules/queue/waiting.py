@@ -42,14 +42,9 @@ _SHORT_HOUR: Final = re.compile(r"(?<![^ ])(?=[0-9]:)")
 
 
 class Unfinished(NamedTuple):
-    """A job that is not completed. `trouble`: why it will not be by itself, or "".
-
-    `action`: what people can do so that it goes on; "" if it does.
-    """
-
     name: str
-    trouble: str = ""
-    action: str = ""
+    trouble: str = ""  # why this job will not complete by itself
+    action: str = ""  # what people can do so that it continues
 
     @classmethod
     def of(cls, name: str, status: JobStatus, *, is_deleted: bool) -> Unfinished:
@@ -61,20 +56,19 @@ class Unfinished(NamedTuple):
 def unmet_dependencies(
     conditions: Conditions, unfinished: Mapping[JobId, Unfinished]
 ) -> list[Link]:
-    """Return the dependencies on jobs that are not completed."""
-    return [link for link in conditions.after if link.job in unfinished]
+    return [one for one in conditions.after if one.job in unfinished]
 
 
 def must_wait(conditions: Conditions, unfinished: Mapping[JobId, Unfinished], now_ms: int) -> bool:
-    links = unmet_dependencies(conditions, unfinished)
-    return conditions.not_before_ms > now_ms or any(not link.by_frame for link in links)
+    unmet = unmet_dependencies(conditions, unfinished)
+    return conditions.not_before_ms > now_ms or any(not one.by_frame for one in unmet)
 
 
 def combine(submitted: ConditionsChange, of_job_type: ConditionsChange) -> ConditionsChange:
     """Return a new job's conditions: all dependencies and limits; otherwise the submitter's win."""
-    links = {link.job: link for link in (*(of_job_type.after or ()), *(submitted.after or ()))}
+    by_job = {one.job: one for one in (*(of_job_type.after or ()), *(submitted.after or ()))}
     return ConditionsChange(
-        after=tuple(links.values()) or None,
+        after=tuple(by_job.values()) or None,
         not_before_ms=submitted.not_before_ms or of_job_type.not_before_ms or None,
         max_machines=submitted.max_machines or of_job_type.max_machines or None,
         limits=tuple(sorted({*(submitted.limits or ()), *(of_job_type.limits or ())})) or None,
@@ -82,31 +76,26 @@ def combine(submitted: ConditionsChange, of_job_type: ConditionsChange) -> Condi
 
 
 def dependency_reason(
-    links: Sequence[Link], unfinished: Mapping[JobId, Unfinished], circle: Sequence[Link]
+    unmet: Sequence[Link], unfinished: Mapping[JobId, Unfinished], circle: Sequence[Link]
 ) -> Reason:
-    """Return for which jobs one waits. `links`: unmet dependencies; `circle`: circular ones."""
+    """`unmet`: the dependencies that a job waits for; `circle`: the circular ones."""
 
     def names(some: Iterable[Link]) -> str:
-        return join_names([f"“{unfinished[link.job].name}”" for link in some])
+        return join_names([f"“{unfinished[one.job].name}”" for one in some])
 
-    if stuck := next((link for link in links if unfinished[link.job].trouble), None):
+    if stuck := next((one for one in unmet if unfinished[one.job].trouble), None):
         _, trouble, action = unfinished[stuck.job]
-        return Reason(
-            Code.HELD_UP,
-            f"It waits for {names([stuck])}, which {trouble}.",
-            remedy=f"{action} that job, or {_CONTINUE}.",
-        )
+        sentence = f"It waits for {names([stuck])}, which {trouble}."
+        return Reason(Code.HELD_UP, sentence, f"{action} that job, or {_CONTINUE}.")
     if circle:
-        return Reason(
-            Code.HELD_UP,
-            f"It waits for {names(circle[:1])}, which waits for it in turn.",
-            remedy=f"Choose which one is first, and {_CONTINUE} if it is.",
-        )
-    if whole := [link for link in links if not link.by_frame]:
+        sentence = f"It waits for {names(circle[:1])}, which waits for it in turn."
+        remedy = f"Choose which one is first, and {_CONTINUE} if it is."
+        return Reason(Code.HELD_UP, sentence, remedy)
+    if whole := [one for one in unmet if not one.by_frame]:
         return Reason(Code.AFTER, f"It waits for {names(whole)}.")
     return Reason(
         Code.AFTER,
-        f"Each frame waits for the same one of {names(links)}, or for that whole job if "
+        f"Each frame waits for the same one of {names(unmet)}, or for that whole job if "
         "it has no such frame.",
     )
 
@@ -116,12 +105,8 @@ def with_cause(reason: Reason, earlier: Iterable[Unfinished]) -> Reason:
     cause = next((one for one in earlier if one.action), None)
     if cause is None:
         return reason
-    return Reason(
-        reason.code,
-        f"{reason.sentence} “{cause.name}” must be completed first, but "
-        f"{cause.trouble or 'is paused'}.",
-        remedy=f"{cause.action} that job.",
-    )
+    why = f"“{cause.name}” must be completed first, but {cause.trouble or 'is paused'}."
+    return Reason(reason.code, f"{reason.sentence} {why}", f"{cause.action} that job.")
 
 
 def follows_failure(code: str, remedy: str) -> bool:
@@ -135,11 +120,7 @@ def start_reason(start: datetime, now: datetime) -> Reason:
 
 
 def limit_reason(name: str, most: int, holders: Sequence[str | None] = ()) -> Reason:
-    """Return that a job gets no more machines.
-
-    `name`: of the shared limit; "": its own.
-    `holders`: the names of the jobs that have its machines; None for this one.
-    """
+    """`name`: "" for the job's own limit. `holders`: jobs that use it; None for this one."""
     machines = count_noun(most, "machine")
     if not name:
         return Reason(Code.LIMIT, f"It is limited to {machines}.")
@@ -151,11 +132,8 @@ def limit_reason(name: str, most: int, holders: Sequence[str | None] = ()) -> Re
         )
     names = ["this job" if one is None else f"“{one}”" for one in holders]
     users = join_names(names) or "a job that has just ended"
-    return Reason(
-        Code.LIMIT,
-        f"The limit “{name}” allows {machines}, and is used up by {users}.",
-        remedy="For more machines, raise it in the setting “limits”.",
-    )
+    sentence = f"The limit “{name}” allows {machines}, and is used up by {users}."
+    return Reason(Code.LIMIT, sentence, "For more machines, raise it in the setting “limits”.")
 
 
 def time_text(instant: datetime, now: datetime) -> str:
@@ -166,7 +144,6 @@ def time_text(instant: datetime, now: datetime) -> str:
 
 
 def describe_change(change: ConditionsChange) -> str:
-    """Return which conditions were changed, for the journal."""
     parts = []
     if change.after is not None:
         parts.append(f"after {count_noun(len(change.after), 'job') if change.after else 'no job'}")
@@ -190,8 +167,6 @@ def task_frames(name: str, commands: bytes) -> Sequence[int]:
 
 
 class FrameMakers:
-    """Knows which tasks of a job have which frames."""
-
     def __init__(self, tasks: Frames) -> None:
         self._makers = defaultdict[int, list[int]](list)
         for no, frames in tasks.items():

@@ -60,8 +60,6 @@ def _extension(default: T, key: str, kind: SettingKind, description: str, **more
 
 
 class FarmSettings(Struct, frozen=True, kw_only=True):
-    """The farm's settings. Durations are in milliseconds."""
-
     # fmt: off
     manager_name: str = _flamenco("", "manager_name", _Kind.TEXT,
         "The farm's name; empty: the name it was created with.")
@@ -166,7 +164,6 @@ class FarmSettings(Struct, frozen=True, kw_only=True):
 
     @property
     def thresholds(self) -> FailureThresholds:
-        """After how many failures a task fails, and a worker is blocked."""
         return FailureThresholds(
             max_tries=self.max_failed_workers, blocklist_threshold=self.blocklist_threshold
         )
@@ -187,7 +184,6 @@ def encode_value(key: str, value: object) -> str:
 
 
 def setting_of(key: str) -> Setting:
-    """Return the setting with this key. Raises `InvalidSetting`."""
     if (setting := SETTINGS.get(key)) is None:
         raise InvalidSetting(
             f"There is no setting “{shorten(key)}”.",
@@ -197,10 +193,7 @@ def setting_of(key: str) -> Setting:
 
 
 def parse_settings(values: Mapping[str, str | None]) -> FarmSettings:
-    """Return the settings from stored values; invalid ones get their defaults.
-
-    A newer version may have stored values that this one does not know.
-    """
+    """Use defaults for invalid values: a newer version may have stored them."""
     known: dict[str, Any] = {}
     variables = {variable.name: variable for variable in DEFAULT_VARIABLES}
     for key, text in values.items():

@@ -12,14 +12,7 @@ from msgspec import Struct
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.text import truncate
-from flamenco_p2p.rules.notifications import (
-    parse_mail_address,
-    parse_mail_addresses,
-    parse_mail_server,
-    parse_mqtt_address,
-    parse_quiet_hours,
-    parse_webhook_url,
-)
+from flamenco_p2p.rules import notifications
 from flamenco_p2p.rules.queue.shares import check_amounts
 from flamenco_p2p.rules.units import format_duration, parse_duration
 
@@ -30,10 +23,14 @@ MAX_NETWORKS: Final = 100
 _ABSOLUTE_PATH: Final = re.compile(r"/|[A-Za-z]:([/\\]|$)|\{[^{}]+\}")
 
 _PARSERS: Final[Mapping[str, Callable[[str], object]]] = {
-    "broker": parse_mqtt_address, "webhook": parse_webhook_url, "hours": parse_quiet_hours,
-    "mail-server": parse_mail_server, "address": parse_mail_address,
-    "addresses": parse_mail_addresses, "amounts": check_amounts,
-}  # fmt: skip
+    "broker": notifications.parse_mqtt_address,
+    "webhook": notifications.parse_webhook_url,
+    "hours": notifications.parse_quiet_hours,
+    "mail-server": notifications.parse_mail_server,
+    "address": notifications.parse_mail_address,
+    "addresses": notifications.parse_mail_addresses,
+    "amounts": check_amounts,
+}
 """Functions that raise `ValueError` for an invalid text, by kind of setting."""
 
 
@@ -42,8 +39,6 @@ class InvalidSetting(Refused):
 
 
 class SettingKind(StrEnum):
-    """The kind of value that a setting has in JSON."""
-
     TEXT = "text"
     FOLDER = "folder"  # text: an absolute path, or ""
     BROKER = "broker"  # text: an address, or ""
@@ -68,19 +63,14 @@ _KIND_DESCRIPTIONS: Final = {
 
 
 class Setting(Struct, frozen=True):
-    """One setting. `secret`: never shown. `is_extension`: Flamenco does not have it.
-
-    `level`: from this level of the farm's tables on, all members know it.
-    """
-
     key: str
     field: str
     kind: SettingKind
     description: str
     minimum: int = 0
-    secret: bool = False
-    is_extension: bool = False
-    level: int = 7
+    secret: bool = False  # never shown
+    is_extension: bool = False  # Flamenco does not have it
+    level: int = 7  # from this level of the farm's tables on, all members know it
 
 
 def shared_storage_problem(path: str) -> str:
@@ -163,7 +153,6 @@ def shorten(text: str) -> str:
 
 
 def to_internal_value(setting: Setting, value: Any) -> Any:
-    """Return a validated value as `FarmSettings` has it."""
     if setting.kind is SettingKind.DURATION:
         return parse_duration(value)
     return tuple(value) if setting.kind is SettingKind.NETWORKS else value

@@ -43,19 +43,15 @@ class InvalidVariable(Refused):
 
 
 class VariableValue(Struct, frozen=True):
-    """The value of a variable on some platforms, for "workers", "users" or "all"."""
-
     value: str
     platforms: tuple[str, ...] = (ALL,)
-    audience: str = ALL
+    audience: str = ALL  # or one of `AUDIENCES`
 
 
 class Variable(Struct, frozen=True):
-    """A variable and its values; of two that fit equally well, the later one is used."""
-
     name: str
     is_twoway: bool
-    values: tuple[VariableValue, ...]
+    values: tuple[VariableValue, ...]  # of two that fit equally well, the later one is used
 
     def __post_init__(self) -> None:
         if not _REFERENCE.fullmatch(f"{{{self.name}}}"):
@@ -92,11 +88,7 @@ class VisibleVariable(NamedTuple):
 
 
 class VariableTable:
-    """All variables of a farm whose manager runs on `manager_platform`.
-
-    The manager's platform matters because `{jobs}`, and paths without variables, are written in its
-    format.
-    """
+    """`{jobs}`, and paths without variables, are in the format of `manager_platform`."""
 
     def __init__(self, variables: Iterable[Variable], *, manager_platform: str) -> None:
         by_name = {variable.name: variable for variable in variables}

@@ -22,30 +22,19 @@ _IN_SESSION: Final = "Start flamenco-p2p on the desktop of the person who works 
 
 
 class Presence(Struct, frozen=True, kw_only=True):
-    """What is known about the people at this machine.
+    """What is known about the people at this machine."""
 
-    `idle_s`: since somebody last used its keyboard or mouse; infinite: it has neither, or nobody is
-    logged in; None: unknown, with the reason in `unknown`. `occupied_by`: what else shows that a
-    person needs it, such as “a full-screen program”, or "".
-    """
-
-    idle_s: float | None
-    unknown: str = ""
-    occupied_by: str = ""
+    idle_s: float | None  # since the last input; infinite: no keyboard and mouse, or no login
+    unknown: str = ""  # why `idle_s` is None
+    occupied_by: str = ""  # what else shows that a person needs it, such as “a full-screen program”
     on_battery: bool = False
 
 
 class Judgement(Struct, frozen=True, kw_only=True):
-    """Whose jobs a machine renders, and why not everybody's.
-
-    `is_gentle`: its programs give way to all others. `may_hold`: tasks that may not run can wait
-    here, as this will change by itself.
-    """
-
     takes: Takes = Takes.EVERYTHING
-    reason: str = ""
-    is_gentle: bool = False
-    may_hold: bool = True
+    reason: str = ""  # why the machine does not render everybody's jobs
+    is_gentle: bool = False  # its programs give way to all others
+    may_hold: bool = True  # tasks that may not run can wait here, as this will change by itself
 
 
 class MachineUse:
@@ -64,7 +53,9 @@ class MachineUse:
         away_after_s: float = 300.0,
         on_battery_allowed: bool = False,
     ) -> Judgement:
-        self._update_consent(presence, now_s, away_after_s)
+        if self._has_consent and presence.idle_s is not None:
+            kept_working = now_s - presence.idle_s >= self._started_s + JUST_STARTED_S
+            self._has_consent = not (kept_working or presence.idle_s >= away_after_s)
         if use is UseSetting.NEVER:
             return Judgement(takes=Takes.NOTHING, reason="set to never render", may_hold=False)
         if presence.on_battery and not on_battery_allowed:
@@ -78,16 +69,8 @@ class MachineUse:
         if presence.occupied_by:
             return _in_use(f"in use: {presence.occupied_by}")
         if presence.idle_s is None:
-            reason = f"renders gently: {presence.unknown}"
-            return Judgement(reason=reason, is_gentle=True)
+            return Judgement(reason=f"renders gently: {presence.unknown}", is_gentle=True)
         return _in_use("in use") if presence.idle_s < away_after_s else Judgement()
-
-    def _update_consent(self, presence: Presence, now_s: float, away_after_s: float) -> None:
-        """End the consent once the person has kept working, or has been away."""
-        if self._has_consent and presence.idle_s is not None:
-            last_input_s = now_s - presence.idle_s
-            went_on = last_input_s >= self._started_s + JUST_STARTED_S
-            self._has_consent = not (went_on or presence.idle_s >= away_after_s)
 
 
 def _in_use(reason: str) -> Judgement:

@@ -65,10 +65,7 @@ def presence_of(
     held: Sequence[str] = (),
     has_others: bool = False,
 ) -> MachinePresence:
-    """Return a machine's presence.
-
-    `running`, `held`: the names of its tasks. `has_others`: another machine could take them.
-    """
+    """`running`, `held`: names of its tasks. `has_others`: another machine could take them."""
     use = availability or Availability()
     if worker.status in _SIGNED_OFF:
         return MachinePresence(MachineState.OFF, "off")

@@ -71,11 +71,9 @@ ALLOW_AWAKE: Final = (
 
 
 class SchedulePeriod(NamedTuple):
-    """A period with a constant `status`: since <= instant < until."""
-
     status: WorkerStatus
     since: datetime
-    until: datetime
+    until: datetime  # excluded
 
 
 def period_at(schedule: SleepSchedule, zone: tzinfo, instant: datetime) -> SchedulePeriod:
@@ -153,7 +151,6 @@ def _format_time(minutes: int) -> str:
 
 
 def _sleep_period(schedule: SleepSchedule, zone: tzinfo, day: date) -> tuple[datetime, datetime]:
-    """Return the start and the end of the sleep that begins on a day."""
     start = schedule.start or 0
     end = DAY_MINUTES if schedule.end is None else schedule.end
     if end <= start:
@@ -192,10 +189,8 @@ def find_zone(name: str) -> tzinfo:
 
 
 class ReadyWork(Struct, frozen=True):
-    """How many tasks of a job wait, and which sleeping workers can do them."""
-
-    tasks: int
-    workers: frozenset[WorkerId]
+    tasks: int  # of one job
+    workers: frozenset[WorkerId]  # sleeping ones that can do them
 
 
 class WakeCalls(Struct, frozen=True):
@@ -212,8 +207,7 @@ class WakeCalls(Struct, frozen=True):
     def have_failed(self, now_s: float) -> bool:
         return self.sent >= MAX_CALLS and now_s - self.sent_s >= INTERVAL_S
 
-    def are_over(self, now_s: float) -> bool:
-        """Return whether the calls are so old that they can be forgotten."""
+    def have_expired(self, now_s: float) -> bool:
         return self.sent > 0 and now_s - self.sent_s > FORGET_AFTER_S
 
 
@@ -234,10 +228,7 @@ def may_be_woken(worker: Worker, scheduled: WorkerStatus, *, was_asleep: bool) -
 def workers_to_wake(
     waiting: Sequence[ReadyWork], asleep: AbstractSet[WorkerId]
 ) -> frozenset[WorkerId]:
-    """Return the sleeping workers that are needed: one for each waiting task, if there are any.
-
-    `waiting`: the jobs with ready tasks, the most urgent first.
-    """
+    """Return up to one worker for each waiting task. `waiting`: the most urgent job first."""
     needed: set[WorkerId] = set()
     for work in waiting:
         needed.update(sorted((work.workers & asleep) - needed)[: work.tasks])

@@ -25,28 +25,23 @@ MIN_COMPARABLE_TASKS: Final = 3
 
 
 class AttemptGroup(NamedTuple):
-    """Attempts of a worker at a job that began in the same slot and had the same outcome.
-
-    `task`: the task's number, or 0 for several tasks. `worked_ms`: their total time in the
-    timeline. `usual_ms`: the average duration, if `done` of them completed their task.
-    """
+    """Attempts of a worker at a job that began in the same slot and had the same outcome."""
 
     worker: WorkerId
     job: JobId
     start_ms: int
     end_ms: int
     failed: bool
-    task: int
+    task: int  # its number; 0: several tasks
     attempts: int
-    worked_ms: int
-    done: int
-    usual_ms: float | None
+    worked_ms: int  # their total time in the timeline
+    done: int  # how many completed their task
+    usual_ms: float | None  # the average duration of those
 
 
 def build_timeline(
     attempts: Iterable[AttemptGroup], slot_ms: int
 ) -> tuple[list[WorkPeriod], list[WorkTotal]]:
-    """Return each worker's periods in order, and its total work for each job."""
     periods: list[WorkPeriod] = []
     totals: dict[tuple[WorkerId, JobId], WorkTotal] = {}
     for one in sorted(attempts, key=lambda one: (one.worker, one.start_ms)):

@@ -18,7 +18,6 @@ from flamenco_p2p.farm.workers import StatusRequest
 
 
 def request_after_report(status: W, request: StatusRequest | None) -> StatusRequest | None:
-    """Return the request that is still open after a worker reports `status`."""
     if request is None or request.status is status:
         return None
     return None if status is W.ERROR and request.status in (W.OFFLINE, W.RESTART) else request
@@ -32,7 +31,6 @@ def request_after_sign_off(before: W, request: StatusRequest | None) -> StatusRe
 
 
 def request_after_change(status: W, request: StatusRequest) -> StatusRequest | None:
-    """Return what is requested from a worker after people requested a status."""
     return None if request.status is status else request
 
 
@@ -46,7 +44,6 @@ def loses_tasks(now: W) -> bool:
 
 
 def status_at_sign_on(request: StatusRequest | None, scheduled: W) -> W:
-    """Return the status that a worker gets when it signs on. `scheduled`: by its sleep schedule."""
     return request.status if request is not None else scheduled
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shlex
 import shutil
 import unicodedata
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -255,7 +256,7 @@ async def run_logged(
 
 
 async def log_command_line(argv: Sequence[str], context: CommandContext) -> None:
-    for line in ("going to run:", "", f"    {shell_words.join(argv)}", ""):
+    for line in ("going to run:", "", f"    {shlex.join(argv)}", ""):
         await context.log(line)
 
 

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from flamenco_p2p.farm.jobs import Tally
-from flamenco_p2p.rules.jobs.estimates import Pace, TaskDuration, is_sound, pace_of
+from flamenco_p2p.rules.jobs.estimates import Pace, TaskDuration, is_reliable, pace_of
 from tests.sweeps import FEWER_EXAMPLES
 
 SOME = st.lists(
@@ -39,7 +39,7 @@ def test_the_range_narrows_with_each_finished_frame() -> None:
     ],
 )  # fmt: skip
 def test_a_few_frames_of_many_are_no_sound_basis(done: int, total: int, expected: bool) -> None:
-    assert is_sound(Tally(total=total, done=done)) is expected
+    assert is_reliable(Tally(total=total, done=done)) is expected
 
 
 def test_a_single_slow_frame_does_not_change_the_estimate() -> None:

@@ -49,8 +49,8 @@ def test_a_machine_is_called_three_times_and_then_left_alone_for_an_hour() -> No
     assert sent_s == [first_s + call * INTERVAL_S for call in range(MAX_CALLS)]
     assert not calls.have_failed(sent_s[-1] + 1)
     assert calls.have_failed(400)
-    assert not calls.are_over(400)
-    assert calls.are_over(sent_s[-1] + FORGET_AFTER_S + 1)
+    assert not calls.have_expired(400)
+    assert calls.have_expired(sent_s[-1] + FORGET_AFTER_S + 1)
 
 
 @pytest.mark.parametrize(
