@@ -14,7 +14,7 @@ from flamenco_p2p.farm.ids import AttemptId, JobId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus
 
 
-class Link(Struct, frozen=True):
+class JobDependency(Struct, frozen=True):
     """A job that another one waits for. `by_frame`: each frame only waits for the same frame."""
 
     job: JobId
@@ -27,7 +27,7 @@ class Conditions(Struct, frozen=True, kw_only=True):
     `limits`: names in the setting `limits`, each a number of machines that its jobs share.
     """
 
-    after: tuple[Link, ...] = ()
+    after: tuple[JobDependency, ...] = ()
     not_before_ms: int = 0
     max_machines: int = 0
     limits: tuple[str, ...] = ()
@@ -44,7 +44,7 @@ NO_CONDITIONS: Final = Conditions()
 class ConditionsChange(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """New values of some `Conditions`; None: it stays as it is."""
 
-    after: tuple[Link, ...] | None = None
+    after: tuple[JobDependency, ...] | None = None
     not_before_ms: int | None = None
     max_machines: int | None = None
     limits: tuple[str, ...] | None = None

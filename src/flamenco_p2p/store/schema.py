@@ -18,7 +18,7 @@ from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.files import Checkout
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TagId, WorkerId
-from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, Link, Overrides
+from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, JobDependency, Overrides
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule
 from flamenco_p2p.rules.cluster import row_merge
@@ -61,10 +61,12 @@ TAGS = Kind[frozenset[TagId]](
     lambda blob: frozenset(map(TagId, _pieces(blob, _ID_BYTES))),
     lambda tags: b"".join(sorted(tags)),
 )
-AWAITED_JOBS = Kind[tuple[Link, ...]](
+AWAITED_JOBS = Kind[tuple[JobDependency, ...]](
     "BLOB",
     b"",
-    lambda blob: tuple(Link(JobId(a[:-1]), bool(a[-1])) for a in _pieces(blob, _ID_BYTES + 1)),
+    lambda blob: tuple(
+        JobDependency(JobId(a[:-1]), bool(a[-1])) for a in _pieces(blob, _ID_BYTES + 1)
+    ),
     lambda awaited: b"".join(one.job + bytes([one.by_frame]) for one in awaited),
 )
 

@@ -15,7 +15,13 @@ from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.ids import JobId, WorkerId, format_id, parse_id
 from flamenco_p2p.farm.job_reports import JobEstimate, JobSummary, PriorityOutlook, RepairKind
-from flamenco_p2p.farm.jobs import NO_CONDITIONS, Conditions, ConditionsChange, Link, Overrides
+from flamenco_p2p.farm.jobs import (
+    NO_CONDITIONS,
+    Conditions,
+    ConditionsChange,
+    JobDependency,
+    Overrides,
+)
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import normalize_name, truncate
 from flamenco_p2p.wire import json
@@ -71,12 +77,12 @@ def read_conditions(sent: JobConditions) -> ConditionsChange:
     )
 
 
-def _dependency(link: JobLink) -> Link:
+def _dependency(link: JobLink) -> JobDependency:
     if (job := parse_id(link.job_id)) is None:
         raise BadBody(
             f"“{truncate(link.job_id)}” is not the id of a job.", remedy="See the list of jobs."
         )
-    return Link(JobId(job), link.by_frame)
+    return JobDependency(JobId(job), link.by_frame)
 
 
 def _instant_ms(text: str) -> int:

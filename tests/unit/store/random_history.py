@@ -34,7 +34,7 @@ from flamenco_p2p.farm.ids import (
     TagId,
     WorkerId,
 )
-from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, ConditionsChange, Link
+from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, ConditionsChange, JobDependency
 from flamenco_p2p.farm.statuses import AttemptOutcome as How
 from flamenco_p2p.farm.statuses import DesiredState, WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule
@@ -193,7 +193,9 @@ class RandomHistory:
 
     def _conditions(self, a: int, b: int, c: int) -> Any:
         change = (
-            ConditionsChange(after=(Link(JobId(b"an earlier job.."), bool(c)),) * (b // 4)),
+            ConditionsChange(
+                after=(JobDependency(JobId(b"an earlier job.."), bool(c)),) * (b // 4)
+            ),
             ConditionsChange(not_before_ms=c),
             ConditionsChange(max_machines=c),
             ConditionsChange(limits=("nas",) * (c % 2), max_machines=b),

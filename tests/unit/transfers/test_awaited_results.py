@@ -12,7 +12,7 @@ import pytest
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, format_id
-from flamenco_p2p.farm.jobs import Link
+from flamenco_p2p.farm.jobs import JobDependency
 from flamenco_p2p.rules.files.awaited_results import LIST_PLACE, AwaitedFiles, saved_folders
 from flamenco_p2p.rules.queue.waiting import task_frames
 from flamenco_p2p.store.reads.files import FileReads
@@ -32,7 +32,7 @@ async def chain(artist: Member, names: str = r"\d\.png", *, by_frame: bool = Fal
     )  # fmt: skip
     files = {LIST_PLACE: msgspec.json.encode([listed]), "in/1.png": b"old"}
     second = await artist.submit(Task(name="comp-2"), Task(name="comp-1"), files=files)
-    await change(artist.farm, second, after=(Link(first, by_frame),))
+    await change(artist.farm, second, after=(JobDependency(first, by_frame),))
     return second
 
 

@@ -28,7 +28,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.library.lookup import find_job, find_job_type, find_tag_id, title
+from flamenco_p2p.library.lookup import find_job, find_job_type, find_tag_id
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUTS_REFERENCE,
@@ -140,7 +140,8 @@ def _print_details(text: str) -> None:
 
 def detail_lines(job: JobReport) -> Iterator[str]:
     activity = "" if job.status == "failed" and job.summary.state else summary.activity_text(job)
-    yield f"{summary.label(job)}, {summary.state_text(job)}, {summary.progress_text(job)}. {activity}".rstrip()
+    state, progress = summary.state_text(job), summary.progress_text(job)
+    yield f"{summary.label(job)}, {state}, {progress}. {activity}".rstrip()
     if job.summary.noun != "frame":
         counted = ", ".join(f"{number} {status}" for status, number in job.tasks.items())
         yield f"Tasks: {counted or 'none'}."
@@ -226,9 +227,8 @@ def tasks(*, job: Job, statuses: tuple[str, ...], after: int) -> None:
     answer = {"tasks": call_farm(FarmClient.job_tasks, job.id, query)}
     job_tasks = as_result(answer, JobTasksSummary).tasks
     why = call_farm(summary.why_waiting, job.id) if job.status == "queued" else ""
-    print_line(
-        f"{summary.title(job)}, {summary.state_text(job)}. {why or summary.activity_text(job)}".rstrip()
-    )
+    activity = why or summary.activity_text(job)
+    print_line(f"{summary.title(job)}, {summary.state_text(job)}. {activity}".rstrip())
     rows = [
         (
             str(task.index_in_job),

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId, RequestId, format_id
 from flamenco_p2p.farm.job_decisions import SetConditions
-from flamenco_p2p.farm.jobs import NO_CHANGE, ConditionsChange, Link
+from flamenco_p2p.farm.jobs import NO_CHANGE, ConditionsChange, JobDependency
 from flamenco_p2p.farm.levels import CONDITIONS
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_job
 from flamenco_p2p.manager.jobs.control import OlderMembers
@@ -36,12 +36,14 @@ class ConditionChanges(ManagerPart):
             return
         job = await find_job(self._reads, job_id)
         change = ConditionsChange(after=(), not_before_ms=0)
-        if stuck := self._live_state.waiting_jobs.stuck_links(job):
+        if stuck := self._live_state.waiting_jobs.stuck_dependencies(job):
             others = tuple(link for link in job.conditions.after if link not in stuck)
             change = ConditionsChange(after=others)
         await self.change(job_id, change, request)
 
-    async def check(self, job: JobId, change: ConditionsChange, known: Iterable[Link] = ()) -> None:
+    async def check(
+        self, job: JobId, change: ConditionsChange, known: Iterable[JobDependency] = ()
+    ) -> None:
         """Raise `Refused` for a cycle, an unknown job or limit. `known`: its dependencies."""
         if change == NO_CHANGE:
             return

@@ -12,7 +12,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import Code, JobSummary, Reason
-from flamenco_p2p.farm.jobs import Job, Link
+from flamenco_p2p.farm.jobs import Job, JobDependency
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.rules.graphs import reachable
@@ -95,16 +95,16 @@ class WaitingJobs:
         """Return the jobs that have not ended and depend on this one, oldest first."""
         return sorted(self._followers.get(job, ()))
 
-    def unmet_dependencies(self, job: Job) -> list[Link]:
+    def unmet_dependencies(self, job: Job) -> list[JobDependency]:
         """Return a job's dependencies on jobs that are not completed."""
         return waiting.unmet_dependencies(job.conditions, self.unfinished)
 
-    def stuck_links(self, job: Job) -> list[Link]:
+    def stuck_dependencies(self, job: Job) -> list[JobDependency]:
         """Return the dependencies that hold a job up until somebody does something."""
         troubled = [one for one in self.unmet_dependencies(job) if self.unfinished[one.job].trouble]
         return troubled or self._circle(job)
 
-    def _circle(self, job: Job) -> list[Link]:
+    def _circle(self, job: Job) -> list[JobDependency]:
         """Return the dependencies that lead back to a job, as after a split of the farm."""
         later = reachable(self.followers(job.id), self.followers)
         return [link for link in self.unmet_dependencies(job) if link.job in later]

@@ -23,7 +23,7 @@ from msgspec import structs
 
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import Delay, JobEstimate, PriorityOutlook
-from flamenco_p2p.farm.jobs import Job, Link
+from flamenco_p2p.farm.jobs import Job, JobDependency
 from flamenco_p2p.rules.jobs.estimates import Pace
 from flamenco_p2p.rules.queue.order import JobOrder, QueuedJob, dequeue
 from flamenco_p2p.rules.queue.shares import (
@@ -72,7 +72,7 @@ class Remaining(NamedTuple):
     running_s: Sequence[float] = ()  # how long each of its running steps has run
     pool: int = 0  # its machines, as a `Resource`
     start_s: float = 0.0
-    after: Sequence[Link] = ()  # jobs that are not completed
+    after: Sequence[JobDependency] = ()  # jobs that are not completed
 
 
 class Queue(NamedTuple):

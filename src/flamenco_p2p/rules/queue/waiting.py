@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import Code, Reason
-from flamenco_p2p.farm.jobs import Conditions, ConditionsChange, Link
+from flamenco_p2p.farm.jobs import Conditions, ConditionsChange, JobDependency
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import DAY_NAMES, count_noun, join_names, truncate
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
@@ -55,7 +55,7 @@ class Unfinished(NamedTuple):
 
 def unmet_dependencies(
     conditions: Conditions, unfinished: Mapping[JobId, Unfinished]
-) -> list[Link]:
+) -> list[JobDependency]:
     return [one for one in conditions.after if one.job in unfinished]
 
 
@@ -76,11 +76,13 @@ def combine(submitted: ConditionsChange, of_job_type: ConditionsChange) -> Condi
 
 
 def dependency_reason(
-    unmet: Sequence[Link], unfinished: Mapping[JobId, Unfinished], circle: Sequence[Link]
+    unmet: Sequence[JobDependency],
+    unfinished: Mapping[JobId, Unfinished],
+    circle: Sequence[JobDependency],
 ) -> Reason:
     """`unmet`: the dependencies that a job waits for; `circle`: the circular ones."""
 
-    def names(some: Iterable[Link]) -> str:
+    def names(some: Iterable[JobDependency]) -> str:
         return join_names([f"“{unfinished[one.job].name}”" for one in some])
 
     if stuck := next((one for one in unmet if unfinished[one.job].trouble), None):

@@ -21,7 +21,7 @@ from flamenco_p2p.farm.ids import (
     NodeId,
     TaskKey,
 )
-from flamenco_p2p.farm.jobs import Link
+from flamenco_p2p.farm.jobs import JobDependency
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.queue.waiting import FrameMakers, task_frames
@@ -226,7 +226,7 @@ class FileReads(Reads):
             makers[task] = (at_ms, frames_of_task(commands), _locations(db, task, epoch), epoch)
         return [ResultDetails(result, *makers[result.task]) for result in results]
 
-    async def links(self, job_id: JobId) -> dict[JobId, Link]:
+    async def links(self, job_id: JobId) -> dict[JobId, JobDependency]:
         """Return a job's dependencies, by the job that it waits for."""
         job = await self._reads.job(job_id)
         return {} if job is None else {link.job: link for link in job.conditions.after}

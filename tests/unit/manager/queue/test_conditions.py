@@ -12,7 +12,7 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.job_reports import Code, JobSummary
-from flamenco_p2p.farm.jobs import Assignment, ConditionsChange, Link
+from flamenco_p2p.farm.jobs import Assignment, ConditionsChange, JobDependency
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
 
@@ -27,7 +27,7 @@ async def chain(farm: SmallFarm, *names: str) -> list[JobId]:
     jobs: list[JobId] = []
     for priority, name in enumerate(names):
         jobs.append(await farm.job(Task(), name=name, priority=priority))
-        await change(farm, jobs[-1], after=tuple(map(Link, jobs[-2:-1])))
+        await change(farm, jobs[-1], after=tuple(map(JobDependency, jobs[-2:-1])))
     return jobs
 
 
@@ -102,14 +102,14 @@ async def test_circles_and_unknown_jobs_and_limits_are_refused(farm: SmallFarm) 
     sim, _, encode = await chain(farm, "sim", "render", "encode")
     for awaited, words in ((sim, "itself"), (encode, "neither"), (clock.fresh_job_id(), "no job")):
         with pytest.raises(Refused, match=words):
-            await change(farm, sim, after=(Link(awaited),))
+            await change(farm, sim, after=(JobDependency(awaited),))
     with pytest.raises(Refused, match="no limit “nuke”"):
         await change(farm, sim, limits=("nuke",))
 
 
 async def test_a_circle_from_a_merge_needs_attention(farm: SmallFarm) -> None:
     sim, render = await chain(farm, "sim", "render")
-    circle = ConditionsChange(after=(Link(render),))
+    circle = ConditionsChange(after=(JobDependency(render),))
     await farm.replica.propose(jd.SetConditions(job=sim, change=circle))
     assert await why(farm, sim) == {
         Code.HELD_UP: "It waits for “render”, which waits for it in turn."
@@ -121,7 +121,7 @@ async def test_frame_by_frame_each_task_waits_for_its_own_frames(farm: SmallFarm
     render = await farm.job(*[Task(name=f"render-{frame}") for frame in range(1, 7)])
     names = ("encode", "comp-7", "comp-5-6", "comp-3-4", "comp-1-2")
     comp = await farm.job(*[Task(name=name) for name in names], priority=90)
-    await change(farm, comp, after=(Link(render, by_frame=True),))
+    await change(farm, comp, after=(JobDependency(render, by_frame=True),))
     done = await farm.does_all(await farm.worker())
     order = [task.no if task.job == render else names[task.no - 1] for task in done]
     assert order == [1, 2, "comp-1-2", 3, 4, "comp-3-4", 5, 6, "encode", "comp-7", "comp-5-6"]
@@ -130,7 +130,7 @@ async def test_frame_by_frame_each_task_waits_for_its_own_frames(farm: SmallFarm
 async def test_a_requeued_frame_is_waited_for_again(farm: SmallFarm) -> None:
     render = await farm.job(Task(name="render-1"), Task(name="render-2"))
     comp = await farm.job(Task(name="comp-1", type="ffmpeg"))
-    await change(farm, comp, after=(Link(render, by_frame=True),))
+    await change(farm, comp, after=(JobDependency(render, by_frame=True),))
     anna, ben = await farm.worker("anna"), await farm.worker("ben", types=("ffmpeg",))
     await farm.gets(anna)
     assert await farm.gets(ben) is None

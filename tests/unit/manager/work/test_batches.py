@@ -10,7 +10,7 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId, format_id
-from flamenco_p2p.farm.jobs import Assignment, Link
+from flamenco_p2p.farm.jobs import Assignment, JobDependency
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.queue import fair_queue
 from flamenco_p2p.manager.work import holds
@@ -117,7 +117,7 @@ async def test_a_job_that_follows_another_frame_by_frame_has_no_batches(
     (job,) = farm.manager.live_state.jobs
     before = await farm.job(Task(), priority=99)
     await farm.completes(anna, await farm.gets(anna))
-    await change(farm, job, after=(Link(before, by_frame=True),))
+    await change(farm, job, after=(JobDependency(before, by_frame=True),))
     assert (await farm.manager.dispatch.reserve_next(anna, await farm.gets(anna), 4)).batch == ()
 
 

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import JobEstimate
-from flamenco_p2p.farm.jobs import Link
+from flamenco_p2p.farm.jobs import JobDependency
 from flamenco_p2p.rules.jobs.estimates import Pace
 from flamenco_p2p.rules.queue.forecast import (
     NO_MACHINE,
@@ -63,12 +63,14 @@ def test_a_job_uses_no_more_machines_than_it_can() -> None:
 
 def test_jobs_wait_for_others_for_their_time_and_for_the_night() -> None:
     first = job(1, 40, start_s=600)
-    assert minutes(first, job(2, 40, "ben", after=[Link(first.entry.id)])) == [20, 30]
+    assert minutes(first, job(2, 40, "ben", after=[JobDependency(first.entry.id)])) == [20, 30]
     assert minutes(job(1, 40), periods=[Period(0, {0: 0}), Period(3600, {0: 2})]) == [80]
 
 
 def test_a_job_without_an_end_says_why() -> None:
-    found = estimates(job(1, 10, pool=2), job(2, 10, after=[Link(JobId(b"paused"))]), job(3, 4))
+    found = estimates(
+        job(1, 10, pool=2), job(2, 10, after=[JobDependency(JobId(b"paused"))]), job(3, 4)
+    )
     assert [one.why for one in found] == [NO_MACHINE, WAITS, ""]
 
 
@@ -98,7 +100,7 @@ def test_any_queue_ends_with_each_likely_time_in_its_range(values: list[Any]) ->
 
 def test_a_range_does_not_begin_before_the_awaited_job_may_start() -> None:
     first = job(1, 1, start_s=10_800)
-    _, second = estimates(first, job(2, 1, after=[Link(first.entry.id)]))
+    _, second = estimates(first, job(2, 1, after=[JobDependency(first.entry.id)]))
     assert (second.earliest_s or 0) >= 10_800
 
 

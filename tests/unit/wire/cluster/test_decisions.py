@@ -23,16 +23,14 @@ from flamenco_p2p.farm.files import (
     ReplicaState,
     TaskResult,
 )
-from flamenco_p2p.farm.ids import (
-    AttemptId,
-    FarmId,
-    JobId,
-    NodeId,
-    RequestId,
-    TagId,
-    WorkerId,
+from flamenco_p2p.farm.ids import AttemptId, FarmId, JobId, NodeId, RequestId, TagId, WorkerId
+from flamenco_p2p.farm.jobs import (
+    BlenderNeed,
+    ChosenBlender,
+    ConditionsChange,
+    JobDependency,
+    JobSpec,
 )
-from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, ConditionsChange, JobSpec, Link
 from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule
@@ -87,7 +85,8 @@ EXAMPLES: list[d.AnyDecision] = [
     ),
     jd.DismissFailure(job=JOB),
     jd.SetConditions(job=JOB, change=ConditionsChange(
-        after=(Link(JobId(b"other"), True),), not_before_ms=45, max_machines=46, limits=("a",))),
+        after=(JobDependency(JobId(b"other"), True),), not_before_ms=45, max_machines=46,
+        limits=("a",))),
     jd.FailJob(job=JOB, epoch=5, activity="activity"),
     jd.RequeueJob(job=JOB, epoch=6, activity="activity"),
     jd.RequeueTasks(job=JOB, tasks=(7, 8), epoch=9, activity="activity"),
