@@ -28,7 +28,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.library.lookup import find_job, find_job_type, find_tag_id
+from flamenco_p2p.library.lookup import find_job, find_job_type, find_tag_id, title
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUTS_REFERENCE,
@@ -94,7 +94,7 @@ def jobs(*, job: str | None, tag: str | None, deleted: bool, **filters: str | in
     rows = [
         (
             short_id(job.id),
-            summary.title(job),
+            title(job),
             coloured(summary.state_text(job)),
             summary.progress_text(job),
             str(job.priority),
@@ -228,7 +228,7 @@ def tasks(*, job: Job, statuses: tuple[str, ...], after: int) -> None:
     job_tasks = as_result(answer, JobTasksSummary).tasks
     why = call_farm(summary.why_waiting, job.id) if job.status == "queued" else ""
     activity = why or summary.activity_text(job)
-    print_line(f"{summary.title(job)}, {summary.state_text(job)}. {activity}".rstrip())
+    print_line(f"{title(job)}, {summary.state_text(job)}. {activity}".rstrip())
     rows = [
         (
             str(task.index_in_job),

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
 from flamenco_p2p.rules.frames.frame_ranges import (
-    MAX_FRAMES,
     InvalidFrames,
     count_frames,
     format_frames,
