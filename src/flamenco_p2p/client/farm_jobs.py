@@ -85,6 +85,10 @@ class JobMethods(BaseClient):
         """Set a job's priority, 0 to 100. Jobs with a higher one come first."""
         await self.send(routes.SET_JOB_PRIORITY, job, body={"priority": priority})
 
+    async def edit_job(self, job: str, **values: object) -> None:
+        """Change some properties of a job; see `JobEdit` in the API reference."""
+        await self.send(routes.EDIT_JOB, job, body=values)
+
     async def allow_cpu(self, job: str) -> None:
         """Let machines without a suitable graphics card render a job with their processor."""
         await self.send(routes.ALLOW_CPU, job)

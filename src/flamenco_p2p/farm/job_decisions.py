@@ -13,7 +13,7 @@ from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import FileLocation, OutputFile, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TagId, WorkerId
-from flamenco_p2p.farm.jobs import ChosenBlender, ConditionsChange, JobSpec, Overrides
+from flamenco_p2p.farm.jobs import ChosenBlender, ConditionsChange, JobEdit, JobSpec, Overrides
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState
 
 
@@ -94,6 +94,13 @@ class SetPriority(Decision, frozen=True, kw_only=True, omit_defaults=True):
     job: JobId
     priority: int
     by_itself: bool = False
+
+
+class EditJob(Decision, frozen=True, kw_only=True):
+    """Set registers of a job. From `TYPED_FIELDS` on, and from the level of each register."""
+
+    job: JobId
+    edit: JobEdit
 
 
 class SetJobTag(Decision, frozen=True, kw_only=True):

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Annotated, Final
 
-from msgspec import Struct, structs
+from msgspec import UNSET, Meta, Struct, UnsetType, structs
 
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.completion import Completion
@@ -192,6 +192,17 @@ class Job(Struct, frozen=True, kw_only=True):
             return self
         spec = structs.replace(self.spec, blender=structs.replace(need, chosen=chosen))
         return structs.replace(self, spec=spec)
+
+
+class JobEdit(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """New values for some properties of a job; the others stay as they are."""
+
+    # Each is a register of the same name in `store/schema`. That is all it takes to edit one.
+    priority: Annotated[int, Meta(ge=0, le=100)] | UnsetType = UNSET
+
+    @property
+    def values(self) -> dict[str, object]:
+        return {name: value for name, value in structs.asdict(self).items() if value is not UNSET}
 
 
 class Task(Struct, frozen=True, kw_only=True):

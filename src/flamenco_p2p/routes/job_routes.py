@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated, Final
 
+from flamenco_p2p.farm.jobs import JobEdit
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.wire import job_reports, job_types, jobs, machines, tasks
 from flamenco_p2p.wire.files import artifacts
@@ -155,6 +156,10 @@ DISMISS_FAILURE = Route[None, None](
     "POST", "/api/p2p/v1/jobs/{job_id}/dismiss", "jobs.jobs.dismiss_failure",
     "Dismiss a job's failure.",
     Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409))
+EDIT_JOB = Route[JobEdit, None](
+    "POST", "/api/p2p/v1/jobs/{job_id}/edit", "jobs.jobs.edit_job",
+    "Change some properties of a job.",
+    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409), body_name="edit")
 SET_OVERRIDES = Route[jobs.JobOverrides, None](
     "PUT", "/api/p2p/v1/jobs/{job_id}/overrides", "jobs.jobs.set_overrides",
     "Render what is left of a job with these overrides instead of its earlier ones.",

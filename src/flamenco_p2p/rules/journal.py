@@ -50,6 +50,7 @@ ACTIONS: Final[Mapping[str, tuple[Topic, str]]] = {
     "task-settled": (Topic.JOBS, "marked {detail} in {name}"),
     "elsewhere": (Topic.JOBS, "moved frames of {name} to another machine"),
     "priority": (Topic.JOBS, "set the priority of {name} to {detail}"),
+    "edited": (Topic.JOBS, "changed the {detail} of {name}"),
     "job-tag": (Topic.JOBS, "changed the machine tag of {name}"),
     "cpu-allowed": (Topic.JOBS, "let processors render {name}"),
     "overridden": (Topic.JOBS, "set overrides of {name}: {detail}"),
@@ -116,6 +117,8 @@ def journal_action(decision: d.AnyDecision, level: int, *, by_person: bool) -> J
         return JournalAction(kind, decision.job, decision.note) if decision.note else None
     if not by_person:
         return None
+    if isinstance(decision, jd.EditJob):
+        return JournalAction("edited", decision.job, " and ".join(decision.edit.values))
     if (deed := _SIMPLE_ACTIONS.get(type(decision))) is not None:
         return JournalAction(deed, getattr(decision, "job", getattr(decision, "worker", b"")))
     return _job_action(decision) or _farm_action(decision, level)

@@ -47,6 +47,7 @@ HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
     jd.SetDeleted: jobs.set_deleted,
     jd.SetDesiredState: jobs.set_desired,
     jd.SetPriority: jobs.set_priority,
+    jd.EditJob: jobs.edit_job,
     jd.SetJobTag: jobs.set_job_tag,
     jd.AddDeviceNeed: jobs.add_device_need,
     jd.SetOverrides: jobs.set_overrides,

@@ -115,6 +115,8 @@ def _explain(error: str, what: str) -> str:
         return f"{subject} should be {expected}, not {_KINDS.get(match[2], match[2])}."
     if match := _OUT_OF_BOUNDS.fullmatch(reason):
         return f"{subject} should be {'at most' if match[1] == '<=' else 'at least'} {match[2]}."
+    if (most := reason.removeprefix("Expected `str` of length <= ")).isdecimal():
+        return f"{subject} should have at most {int(most):,} characters."
     return f"{subject} cannot be read: {_one_line(reason)}."
 
 

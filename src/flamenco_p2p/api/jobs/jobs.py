@@ -21,7 +21,7 @@ from flamenco_p2p.config import os_name
 from flamenco_p2p.farm import ids
 from flamenco_p2p.farm.errors import Refused, Unknown
 from flamenco_p2p.farm.ids import JobId, RequestId, TagId, format_id, format_task_id, parse_id
-from flamenco_p2p.farm.jobs import Job, JobSpec
+from flamenco_p2p.farm.jobs import Job, JobEdit, JobSpec
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.manager.jobs.control import NoSuchTag
 from flamenco_p2p.manager.jobs.rerendering import decode_tasks
@@ -210,7 +210,11 @@ async def set_job_status(
 async def set_job_priority(
     farm: Farm, job_id: JobId, body: wire.JobPriorityChange, key: RequestId
 ) -> None:
-    await farm.manager.job_control.set_priority(job_id, body.priority, key)
+    await farm.manager.job_control.edit(job_id, JobEdit(priority=body.priority), key)
+
+
+async def edit_job(farm: Farm, job_id: JobId, body: JobEdit, key: RequestId) -> None:
+    await farm.manager.job_control.edit(job_id, body, key)
 
 
 async def set_job_tag(request: web.Request, farm: Farm, job_id: JobId) -> None:

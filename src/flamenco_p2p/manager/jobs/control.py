@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 import msgspec
+from msgspec import UNSET
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
@@ -21,7 +22,7 @@ from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown, single_error
 from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.ids import FarmId, JobId, RequestId, TagId, TaskKey, WorkerId
-from flamenco_p2p.farm.jobs import Job, Overrides, Task
+from flamenco_p2p.farm.jobs import Job, JobEdit, Overrides, Task
 from flamenco_p2p.farm.journal import requested_by
 from flamenco_p2p.farm.levels import DEVICE_NEEDS, OVERRIDES
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
@@ -31,6 +32,7 @@ from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.frames.overrides import check_changed_overrides
 from flamenco_p2p.rules.jobs import status as rules
 from flamenco_p2p.rules.jobs.approval import is_in_review
+from flamenco_p2p.store.apply.jobs import level_for
 from flamenco_p2p.store.reads.farm import FarmReads
 
 MAX_ATTEMPTS = 3
@@ -121,9 +123,17 @@ class JobControl(ManagerPart):
         decision = jd.RequeueJob(job=job_id, epoch=epoch, activity=activity)
         await self._proposer.propose(decision, request=request)
 
-    async def set_priority(self, job_id: JobId, priority: int, request: RequestId) -> None:
+    async def edit(self, job_id: JobId, edit: JobEdit, request: RequestId) -> None:
+        """Raises `Unknown`, and `Conflict` while some members do not know one of the values."""
         await self.job(job_id)
-        await self._proposer.propose(jd.SetPriority(job=job_id, priority=priority), request=request)
+        decision: AnyDecision = jd.EditJob(job=job_id, edit=edit)
+        if not edit.values:
+            return
+        if edit.priority is not UNSET and len(edit.values) == 1:  # all versions know this
+            decision = jd.SetPriority(job=job_id, priority=edit.priority)
+        elif await self._reads.level() < level_for(edit):
+            raise OlderMembers(f"Update them to change a job's {' and '.join(edit.values)}.")
+        await self._proposer.propose(decision, request=request)
 
     async def set_deleted(self, job_id: JobId, request: RequestId, *, deleted: bool) -> None:
         """Delete a job, or restore it. Raises `Unknown`, `Conflict`."""

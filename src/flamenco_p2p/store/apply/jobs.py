@@ -17,6 +17,7 @@ from flamenco_p2p.farm.errors import Conflict, Unfitting
 from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import JobId, TaskKey
+from flamenco_p2p.farm.jobs import JobEdit
 from flamenco_p2p.farm.levels import OVERRIDES, TYPED_FIELDS
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
@@ -222,6 +223,16 @@ def set_priority(work: UnitOfWork, decision: jd.SetPriority) -> None:
     job = work.job(decision.job)
     stamp = work.derived_stamp(job.stamp_of("priority")) if decision.by_itself else work.stamp
     _set_registers(work, job, stamp, priority=decision.priority)
+
+
+def edit_job(work: UnitOfWork, decision: jd.EditJob) -> None:
+    if work.level < level_for(decision.edit):
+        raise Conflict("The farm cannot store this yet.", remedy="Update all its machines.")
+    _set_registers(work, work.job(decision.job), work.stamp, **decision.edit.values)
+
+
+def level_for(edit: JobEdit) -> int:
+    return max([TYPED_FIELDS, *(JobRow.FIELDS[name].level for name in edit.values)])
 
 
 def set_job_tag(work: UnitOfWork, decision: jd.SetJobTag) -> None:

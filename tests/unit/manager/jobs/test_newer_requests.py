@@ -20,6 +20,7 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import Applied
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import RequestId, TagId, TaskKey
+from flamenco_p2p.farm.jobs import JobEdit
 from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.farm.statuses import JobStatus as J
@@ -103,7 +104,9 @@ def task_status(status: T) -> Request:
 
 
 def priority(number: int) -> Request:
-    return lambda part, job: part.job_control.set_priority(job, number, clock.fresh_request_id())
+    return lambda part, job: part.job_control.edit(
+        job, JobEdit(priority=number), clock.fresh_request_id()
+    )
 
 
 def job_tag(tag: TagId | None) -> Request:

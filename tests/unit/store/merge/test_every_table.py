@@ -11,7 +11,9 @@ from typing import get_args
 import pytest
 
 from flamenco_p2p.farm.decisions import AnyDecision
+from flamenco_p2p.farm.jobs import JobEdit
 from flamenco_p2p.store.farm_state import HANDLERS
+from flamenco_p2p.store.fields import Role
 from flamenco_p2p.store.payloads import clamp_timestamps, pack, unpack
 from flamenco_p2p.store.schema import TABLES
 from flamenco_p2p.store.tables import newest_level, open_tables, raise_level
@@ -70,3 +72,8 @@ def test_every_time_that_is_sent_can_be_limited(db: sqlite3.Connection, table: s
 
 def test_every_decision_has_a_handler() -> None:
     assert set(HANDLERS) == set(get_args(AnyDecision))
+
+
+def test_all_that_people_can_edit_is_a_register() -> None:
+    fields = TABLES["jobs"].FIELDS
+    assert {fields[name].role for name in JobEdit.__struct_fields__} == {Role.REGISTER}

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
 from flamenco_p2p.farm.errors import InternalError
@@ -29,6 +30,7 @@ from flamenco_p2p.farm.jobs import (
     ChosenBlender,
     ConditionsChange,
     JobDependency,
+    JobEdit,
     JobSpec,
 )
 from flamenco_p2p.farm.journal import Requester
@@ -168,6 +170,10 @@ EXAMPLES: list[d.AnyDecision] = [
     ),
     jd.UseSecondAttempt(job=JOB, task=12, worker=WORKER, attempt=ATTEMPT, started_ms=34, epoch=35,
         files=(), why="why", activity="activity", completion=COMPLETION),
+    jd.SetDesiredState(job=JOB, desired=DesiredState.PAUSED, activity="", cause=Cause.TEST_FRAMES),
+    d.SignOnWorker(worker=WORKER, name="name", address="", software="", task_types=(),
+        can_restart=False, is_temporary=True),
+    jd.EditJob(job=JOB, edit=JobEdit(priority=45)),
 ]  # fmt: skip
 TYPES = get_args(d.AnyDecision)
 FIRST = {example.__struct_config__.tag: example for example in reversed(EXAMPLES)}
@@ -214,6 +220,12 @@ def test_the_requester_is_written_with_a_decision() -> None:
     assert decode_batch(encode_batch(NODE, [requested])) == (NODE, [requested])
 
 
+def bounded_value(base: type, meta: msgspec.Meta) -> st.SearchStrategy[Any]:
+    if base is str:
+        return st.text(max_size=meta.max_length)
+    return st.floats(min_value=meta.ge) if base is float else st.integers(meta.ge, meta.le)
+
+
 def any_value(type_: Any) -> st.SearchStrategy[Any]:
     """Return hypothesis' strategy for a field, with numbers that fit into 64 bits."""
     if type_ is int:
@@ -221,7 +233,7 @@ def any_value(type_: Any) -> st.SearchStrategy[Any]:
     if type_ is float:
         return st.floats(allow_nan=False)  # it equals nothing, not even itself
     if get_origin(type_) is Annotated:
-        return st.floats(min_value=get_args(type_)[1].ge)
+        return bounded_value(*get_args(type_))
     if isinstance(type_, NewType):
         return any_value(type_.__supertype__)
     if isinstance(type_, type) and issubclass(type_, msgspec.Struct):
