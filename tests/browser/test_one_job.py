@@ -64,6 +64,22 @@ def test_overrides_are_typed_one_in_each_line(page: Page, jobs: JobUrls) -> None
     expect(field).to_have_value(lines)
 
 
+def test_a_note_is_edited_and_stays_text(page: Page, jobs: JobUrls) -> None:
+    page.goto(f"{jobs.whole}?tab=details")
+    form, text = page.locator("job-note"), "</textarea><b>Too dark</b> &amp;\nask Zoë"
+    field, save = form.get_by_label("Note"), form.get_by_role("button", name="Save")
+    field.fill(text)
+    save.click()
+    expect(save).to_have_count(0)
+    page.reload()
+    expect(field).to_have_value(text)
+    expect(form.locator("b")).to_have_count(0)
+    field.fill("")
+    save.click()
+    page.get_by_role("button", name="Undo").click()
+    expect(field).to_have_value(text)
+
+
 def test_suspicious_frames_can_be_selected_and_re_rendered(page: Page, jobs: JobUrls) -> None:
     page.goto(jobs.whole)
     expect(page.locator("suspicious-frames")).to_contain_text("2 frames look suspicious")

@@ -176,6 +176,7 @@ class Job(Struct, frozen=True, kw_only=True):
     ended_ms: int | None = None
     dismissed: bool = False
     cause: Cause = Cause.OTHER
+    note: str = ""
     conditions: Conditions = NO_CONDITIONS
 
     @property
@@ -199,6 +200,7 @@ class JobEdit(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
 
     # Each is a register of the same name in `store/schema`. That is all it takes to edit one.
     priority: Annotated[int, Meta(ge=0, le=100)] | UnsetType = UNSET
+    note: Annotated[str, Meta(max_length=1000)] | UnsetType = UNSET
 
     @property
     def values(self) -> dict[str, object]:

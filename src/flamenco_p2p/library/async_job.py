@@ -115,6 +115,11 @@ class JobFields:
         return self._record.priority
 
     @property
+    def note(self) -> str:
+        """What people have written about it; see `set_note`."""
+        return self._record.note
+
+    @property
     def done(self) -> int:
         """How many frames are done; tasks, if it renders none."""
         return self._record.summary.done
@@ -333,6 +338,11 @@ class AsyncJob(JobFields):
         """Set its priority, 0 to 100."""
         priority = require("priority", priority, int, "a number from 0 to 100")
         return await self._change(lambda farm: farm.set_job_priority(self.id, priority))
+
+    async def set_note(self, text: str) -> Self:
+        """Replace its note: plain text of up to 1,000 characters; "" removes it."""
+        text = require("text", text, str, "a text")
+        return await self._change(lambda farm: farm.edit_job(self.id, note=text))
 
     async def set_tag(self, tag: str | None) -> Self:
         """Give it only to machines with the tag of this name; None: to all."""

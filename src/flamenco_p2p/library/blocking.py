@@ -141,6 +141,7 @@ class Job(JobFields):
     requeue = _action(AsyncJob.requeue)
     render_frames = _action(AsyncJob.render_frames)
     set_priority = _action(AsyncJob.set_priority)
+    set_note = _action(AsyncJob.set_note)
     set_tag = _action(AsyncJob.set_tag)
     delete = _action(AsyncJob.delete)
     restore = _action(AsyncJob.restore)

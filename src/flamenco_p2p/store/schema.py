@@ -179,6 +179,7 @@ class Jobs(Table, table="jobs"):
     not_before_ms = f.register(INTEGER, level=9, column="not_before")
     max_machines = f.register(INTEGER, level=9)
     limits = f.register(f.WORDS, level=9)
+    note = f.register(TEXT, level=11)
 
     warnings: tuple[str, ...] = f.merged(f.json_text(tuple[str, ...], ()), greatest, level=8)
     complete = f.merged(FLAG, greatest)  # all its tasks are stored

@@ -282,6 +282,7 @@ class Job(Struct, frozen=True, kw_only=True, omit_defaults=True):
     submitter: str = ""
     owner: str = ""
     comment: str = ""
+    note: str = ""
 
 
 class JobsQueryResult(Struct, frozen=True, kw_only=True):
@@ -377,6 +378,7 @@ def render_job(job: farm_jobs.Job, summary: JobSummary) -> Job:
         submitter=spec.submitter,
         owner=spec.owner,
         comment=spec.comment,
+        note=job.note,
     )
 
 

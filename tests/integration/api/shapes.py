@@ -43,7 +43,7 @@ JOB: Shape = {
     "status": JOB_STATUSES, "activity": str, "steps_completed": int, "steps_total": int,
     "tally": TALLY, "summary": SUMMARY, "storage?": {"shaman_checkout_id": str},
     "worker_tag?": UUID, "delete_requested_at?": INSTANT, "blender?": BLENDER_NEED,
-    "submitter?": str, "owner?": str, "comment?": str, "ended?": INSTANT,
+    "submitter?": str, "owner?": str, "comment?": str, "note?": str, "ended?": INSTANT,
 }  # fmt: skip
 TASK_WORKER: Shape = {"id": str, "name": str, "address": str}
 TASK_SUMMARY: Shape = {

@@ -255,6 +255,7 @@ def submits(day: Witness, tag: str) -> str:
     day.ask("submitJobCheck", 204, job)
     submitted = str(day.ask("submitJob", 200, job)["id"])
     day.farm.jobs.append(submitted)
+    day.farm.ask("POST", f"/api/p2p/v1/jobs/{submitted}/edit", {"note": "Too dark"}).says(204)
     return submitted
 
 

@@ -34,7 +34,13 @@ from flamenco_p2p.farm.ids import (
     TagId,
     WorkerId,
 )
-from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, ConditionsChange, JobDependency
+from flamenco_p2p.farm.jobs import (
+    BlenderNeed,
+    ChosenBlender,
+    ConditionsChange,
+    JobDependency,
+    JobEdit,
+)
 from flamenco_p2p.farm.statuses import AttemptOutcome as How
 from flamenco_p2p.farm.statuses import DesiredState, WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule
@@ -52,7 +58,7 @@ SELDOM = (
     "lose", "reclaim", "clear block", "priority", "delete", "remove job", "remove worker",
     "forget", "identity", "job tag", "device need", "worker tags", "sleep", "tag",
     "remove tag", "settings", "bin", "overrides", "abandon job",
-    "choose blender", "dismiss failure", "conditions",
+    "choose blender", "dismiss failure", "conditions", "note",
 )  # fmt: skip
 
 WORDS = OFTEN * 3 + SOMETIMES * 2 + SELDOM
@@ -163,6 +169,10 @@ class RandomHistory:
     def _priority(self, a: int, b: int, c: int) -> Any:
         job = self._one_job(a)
         return job and jd.SetPriority(job=job, priority=b)
+
+    def _note(self, a: int, b: int, c: int) -> Any:
+        job = self._one_job(a)
+        return job and jd.EditJob(job=job, edit=JobEdit(note="x" * b))
 
     def _job_tag(self, a: int, b: int, c: int) -> Any:
         job = self._one_job(a)

@@ -11,7 +11,7 @@ from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import TEST_FRAMES_READY, TEST_REPEATED, Cause
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender
+from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, JobEdit
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.store.database import local_formats
 from flamenco_p2p.store.farm_state import FarmState
@@ -162,3 +162,12 @@ def test_a_row_that_the_lower_level_cannot_hold_raises_it(branches):
     lower.join(higher, higher.known)
     assert level_of(lower.reader) == 10
     assert replicated_rows(lower) == replicated_rows(higher)
+
+
+def test_a_note_needs_its_level_and_survives_a_merge_into_a_lower_one(branches):
+    job, lower, higher = branches
+    edit = jd.EditJob(job=job, edit=JobEdit(note="Too dark"))
+    higher.refusal_of(edit)
+    higher.decide(d.RaiseLevel(level=11))
+    higher.decide(edit)
+    assert lower.join(higher, higher.known).job_record(job).note == "Too dark"

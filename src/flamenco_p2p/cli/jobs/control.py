@@ -21,6 +21,7 @@ from flamenco_p2p.cli.jobs.conditions import waiting_note
 from flamenco_p2p.cli.options import complete_job, farm_options, job_argument, yes_option
 from flamenco_p2p.cli.output import (
     confirm,
+    escape_controls,
     exit_if_json,
     print_line,
     print_note,
@@ -209,6 +210,24 @@ def override(*, job: Job, assignments: tuple[str, ...], remove_all: bool) -> Non
         print_line(f"The rest of {label(job)} is rendered with {describe_overrides(overrides)}.")
     else:
         print_line(f"{label(job)} is rendered as its file says.")
+
+
+@click.command()
+@job_argument
+@click.argument("text", required=False)
+@farm_options
+def note(*, job: Job, text: str | None) -> None:
+    """Show JOB's note, or replace it with TEXT.
+
+    A note is plain text of up to 1,000 characters. An empty TEXT ("") removes it.
+    """
+    if text is None:
+        text = job.note
+    else:
+        call_farm(lambda farm: farm.edit_job(job.id, note=text))
+    exit_if_json({"note": text})
+    # Not `print_line`, which adapts the commands in a text to this machine.
+    click.echo(escape_controls(text or f"{label(job)} has no note."))
 
 
 @click.command()

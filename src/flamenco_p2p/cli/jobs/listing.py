@@ -164,6 +164,8 @@ def detail_lines(job: JobReport) -> Iterator[str]:
     yield from (f"Note: {remark}" for remark in job.remarks)
     if comment := job.comment:
         yield f"Comment: {comment}"
+    if job.note:
+        yield f"Job note: {job.note}"
 
 
 def doubtful_frame_lines(frames: Iterable[DoubtfulFrame]) -> Iterator[str]:

@@ -20,6 +20,7 @@ from flamenco_p2p.farm.events import (
     TrustedNetworkAdded,
 )
 from flamenco_p2p.farm.ids import FarmId, NodeId, TagId, TaskKey
+from flamenco_p2p.farm.jobs import JobEdit
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule, Tag
 from flamenco_p2p.store.payloads import pack, unpack
@@ -376,3 +377,17 @@ def test_repeating_the_present_state_or_merging_nothing_changes_nothing(farm: Fa
     farm.decide(d.CheckConsistency(index=1, hash=b"hash"))
     farm.decide(d.MergeRows(payload=pack([])))
     assert farm.dump(without=("meta",)) == before
+
+
+@pytest.mark.parametrize("last", ["later", ""])
+def test_the_later_note_is_kept_beside_other_edits(
+    farm: FarmOnPaper, split: Split, last: str
+) -> None:
+    job = farm.job()
+    anna, bert = split()
+    anna.decide(jd.EditJob(job=job, edit=JobEdit(note="sooner", priority=7)))
+    bert.advance_clock_to(anna)
+    bert.decide(jd.EditJob(job=job, edit=JobEdit(note=last)))
+    for one, other in ((anna, bert), (bert, anna)):
+        merged = one.join(other, other.known).job_record(job)
+        assert (merged.note, merged.priority) == (last, 7)

@@ -2,7 +2,8 @@
 /** The details of a job: submission, settings, metadata; priority and tag can be changed. */
 
 import { Draft, saveBar, saveOnSubmit } from '../../lib/browser/drafts.js';
-import { cachedGet } from '../../lib/farm/api.js';
+import { runAction } from '../../lib/farm/actions.js';
+import { cachedGet, request } from '../../lib/farm/api.js';
 import { costText, hasPowerSettings } from '../../lib/machines/machine-history.js';
 import { html, keyed, nothing, repeat } from '../../vendor/lit-html.js';
 import { allowCpu, setOverrides, setPriority } from '../../lib/jobs/jobs.js';
@@ -26,6 +27,7 @@ export function jobDetails(job) {
       ${row('Submitted', formatDateTime(Date.parse(job.created)))}
       ${row('Submitted by', job.submitter || '–')}
       ${job.comment ? row('Comment', job.comment) : ''}
+      ${row('Note', keyed(job.id, html`<job-note .job=${job}></job-note>`))}
       ${row('Job type', titleCase(job.type))}
       ${job.blender ? row('Blender', blenderText(job.blender)) : ''}
       ${job.device?.gpu ? row('Device', html`${deviceText(job.device)}${job.device.cpu_allowed ? '' : html` <button
@@ -79,6 +81,27 @@ class JobPriority extends JobForm {
   }
 }
 customElements.define('job-priority', JobPriority);
+
+class JobNote extends JobForm {
+  #draft = new Draft(this, async () => {
+    const set = (/** @type {string} */ note) => request('POST', `/api/p2p/v1/jobs/${this.job?.id}/edit`, { note });
+    const before = this.#saved;
+    return (await runAction([this.#draft.get('note', before)], set, () => 'The note is saved.', () => set(before))).length > 0;
+  });
+
+  get #saved() {
+    return /** @type {{note?: string} | undefined} */ (this.job)?.note ?? '';
+  }
+
+  draw() {
+    const text = this.#draft.get('note', this.#saved);
+    return html`<form @submit=${saveOnSubmit(this.#draft)}>
+      <textarea aria-label="Note" cols="30" rows=${Math.min(8, 1 + text.split('\n').length)} placeholder="Up to 1,000 characters"
+        .value=${text} @input=${(/** @type {any} */ event) => this.#draft.set('note', event.target.value, this.#saved)}></textarea>
+      ${this.#draft.isEmpty ? '' : saveBar(this.#draft)}</form>`;
+  }
+}
+customElements.define('job-note', JobNote);
 
 /** Adds frames to a job, or re-renders some. */
 class MoreFrames extends JobForm {
