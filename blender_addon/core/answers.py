@@ -6,7 +6,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-ENDED = frozenset({"completed", "failed", "canceled"})
+from flamenco_p2p.submit.following import FINAL_STATUSES, job_title
+
 TEST_TASK_PREFIX = "test-"  # tasks with such names render test frames
 PAUSE_TASK_TYPE = "pause"  # the task that waits for approval
 NO_CONNECTION = "no connection"  # the state of unfinished jobs while no node answers
@@ -119,8 +120,7 @@ class Job:
 
     @property
     def title(self) -> str:
-        """The name with the version: "shot010 v2"."""
-        return f"{self.name} v{self.version}" if self.version else self.name
+        return job_title(self.name, self.version)
 
     @property
     def awaits_approval(self) -> bool:
@@ -133,7 +133,7 @@ class Job:
 
     @property
     def has_ended(self) -> bool:
-        return self.status in ENDED
+        return self.status in FINAL_STATUSES
 
 
 @dataclass(frozen=True)

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
-from typing import Generic, TypeVar
+from collections.abc import Callable, Coroutine
+from typing import Any, Generic, TypeVar, cast
 
 from .errors import FarmError, Stopped, unexpected
 
@@ -31,6 +31,15 @@ def start_thread(work: Callable[[], None], name: str) -> None:
 
     # A daemon, so that Blender can quit while a request is waiting.
     threading.Thread(target=run, name=f"flamenco-p2p {name}", daemon=True).start()
+
+
+def run_blocking(steps: Coroutine[Any, Any, Result]) -> Result:
+    """Run steps that are shared with the program. All they await here blocks, and never yields."""
+    try:
+        steps.send(None)
+    except StopIteration as end:
+        return cast("Result", end.value)
+    raise RuntimeError("the add-on has no event loop")
 
 
 class ProgressReporter(Generic[Progress]):

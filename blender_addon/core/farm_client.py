@@ -12,13 +12,14 @@ import os
 import shutil
 import socket
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
 from urllib.parse import quote, urlencode, urlsplit
 
 from . import answers
+from .background import ProgressReporter
 from .errors import NodeUnreachable, RequestRefused
 from .find_node import Node, own_node
 
@@ -35,8 +36,9 @@ class FarmClient:
     node: Node
     software: str = "flamenco-p2p add-on"
 
-    def rediscover(self) -> None:
-        """Look up this machine's node again: it may have another port after a restart."""
+    async def pause(self, reporter: ProgressReporter[Any], seconds: float) -> None:
+        """Block between two tries. This machine's node may have another port after a restart."""
+        reporter.sleep(seconds)
         if self.node.is_here:
             self.node = own_node() or self.node
 
@@ -170,28 +172,23 @@ class FarmClient:
 
         If there are none of these, or with `replace`, the next job replaces what exists.
         """
-        try:  # without a time limit, as files may have to be read
+        with _unless_unknown():  # without a time limit, as files may have to be read
             found = self._json("POST", f"{_P2P}/existing-output", wanted, timeout_s=None)
-        except RequestRefused as refusal:
-            if refusal.status != 404:
-                raise
-            return [], []  # an older node, which delivers new frames beside the old ones
-        return list(found["existing"]), list(found["others"])
+            return list(found["existing"]), list(found["others"])
+        return [], []  # an older node, which delivers new frames beside the old ones
 
     def begin_submission(self, body: Mapping[str, Any], key: str) -> answers.Submission:
         """Start a submission with this machine's node. `key`: as for `submit`."""
-        headers = {"Idempotency-Key": key}
-        return answers.read_submission(
-            self._json("POST", f"{_P2P}/submissions", body, headers=headers)
-        )
-
-    def submission(self, id_: str, wait_s: int) -> answers.Submission:
-        """Return a submission's progress when it changes, or after `wait_s`."""
-        headers = {"Prefer": f"wait={wait_s}"}
-        raw = self._json(
-            "GET", f"{_P2P}/submissions/{id_}", headers=headers, timeout_s=wait_s + TIMEOUT_S
-        )
+        raw = self._json("POST", f"{_P2P}/submissions", body, headers={"Idempotency-Key": key})
         return answers.read_submission(raw)
+
+    def submission(self, id_: str, wait_s: int) -> answers.Submission | None:
+        """Return the progress when it changes, or after `wait_s`; None after a node's restart."""
+        path, headers = f"{_P2P}/submissions/{id_}", {"Prefer": f"wait={wait_s}"}
+        with _unless_unknown():
+            raw = self._json("GET", path, headers=headers, timeout_s=wait_s + TIMEOUT_S)
+            return answers.read_submission(raw)
+        return None
 
     def abort_submission(self, id_: str) -> None:
         self._json("DELETE", f"{_P2P}/submissions/{id_}")
@@ -286,6 +283,15 @@ class FarmClient:
             raise ValueError("the address has no machine name")
         kind = http.client.HTTPSConnection if url.scheme == "https" else http.client.HTTPConnection
         return kind(url.hostname, url.port, timeout=timeout_s)
+
+
+@contextmanager
+def _unless_unknown() -> Iterator[None]:
+    try:
+        yield
+    except RequestRefused as refusal:
+        if refusal.status != 404:
+            raise
 
 
 def _error_message(status: int, answer: bytes) -> str:

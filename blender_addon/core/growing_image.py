@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from functools import partial
+from itertools import repeat
 from pathlib import Path, PurePosixPath
 from typing import Any
 
+from flamenco_p2p.submit.following import Retry
+
 from .answers import Job
-from .background import ProgressReporter
+from .background import ProgressReporter, run_blocking
 from .errors import NodeUnreachable, RequestRefused
 from .farm_client import FarmClient
 from .formatting import counted, time_left_text
@@ -48,32 +52,36 @@ def follow_image(
 
     Raises `FarmError`. While the node is away or the farm elects a manager, this waits.
     """
-    growth, machines = Growth(), 0
-    while True:
-        try:
-            machines = machines or sum(one.is_ready for one in client.workers("", 0, {}))
-            job = client.job(job_id)
-            why = "" if job.at_work or job.has_ended else client.why(job_id)
-            growth = replace(
-                growth, text=growth_text(job, machines, why), share=job.done / max(1, job.total)
-            )
-            reporter.report(growth)
-            growth = _with_new_files(client, job_id, folder, growth, reporter)
-            if job.has_ended:
-                return job
-        except NodeUnreachable as error:
-            client.rediscover()
-            reporter.report(replace(growth, text=error.problem))
-        except RequestRefused as error:
-            if error.status < 500:
-                raise
-            reporter.report(replace(growth, text=error.problem))
+    machines = 0
+
+    async def poll() -> Job:
+        nonlocal machines
+        machines = machines or sum(one.is_ready for one in client.workers("", 0, {}))
+        job = client.job(job_id)
+        why = "" if job.at_work or job.has_ended else client.why(job_id)
+        text, share = growth_text(job, machines, why), job.done / max(1, job.total)
+        reporter.report(replace(reporter.progress, text=text, share=share))
+        _fetch_ranges(client, job_id, folder, reporter)
+        return job
+
+    def show(error: Exception) -> None:
+        reporter.report(replace(reporter.progress, text=str(error)))
+
+    retry = Retry(_is_temporary, lambda: repeat(POLL_S), partial(client.pause, reporter), show)
+    while not (job := run_blocking(retry(poll))).has_ended:
         reporter.sleep(POLL_S)
+    return job
 
 
-def _with_new_files(
-    client: FarmClient, job: str, folder: Path, growth: Growth, reporter: ProgressReporter[Growth]
-) -> Growth:
+def _is_temporary(error: Exception) -> bool:
+    is_server_error = isinstance(error, RequestRefused) and error.status >= 500
+    return is_server_error or isinstance(error, NodeUnreachable)
+
+
+def _fetch_ranges(
+    client: FarmClient, job: str, folder: Path, reporter: ProgressReporter[Growth]
+) -> None:
+    growth = reporter.progress
     for output in sorted(client.outputs(job, ranges=True), key=lambda one: one["at"]):
         path = PurePosixPath(output["path"])
         if path.parent.parent.name != RANGES_FOLDER or not path.parent.name.isalnum():
@@ -89,4 +97,3 @@ def _with_new_files(
             continue
         growth = replace(growth, files=(*growth.files, target))
         reporter.report(growth)
-    return growth

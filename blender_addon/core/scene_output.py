@@ -19,7 +19,6 @@ from urllib.parse import urlencode
 PROBE = 1_234_567  # a frame whose number is recognised in a path
 VIDEO_FRAMES = " (farm frames)"  # ends the name of the folder for the frames of a video
 NODE_FOLDERS = "node_folders"  # job types with this setting tell machines where nodes save
-_LAST_HASHES = re.compile(r"#+(?=[^#/]*$)")
 _CHANGING = re.compile(r"\{(camera_name|resolution_[xy]|fps)\b")  # variables of templates
 _SAVING = re.compile(r"""filepath|base_path|\.directory|abspath|["']//""")
 _EXTENSIONS = {
@@ -75,7 +74,8 @@ class SceneOutput:
     @property
     def settings(self) -> dict[str, Any]:
         """The settings that make a job save its files there; its type may lack some of them."""
-        video = [*self.file_names(())] if self.video else []
+        videos = (self.files or [(0, self.video)]) if self.video else ()
+        video = dict.fromkeys(self.name_of(path) for _, path in videos)
         files = () if self.video else self.files
         rules = {"root": self.folder, "project": self.project, "template": self.template}
         rules = {key: one[:2] + one[2:].replace(os.sep, "/") for key, one in rules.items() if one}
@@ -86,25 +86,14 @@ class SceneOutput:
             "video_folder": os.path.dirname(self.video),
             NODE_FOLDERS: urlencode(self.node_folders),
             "other_files": "\n".join((*video, *self.passes)),
-            "frame_files": "\n".join(f"{at} {_below(path, self.folder)}" for at, path in files),
+            "frame_files": "\n".join(f"{at} {self.name_of(path)}" for at, path in files),
             "output_rules": urlencode(rules) if self.project else "",
             "no_extension": self.no_extension,
         }
 
-    def file_names(self, frames: Iterable[int]) -> dict[str, int]:
-        """Return the frame of each file below `folder`; of a video, the first one."""
-        files = [(at, _below(one, self.folder)) for at, one in self.files or [(0, self.shown_path)]]
-        if self.video:
-            return dict.fromkeys((name for _, name in files), min(frames, default=0))
-        names: dict[str, int] = {}
-        for frame in frames:
-            first = max((at for at, _ in files if at <= frame), default=0)
-            names |= {_numbered(name, frame): frame for at, name in files if at == first}
-        return names
-
-    def pass_names(self, frames: Iterable[int]) -> list[str]:
-        """Return the files of File Output nodes below `folder`."""
-        return [_numbered(pattern, frame) for frame in frames for pattern in self.passes]
+    def name_of(self, path: str) -> str:
+        """Return a path relative to `folder`, with slashes."""
+        return _below(path, self.folder)
 
 
 def output_of(bpy: Any, scene: Any, *, with_nodes: bool) -> SceneOutput:
@@ -285,7 +274,3 @@ def _node_output(bpy: Any, node: Any) -> NodeOutput:
 
 def _below(path: str, folder: str) -> str:
     return os.path.relpath(path, folder).replace(os.sep, "/")
-
-
-def _numbered(pattern: str, frame: int) -> str:
-    return _LAST_HASHES.sub(lambda found: f"{frame:0{len(found[0])}d}", pattern)

@@ -10,19 +10,21 @@ import os
 import platform
 import socket
 import uuid
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime, time, timedelta
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from flamenco_p2p.files.output_mark import has_output_mark
+from flamenco_p2p.rules.frames.output_files import OutputFiles, output_files, without_existing
+from flamenco_p2p.submit.following import RETRY_S, Retry, follow_submission
 from flamenco_p2p.submit.new_job import NewJob
 
 from . import answers
-from .background import ProgressReporter
+from .background import ProgressReporter, run_blocking
 from .errors import FarmError, NodeUnreachable, RequestRefused, Stopped
 from .farm_client import FarmClient
 from .formatting import counted, join_names
@@ -31,10 +33,7 @@ from .remote_node import packed_job
 from .scene_output import SceneOutput
 
 POLL_S = 1  # a click on Cancel takes effect within this time
-PAUSE_S = 0.5
 RETRY_FOR_S = 20.0
-FRAMES, OVERWRITE, SKIPPED = "frames", "overwrite", "skipped_frames"
-T = TypeVar("T")
 Reporter = ProgressReporter[answers.Submission]
 
 
@@ -85,10 +84,12 @@ def submit_scene(client: FarmClient, request: JobRequest, reporter: Reporter) ->
     Requests are repeated with the same key, so that there is only one job.
     """
     submit = _submit_here if client.node.is_here else _submit_elsewhere
-    return submit(client, request, str(uuid.uuid4()), reporter)
+    return run_blocking(submit(client, request, str(uuid.uuid4()), reporter))
 
 
-def _submit_here(client: FarmClient, request: JobRequest, key: str, reporter: Reporter) -> str:
+async def _submit_here(
+    client: FarmClient, request: JobRequest, key: str, reporter: Reporter
+) -> str:
     body = {
         "blendfile": request.blendfile,
         "job": request.body(submitter()),
@@ -97,49 +98,43 @@ def _submit_here(client: FarmClient, request: JobRequest, key: str, reporter: Re
         "whole_folders": list(request.whole_folders),
         "blender_path": request.blender,
     }
-    submission = answers.Submission()
+
+    async def begin() -> answers.Submission:
+        return client.begin_submission(body, key)
+
+    async def progress(id_: str) -> answers.Submission | None:
+        return client.submission(id_, POLL_S)
+
     try:
-        while True:
-            submission = _retry(partial(_poll, client, submission.id, body, key), client, reporter)
-            if submission.state == "done":
-                return submission.job_id
-            if submission.state in ("failed", "aborted"):
-                raise _failure(submission)
-            reporter.report(submission)
+        final = await follow_submission(begin, progress, reporter.report, _retry(client, reporter))
     except NodeUnreachable as error:
         raise FarmError(
             "The node on this machine has stopped.",
             "Start it and submit again. Files that it has read are not read again.",
         ) from error
     except Stopped:
-        if submission.id:
-            _revoke(client, submission.id)
+        if reporter.progress.id:
+            _revoke(client, reporter.progress.id)
         raise
-
-
-def _poll(client: FarmClient, id_: str, body: Mapping[str, Any], key: str) -> answers.Submission:
-    """Return a submission's progress. Begin it if it has no id yet, or the node has restarted."""
-    try:
-        if id_:
-            return client.submission(id_, POLL_S)
-    except RequestRefused as refusal:
-        if refusal.status != 404:
-            raise
-    return client.begin_submission(body, key)
+    if final.state != "done":
+        raise _failure(final)
+    return final.job_id
 
 
 def _revoke(client: FarmClient, id_: str) -> None:
     """Abort a submission, and delete its job if that was created meanwhile."""
     try:
         client.abort_submission(id_)
-    except RequestRefused as refusal:
-        if refusal.status != 404 and (job := client.submission(id_, 0).job_id):
-            client.delete_job(job)
+    except RequestRefused:
+        if (submission := client.submission(id_, 0)) and submission.job_id:
+            client.delete_job(submission.job_id)
     except NodeUnreachable:
         return
 
 
-def _submit_elsewhere(client: FarmClient, request: JobRequest, key: str, reporter: Reporter) -> str:
+async def _submit_elsewhere(
+    client: FarmClient, request: JobRequest, key: str, reporter: Reporter
+) -> str:
     """Submit without a node on this machine; the scene is uploaded if it is in no shared folder."""
     folders = client.shared_folders(platform.system().lower())
     is_shared = any(_is_below(request.blendfile, folder) for folder in folders)
@@ -147,31 +142,28 @@ def _submit_elsewhere(client: FarmClient, request: JobRequest, key: str, reporte
     if not is_shared:
         job = packed_job(client, job, request.blender, reporter)
     reporter.check_stopped()
-    try:
-        job_id = _retry(lambda: client.submit(job, key).id, client, reporter)
+
+    async def send() -> str:
+        job_id = client.submit(job, key).id
         if not is_shared:
-            _retry(lambda: client.confirm_upload(job_id), client, reporter)
+            client.confirm_upload(job_id)
+        return job_id
+
+    try:
+        return await _retry(client, reporter)(send)
     except FarmError as error:
         if _is_temporary(error):
             raise NodeUnreachable("The farm does not answer.", "Try again in a moment.") from error
         raise
-    return job_id
 
 
-def _retry(send: Callable[[], T], client: FarmClient, reporter: Reporter) -> T:
-    """Repeat a request while the node restarts or the farm elects a manager."""
-    for _ in range(int(RETRY_FOR_S / PAUSE_S)):
-        try:
-            return send()
-        except FarmError as error:
-            if not _is_temporary(error):
-                raise
-        reporter.sleep(PAUSE_S)
-        client.rediscover()
-    return send()
+def _retry(client: FarmClient, reporter: Reporter) -> Retry:
+    """Repeat requests while the node restarts or the farm elects a manager."""
+    pauses_s = [RETRY_S] * int(RETRY_FOR_S / RETRY_S)
+    return Retry(_is_temporary, lambda: pauses_s, partial(client.pause, reporter))
 
 
-def _is_temporary(error: FarmError) -> bool:
+def _is_temporary(error: Exception) -> bool:
     if isinstance(error, RequestRefused):
         return error.status in (502, 503, 504)
     return isinstance(error, NodeUnreachable)
@@ -200,32 +192,37 @@ def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
     output = request.output
     if output is None:
         return request
-    frames = set(frames_of(str(request.settings.get(FRAMES, ""))))
-    files = output.file_names(sorted(frames))
+    files = files_of(output, request.settings)
+    paths = {output.name_of(path): path for path in files.results}
     look = partial(
         client.existing_output if client.node.is_here else _look_here,
         blendfile=request.blendfile,
         folder=output.folder,
         passes=[],
-        overwrites=bool(request.settings.get(OVERWRITE)),
+        overwrites=bool(request.settings.get("overwrite")),
     )
     if not output.overwrite:
-        skipped = {files[name] for name in look(names=[*files], replace=False)[0]}
-        frames, files = frames - skipped, {}
-        if not frames:
+        existing = [paths[name] for name in look(names=[*paths], replace=False)[0]]
+        settings = without_existing(request.settings, files, existing, frames_text)
+        if not settings["frames"]:
             if placeholders := placeholders_text(request):
                 raise FarmError("No frame is left to render.", placeholders)
             raise FarmError(
                 "All frames are there already.", "Enable Overwrite to render them again."
             )
-        if skipped:
-            changed = {FRAMES: frames_text(frames)}
-            changed |= {SKIPPED: frames_text(skipped)} if SKIPPED in request.settings else {}
-            request = replace(request, settings={**request.settings, **changed})
-    _, others = look(names=[*files], replace=request.replace, passes=output.pass_names(frames))
+        request = replace(request, settings=settings) if existing else request
+        files, paths = files_of(output, settings), {}
+    passes = [*map(output.name_of, files.passes)]
+    _, others = look(names=[*paths], replace=request.replace, passes=passes)
     if others and not request.replace:
-        raise FramesExist(others, output, files)
+        raise FramesExist(others, output, paths)
     return request
+
+
+def files_of(output: SceneOutput, settings: Mapping[str, Any]) -> OutputFiles:
+    """Only the frames come from `settings`: a job type may lack the others."""
+    frames = frames_of(str(settings.get("frames", "")))
+    return output_files(output.settings | {"image_file_extension": output.extension}, frames)
 
 
 def placeholders_text(request: JobRequest) -> str:
@@ -233,9 +230,9 @@ def placeholders_text(request: JobRequest) -> str:
     output, empty = request.output, []
     if output is None or output.overwrite:
         return ""
-    for name in output.file_names(frames_of(str(request.settings.get(FRAMES, "")))):
+    for path in map(Path, files_of(output, request.settings).frames):
         with suppress(OSError):  # it is missing, and is rendered
-            if not (path := Path(output.folder, name)).stat().st_size:
+            if not path.stat().st_size:
                 empty.append(f"“{path.name}”")
     verb, them = ("are", "them") if empty[1:] else ("is", "it")
     why = f"{join_names(empty)} {verb} empty, but skipped, as Overwrite is off."

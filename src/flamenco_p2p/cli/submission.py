@@ -376,6 +376,7 @@ class _StatusLine:
         if self._live is not None:
             self._live.stop()
         self._live = self._printed_s = None
+        self._pause_s = _FIRST_PAUSE_S
 
 
 def _progress_line(submission: Submission) -> str:

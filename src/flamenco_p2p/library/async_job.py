@@ -24,12 +24,13 @@ from flamenco_p2p.farm.errors import Conflict, FarmError, Refused, Unknown
 from flamenco_p2p.library.arguments import AnyPath, path_text, require, seconds
 from flamenco_p2p.library.job_builder import output_folder
 from flamenco_p2p.library.lookup import find_tag_id
-from flamenco_p2p.library.members import FINAL_STATUSES, Members, follow_job
+from flamenco_p2p.library.members import Members, follow_job
 from flamenco_p2p.library.results import fetch_job, job_files, read_log, wait_for_results
 from flamenco_p2p.library.script_submission import Frames, frames_text
 from flamenco_p2p.library.target import local_node_token
 from flamenco_p2p.rules.files.transfer_mode import local_path
 from flamenco_p2p.rules.queue.waiting import follows_failure
+from flamenco_p2p.submit.following import FINAL_STATUSES
 from flamenco_p2p.wire.files.transferred_files import JobFiles
 from flamenco_p2p.wire.job_reports import WaitingReason
 from flamenco_p2p.wire.jobs import Job

@@ -15,6 +15,7 @@ from flamenco_p2p.farm.errors import Refused, WrongNode
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.library.target import NodeNotResponding, NodeNotRunning, TargetNode
 from flamenco_p2p.rules.queue.waiting import parse_start_time
+from flamenco_p2p.submit.following import job_title
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.older_nodes import if_new
@@ -130,9 +131,7 @@ class TypedConditions:
 
 
 def title(named: _Named) -> str:
-    """Return a name, and the version if it is one of several jobs: "shot010 v2"."""
-    version = isinstance(named, Job) and named.summary.version
-    return f"{named.name} v{version}" if version else named.name
+    return job_title(named.name, named.summary.version) if isinstance(named, Job) else named.name
 
 
 def match_one(text: str, noun: str, candidates: Sequence[N]) -> N:

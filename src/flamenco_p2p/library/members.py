@@ -6,6 +6,7 @@ import asyncio
 import math
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import aclosing, asynccontextmanager, suppress
+from functools import partial
 from typing import Any, Final, NamedTuple, TypeVar
 
 from flamenco_p2p import clock, routes
@@ -16,11 +17,11 @@ from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable,
 from flamenco_p2p.features.lock.records import link_in
 from flamenco_p2p.library.lookup import connected_node
 from flamenco_p2p.library.target import Connectable, NodeNotResponding, NodeNotRunning, TargetNode
+from flamenco_p2p.submit.following import RETRY_S, Retry
 from flamenco_p2p.wire.events import EventJobUpdate
 
 _LIST_AGE_S: Final = 10.0
 _PROBE_LIMIT_S: Final = 5.0
-_RETRY_S: Final = 0.5
 _POLL_INTERVAL_S: Final = 2.0
 _TICK_S: Final = 0.25
 _MIN_PAUSE_S: Final = 0.1
@@ -28,7 +29,6 @@ _MIN_PAUSE_S: Final = 0.1
 T = TypeVar("T")
 
 NO_NODE_NOTICE: Final = "No connection; waiting for the farm to come back. The job will continue."
-FINAL_STATUSES: Final = frozenset({"completed", "failed", "canceled", "deleted"})
 
 _MAX_POLLING_SHARE: Final = 0.05  # of the time, so that large answers are requested less often
 _MAX_PAUSE_S: Final = 10.0  # a request also takes long if its node or this process was frozen
@@ -120,22 +120,22 @@ class Members:
         self, step: Callable[[], Awaitable[T]], *, patience_s: float | None = None
     ) -> T:
         """Repeat a step while it fails for want of a node or a manager. Raises `FarmError`."""
-        until_s: float | None = None
-        while True:
-            try:
-                return await step()
-            except FarmError as error:
-                now_s = clock.steady_s()
-                until_s = until_s or now_s + (patience_s or self._patience_s)
-                if not _is_temporary(error) or self._listed_s == -math.inf or now_s >= until_s:
-                    raise
-            await asyncio.sleep(_RETRY_S)
+        pauses = partial(pauses_for, patience_s or self._patience_s)
+        return await Retry(self._is_temporary, pauses, asyncio.sleep)(step)
+
+    def _is_temporary(self, error: Exception) -> bool:
+        if self._listed_s == -math.inf:  # no node has ever answered
+            return False
+        if isinstance(error, FarmSaid):
+            return error.answered in (TemporarilyUnavailable.status, WrongNode.status)
+        return isinstance(error, TemporarilyUnavailable | NodeNotRunning | NodeNotResponding)
 
 
-def _is_temporary(error: FarmError) -> bool:
-    if isinstance(error, FarmSaid):
-        return error.answered in (TemporarilyUnavailable.status, WrongNode.status)
-    return isinstance(error, TemporarilyUnavailable | NodeNotRunning | NodeNotResponding)
+def pauses_for(seconds: float) -> Iterator[float]:
+    """Yield pauses between tries for this long, counted from the first failure."""
+    until_s = clock.steady_s() + seconds
+    while clock.steady_s() < until_s:
+        yield RETRY_S
 
 
 def polling_pause_s(usual_s: float, took_s: float) -> float:
@@ -160,7 +160,7 @@ async def all_events(target: Connectable, topics: Sequence[str]) -> AsyncGenerat
             ):
                 async for event in events:
                     yield Event(*event)
-        await asyncio.sleep(_RETRY_S)
+        await asyncio.sleep(RETRY_S)
 
 
 async def follow_job(

@@ -11,10 +11,11 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, closing, suppress
+from functools import partial
 from typing import Final
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
+from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
 from flamenco_p2p.data_folder import cache_folder
@@ -23,6 +24,7 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.files.output_folder import existing_output
 from flamenco_p2p.library.lookup import connected_node
+from flamenco_p2p.library.members import pauses_for
 from flamenco_p2p.library.results import download_history
 from flamenco_p2p.library.target import TargetNode, local_node_token
 from flamenco_p2p.rules.files.file_names import InvalidPath
@@ -30,6 +32,7 @@ from flamenco_p2p.rules.files.transfer_mode import choose_transfer_mode
 from flamenco_p2p.store.local import DigestCache
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.file_upload import AT_ONCE
+from flamenco_p2p.submit.following import Retry, follow_submission
 from flamenco_p2p.submit.preflight import preflight
 from flamenco_p2p.submit.submission_run import SubmissionRun
 from flamenco_p2p.submit.upload_targets import RemoteUploadTarget
@@ -40,7 +43,6 @@ from flamenco_p2p.wire.submissions import Preflight, PreflightWanted, Submission
 OnProgress = Callable[[Submission], None]
 
 _LONG_POLL_S: Final = 10
-_RETRY_S: Final = 0.5
 _RESTART_TIMEOUT_S: Final = 60.0
 
 
@@ -74,7 +76,7 @@ async def find_existing_output(target: TargetNode, wanted: ExistingOutputWanted)
 async def submit_scene(
     target: TargetNode, request: SubmissionWanted, show: OnProgress, key: str = ""
 ) -> Submission:
-    """Submit a .blend with its files; return its final state. A cancellation leaves no job.
+    """Submit a .blend with its files; return its final state. A cancellation aborts it.
 
     Submissions with the same `key`, a UUID, create one job.
     """
@@ -87,28 +89,20 @@ async def submit_scene(
 async def _submit_through_node(
     target: TargetNode, request: SubmissionWanted, key: str, show: OnProgress
 ) -> Submission:
-    """Begin the submission, and follow it to its end; repeat it after a restart of the node."""
-    submission: Submission | None = None
-    answered_s = clock.steady_s()
+    async def begin() -> Submission:
+        async with _connect(target) as (farm, token):
+            return await farm.begin_submission(token, request, key)
+
+    async def progress(id_: str) -> Submission | None:
+        with suppress_status(404):
+            async with _connect(target) as (farm, token):
+                return await farm.submission(token, id_, _LONG_POLL_S)
+        return None
+
+    pauses = partial(pauses_for, _RESTART_TIMEOUT_S)
+    retry = Retry(lambda error: isinstance(error, FarmUnreachable), pauses, asyncio.sleep)
     try:
-        while True:
-            try:
-                async with _connect(target) as (farm, token):
-                    if submission is None:
-                        submission = await farm.begin_submission(token, request, key)
-                    while submission.state not in ("done", "failed", "aborted"):
-                        show(submission)
-                        submission = await farm.submission(token, key, _LONG_POLL_S)
-                        answered_s = clock.steady_s()
-                    return submission
-            except FarmSaid as error:
-                if error.answered != 404:
-                    raise
-                submission = None  # the node was restarted: submit again
-            except FarmUnreachable:
-                if clock.steady_s() - answered_s > _RESTART_TIMEOUT_S:
-                    raise
-                await asyncio.sleep(_RETRY_S)
+        return await follow_submission(begin, progress, show, retry)
     except asyncio.CancelledError:
         with suppress(FarmError):
             async with _connect(target) as (farm, token):

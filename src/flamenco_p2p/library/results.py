@@ -31,9 +31,10 @@ from flamenco_p2p.files.output_folder import (
     flush_folders,
     folder_of_frames,
 )
-from flamenco_p2p.library.members import FINAL_STATUSES, NO_NODE_NOTICE
+from flamenco_p2p.library.members import NO_NODE_NOTICE
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.store.local import OutputFolders
+from flamenco_p2p.submit.following import FINAL_STATUSES
 from flamenco_p2p.system.disk import delete_file, lock, unlock
 from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire.files.transferred_files import (

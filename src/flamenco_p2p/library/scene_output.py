@@ -24,10 +24,10 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library.node_submission import find_existing_output
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.rules.files.transfer_mode import output_folder
-from flamenco_p2p.rules.frames.blender_arguments import backup_path, frame_path
+from flamenco_p2p.rules.frames.blender_arguments import backup_path
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
+from flamenco_p2p.rules.frames.output_files import output_files, without_existing
 from flamenco_p2p.submit.profile_files import brings_addons
-from flamenco_p2p.submit.scene_output import frame_files
 from flamenco_p2p.system.disk import replace
 from flamenco_p2p.wire.files.transferred_files import ExistingOutputWanted
 from flamenco_p2p.wire.submissions import SubmissionWanted
@@ -36,18 +36,17 @@ from flamenco_p2p.wire.submissions import SubmissionWanted
 def skip_existing(settings: dict[str, Any]) -> str:
     """Remove the frames that exist from a job's settings; return a note on them, or "". Blocks.
 
-    For Blender, one view of a frame is enough. Raises `Refused` if no frame is left.
+    Raises `Refused` if no frame is left.
     """
-    existing = {frame: path for frame, path in frame_files(settings) if path.exists()}
-    if not (missing := {*parse_frames(settings["frames"])}.difference(existing)):
+    files = output_files(settings, parse_frames(settings["frames"]))
+    existing = [path for path in files.frames if Path(path).exists()]
+    settings |= without_existing(settings, files, existing, format_frames)
+    if not settings["frames"]:
         raise Refused(
             "All of these frames are there already, and the scene does not overwrite them.",
             remedy="Choose others with --frames, or turn on “Overwrite” in Blender.",
         )
-    settings["frames"] = format_frames(missing)
-    if "skipped_frames" in settings:
-        settings["skipped_frames"] = format_frames(existing)
-    return skipped_text(existing) if existing else ""
+    return skipped_text({files.frames[path]: Path(path) for path in existing}) if existing else ""
 
 
 def skipped_text(existing: Mapping[int, Path]) -> str:
@@ -63,18 +62,10 @@ class OldFiles:
 
     def __init__(self, wanted: SubmissionWanted, settings: Mapping[str, Any]) -> None:
         self._wanted, self._settings = wanted, settings
-        names = str(settings.get("other_files", "")).splitlines()
-        paths = [Path(settings["render_output_root"], name) for name in names]
-        videos = [path for path in paths if "#" not in path.name]
-        self._passes = {
-            Path(frame_path(str(pattern), frame))
-            for pattern in paths
-            if "#" in pattern.name
-            for frame in parse_frames(settings["frames"])
-        }
-        results = videos or [path for _, path in frame_files(settings)]
-        self.paths = sorted(path for path in (*results, *self._passes) if path.exists())
-        self._noun = "file" if names else "frame"
+        files = output_files(settings, parse_frames(settings["frames"]))
+        self._passes = {*map(Path, files.passes)}
+        self.paths = sorted(filter(Path.exists, (*map(Path, files.results), *self._passes)))
+        self._noun = "file" if files.videos or files.passes else "frame"
 
     async def release(self, target: TargetNode, keep: Collection[Path] = ()) -> list[Path]:
         """Return those that the farm did not write. If there are none, the job may replace all."""

@@ -12,8 +12,9 @@ from typing import Any, Final
 from urllib.parse import parse_qsl
 
 from flamenco_p2p.rules.files.transfer_mode import CHECKOUT_REFERENCE, OUTPUT_PATH_SETTING
-from flamenco_p2p.rules.frames.blender_arguments import expected_image_paths, frame_path
+from flamenco_p2p.rules.frames.blender_arguments import expected_image_paths
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
+from flamenco_p2p.rules.frames.output_files import output_files
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.scan_messages import NeededFile, ScanResult
 
@@ -46,21 +47,7 @@ def _skipped_files(settings: Mapping[str, Any]) -> Iterator[NeededFile]:
     stems = expected_image_paths(str(settings.get(OUTPUT_PATH_SETTING)), frames).values()
     paths = [Path(stem + extension) for stem in stems]
     if settings.get("frame_files") or settings.get("no_extension"):
-        paths += [
-            path for _, path in frame_files({**settings, "frames": settings["skipped_frames"]})
-        ]
+        paths += map(Path, output_files(settings, frames).frames)
     usable = (one for one in paths if one.is_file() and os.access(one, os.R_OK))
     for name, path in {one.name: one for one in usable if one.stat().st_size}.items():
         yield NeededFile.of(path, f"{_FOLDER}/{name}")
-
-
-def frame_files(settings: Mapping[str, Any]) -> Iterator[tuple[int, Path]]:
-    """Yield the files of a job's frames, as far as their names are known before rendering."""
-    frames, output = parse_frames(settings["frames"]), settings["render_output_path"]
-    lines = (line.partition(" ") for line in str(settings.get("frame_files", "")).splitlines())
-    files = [(int(at), f"{settings['render_output_root']}/{name}") for at, _, name in lines]
-    extension = "" if settings.get("no_extension") else settings.get("image_file_extension", "")
-    for frame in frames:
-        first = max((at for at, _ in files if at <= frame), default=0)
-        for pattern in [path for at, path in files if at == first] or [output + extension]:
-            yield frame, Path(frame_path(pattern, frame))

@@ -54,6 +54,7 @@ from flamenco_p2p.submit.context import (
     wait_for_whole_jobs,
 )
 from flamenco_p2p.submit.file_upload import BlendChanged, Progress
+from flamenco_p2p.submit.following import FINAL_STATES, Retry
 from flamenco_p2p.submit.preflight import (
     absolute_whole_folders,
     checked_blend,
@@ -107,7 +108,7 @@ class SubmissionRun:
 
     @property
     def is_over(self) -> bool:
-        return self.state in ("done", "failed", "aborted")
+        return self.state in FINAL_STATES
 
     def view(self) -> Submission:
         progress = self._progress
@@ -193,7 +194,8 @@ class SubmissionRun:
         def show(why: str) -> None:
             self._set_state(self.state, why if self.state == "submitting" else "")
 
-        return await retry_while_unavailable(request, show, _endless_pauses())
+        endless = chain((0.5, 1.0, 2.0), repeat(4.0))  # the artist can cancel at any time
+        return await retry_while_unavailable(request, show, endless)
 
     def cancel(self) -> bool:
         """Cancel the submission; return whether it can be stopped at once.
@@ -292,30 +294,21 @@ async def retry_while_unavailable(
     on_retry: Callable[[str], None],
     pauses_s: Iterable[float] = (0.5, 1.0, 2.0, 4.0, 8.0),
 ) -> T:
-    """Repeat a request while the node is busy or cannot be reached.
-
-    `on_retry` gets the reason, as a sentence; `pauses_s`: the pauses between the tries.
-    """
+    """Repeat a request while the node is busy or unreachable. `on_retry` gets each new reason."""
     last_problem = ""
-    for pause_s in pauses_s:
-        try:
-            return await request()
-        except FarmError as error:
-            is_temporary = isinstance(error, FarmUnreachable) or (
-                isinstance(error, FarmSaid) and error.answered == 503
-            )
-            if not is_temporary:
-                raise
-            if error.problem != last_problem:
-                on_retry(f"{error.problem} Trying again.")
+
+    def report(error: Exception) -> None:
+        nonlocal last_problem
+        if isinstance(error, FarmError) and error.problem != last_problem:
             last_problem = error.problem
-            await asyncio.sleep(pause_s)
-    return await request()
+            on_retry(f"{error.problem} Trying again.")
+
+    return await Retry(_is_unavailable, lambda: pauses_s, asyncio.sleep, report)(request)
 
 
-def _endless_pauses() -> Iterable[float]:
-    """Return endless pauses between tries: the artist can cancel at any time."""
-    return chain((0.5, 1.0, 2.0), repeat(4.0))
+def _is_unavailable(error: Exception) -> bool:
+    is_busy = isinstance(error, FarmSaid) and error.answered == 503
+    return is_busy or isinstance(error, FarmUnreachable)
 
 
 def _read_job(request: SubmissionWanted) -> AnyJson:

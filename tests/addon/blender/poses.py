@@ -49,7 +49,7 @@ def newest():
     return jobs[0] if jobs else None
 
 
-def with_failures(jobs, ended):
+def with_failures(jobs):
     """Return the jobs as if frames of the first two had failed."""
     failed = [
         replace(
@@ -59,7 +59,7 @@ def with_failures(jobs, ended):
         )
         for job in jobs[:2]
     ]  # fmt: skip
-    return (*failed, *jobs[2:]), ended
+    return (*failed, *jobs[2:])
 
 
 def steps():
@@ -115,14 +115,14 @@ def steps():
     picture("5-done")
 
     watch = session().watch
-    refresh = watch._jobs.refresh
-    watch._jobs.refresh = lambda *known: with_failures(*refresh(*known))
+    load_jobs = watch._load_jobs
+    watch._load_jobs = lambda *known: with_failures(load_jobs(*known))
     watch.refresh_soon()
     yield lambda: newest().failures
     picture("8-failed")
 
-    watch._jobs.refresh = refresh
-    watch._find, watch._search = lambda: None, lambda: (Farm("http://10.0.0.7:8080", "Studio"),)
+    watch._load_jobs = load_jobs
+    watch.find, watch.search = lambda: None, lambda: (Farm("http://10.0.0.7:8080", "Studio"),)
     watch.refresh_soon()
     yield lambda: watch.view.nearby_farms
     picture("6-without-a-node")

@@ -15,7 +15,13 @@ from blender_addon.core.scene_output import (
     read_scene_output,
     with_node_outputs,
 )
+from blender_addon.core.submission import files_of
 from flamenco_p2p.rules.frames import blender_arguments
+
+
+def frames_by_name(output: SceneOutput, frames: str) -> dict[str, int]:
+    files = files_of(output, {"frames": frames})
+    return {output.name_of(path): frame for path, frame in files.frames.items()}
 
 
 @pytest.mark.parametrize(
@@ -31,7 +37,7 @@ from flamenco_p2p.rules.frames import blender_arguments
 def test_a_job_has_blenders_names(name: str, pattern: str, twelfth: str) -> None:
     found = read_scene_output(name.format, ".png", is_video=False, overwrite=True)
     assert (found.folder, found.pattern) == (here("/film"), here(pattern))
-    assert found.file_names([12]) == {twelfth: 12}
+    assert frames_by_name(found, "12") == {twelfth: 12}
     assert found.shown_path == here(f"{pattern}.png")
 
 
@@ -44,7 +50,9 @@ def test_the_frames_of_a_video_are_beside_it() -> None:
         here("/film/shot_0001-0250 (farm frames)/######"),
         video=here("/film/shot_0001-0250.mkv"),
     )
-    assert found.file_names([7, 5]) == {"shot_0001-0250.mkv": 5}
+    assert [*map(found.name_of, files_of(found, {"frames": "7, 5"}).results)] == [
+        "shot_0001-0250.mkv"
+    ]
     assert found.shown_path == found.video
     assert VIDEO_FRAMES == blender_arguments.VIDEO_FRAMES
 
@@ -63,8 +71,9 @@ def test_the_output_folder_grows_until_it_contains_the_files_of_nodes(tmp_path: 
     found = with_node_outputs(frames, nodes)
     assert found.folder == str(tmp_path)
     assert [*found.node_folders.values()] == ["a/render/near", "b/{scene_name}", "."]
-    assert found.file_names([3]) == {"a/render/0003.png": 3}
-    assert found.pass_names([3]) == ["a/render/near/depth_0003.exr", "depth_0003.exr"]
+    assert frames_by_name(found, "3") == {"a/render/0003.png": 3}
+    passes = files_of(found, {"frames": "3"}).passes
+    assert [*map(found.name_of, passes)] == ["a/render/near/depth_0003.exr", "depth_0003.exr"]
 
 
 @pytest.mark.parametrize(

@@ -17,8 +17,8 @@ from flamenco_p2p.cli.output import duration, print_note
 from flamenco_p2p.cli.tables import STYLES, console
 from flamenco_p2p.farm.job_reports import JobState, JobSummary
 from flamenco_p2p.farm.text import end_sentence
-from flamenco_p2p.library.members import FINAL_STATUSES
 from flamenco_p2p.rules.jobs.job_summary import progress_text
+from flamenco_p2p.submit.following import FINAL_STATUSES, job_title
 from flamenco_p2p.wire.events import EventTaskUpdate
 from flamenco_p2p.wire.job_reports import JobDetails
 from flamenco_p2p.wire.tasks import TaskSummary
@@ -60,8 +60,7 @@ class JobProgress:
 
     @property
     def title(self) -> str:
-        version = self.summary and self.summary.version
-        return f"{self.name} v{version}" if version else self.name
+        return job_title(self.name, self.summary.version if self.summary else 0)
 
     @property
     def state(self) -> str:

@@ -15,8 +15,8 @@ from msgspec import Struct
 
 from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
 from flamenco_p2p.rules.frames.frame_ranges import InvalidFrames, format_frames, parse_frames
+from flamenco_p2p.rules.frames.output_files import DEFAULT_FRAME_DIGITS, frame_path
 
-_DEFAULT_FRAME_DIGITS: Final = 4  # appended by Blender to a name without "#"
 _MAX_PLAIN_DIGITS: Final = 10  # numbers with fewer digits need no further check
 _OPTIONS: Final = {
     flag: name
@@ -37,7 +37,6 @@ _OPTIONS: Final = {
 VIDEO_FRAMES: Final = " (farm frames)"
 """Ends the name of the folder in which the frames of a scene's own video wait for it."""
 _VIDEO: Final = re.compile(r"\.(avi|dv|dvd|flv|mkv|mov|mp4|mpe?g|ogg|ogv|vob|webm)$", re.IGNORECASE)
-_LAST_HASHES: Final = re.compile(r"(#+)(?=[^#/\\]*$)")  # those in folder names are literal
 _BACKUP_NAME: Final = re.compile(r"\.(old|unfinished)[0-9]*$")
 # Blender replaces these extensions, and appends its own to other names.
 _IMAGE_EXTENSION: Final = re.compile(
@@ -144,21 +143,9 @@ def frame_in_name(digits: str, frames: str) -> int | None:
     if not frames:
         return int(digits)
     for frame in parse_frames(frames):
-        if int(digits) == frame or digits.endswith(f"{frame:0{_DEFAULT_FRAME_DIGITS}d}"):
+        if int(digits) == frame or digits.endswith(f"{frame:0{DEFAULT_FRAME_DIGITS}d}"):
             return frame
     return None
-
-
-def frame_path(pattern: str, frame: int) -> str:
-    """Return the path of one frame: `shot_####` becomes `shot_0012`.
-
-    The last run of `#` in the file's name is the minimum number of digits; a minus sign counts as
-    one. Without any `#`, four digits are appended.
-    """
-    hashes = _LAST_HASHES.search(pattern)
-    if hashes is None:
-        return f"{pattern}{frame:0{_DEFAULT_FRAME_DIGITS}d}"
-    return f"{pattern[: hashes.start()]}{frame:0{len(hashes[1])}d}{pattern[hashes.end() :]}"
 
 
 def expected_image_paths(pattern: str, frames: Iterable[int]) -> dict[int, str]:

@@ -20,10 +20,10 @@ from flamenco_p2p.files.output_mark import has_output_mark, set_output_mark
 from flamenco_p2p.rules.frames.blender_arguments import (
     backup_path,
     expected_image_paths,
-    frame_path,
     is_backup,
     render_commands,
 )
+from flamenco_p2p.rules.frames.output_files import frame_path
 
 # Formats, by their names in Blender's Python API and on its command line, with the extensions of
 # their files. Blender keeps the longer ones if the path already has them.

@@ -1,0 +1,72 @@
+"""The files that a job saves where its scene says, as far as their names are known beforehand.
+
+The add-on contains a copy of this file, so it uses only the standard library of Python 3.10. Its
+`core/scene_output` writes the settings that are read here.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import Any, Final, NamedTuple
+
+DEFAULT_FRAME_DIGITS: Final = 4  # appended by Blender to a name without "#"
+_LAST_HASHES: Final = re.compile(r"(#+)(?=[^#/\\]*$)")  # those in folder names are literal
+
+
+class OutputFiles(NamedTuple):
+    frames: dict[str, int]  # by path; a frame has a file for each view
+    videos: list[str]
+    passes: list[str]  # of File Output nodes
+
+    @property
+    def results(self) -> list[str]:
+        """The files that Blender would leave, besides passes: it keeps no frames of a video."""
+        return self.videos or [*self.frames]
+
+
+def output_files(settings: Mapping[str, Any], frames: Collection[int]) -> OutputFiles:
+    root = str(settings.get("render_output_root")).rstrip("/\\")
+    lines = (line.partition(" ") for line in str(settings.get("frame_files", "")).splitlines())
+    patterns = [(int(at), f"{root}/{name}") for at, _, name in lines]
+    extension = "" if settings.get("no_extension") else settings.get("image_file_extension", "")
+    usual, found = settings["render_output_path"] + extension, OutputFiles({}, [], [])
+    for frame in frames:
+        first = max((at for at, _ in patterns if at <= frame), default=0)
+        for pattern in [path for at, path in patterns if at == first] or [usual]:
+            found.frames[frame_path(pattern, frame)] = frame
+    for name in str(settings.get("other_files", "")).splitlines():
+        if _LAST_HASHES.search(name):
+            found.passes.extend(frame_path(f"{root}/{name}", frame) for frame in frames)
+        else:
+            found.videos.append(f"{root}/{name}")
+    return found
+
+
+def without_existing(
+    settings: Mapping[str, Any],
+    files: OutputFiles,
+    existing: Iterable[str],
+    as_text: Callable[[Iterable[int]], str],
+) -> dict[str, Any]:
+    """Return the settings for a scene without *Overwrite*; "frames" is empty if none is left.
+
+    As in Blender, one view of a frame is enough to skip it, even if that is an empty placeholder.
+    """
+    skipped = {files.frames[path] for path in existing}
+    changed = {**settings, "frames": as_text({*files.frames.values()} - skipped)}
+    if "skipped_frames" in settings:
+        changed["skipped_frames"] = as_text(skipped)
+    return changed
+
+
+def frame_path(pattern: str, frame: int) -> str:
+    """Return the path of one frame: `shot_####` becomes `shot_0012`.
+
+    The last run of `#` in the file's name is the minimum number of digits; a minus sign counts as
+    one. Without any `#`, four digits are appended.
+    """
+    hashes = _LAST_HASHES.search(pattern)
+    if hashes is None:
+        return f"{pattern}{frame:0{DEFAULT_FRAME_DIGITS}d}"
+    return f"{pattern[: hashes.start()]}{frame:0{len(hashes[1])}d}{pattern[hashes.end() :]}"
