@@ -82,8 +82,6 @@ class Picture:
 
 @dataclass(frozen=True)
 class Job:
-    """A job as shown in the panel."""
-
     id: str
     name: str
     type: str
@@ -191,7 +189,7 @@ class Submission:
 
     @property
     def share(self) -> float:
-        """Return the progress from 0 to 1."""
+        """From 0 to 1."""
         if self.bytes_total:
             return min(1.0, self.bytes_done / self.bytes_total)
         return min(1.0, self.files_done / self.files_total) if self.files_total else 0.0
@@ -296,7 +294,6 @@ def _state_in_0_1_0(raw: Json) -> str:
 
 
 def read_repair(raw: Json) -> Repair | None:
-    """Return the repair of a job or of an error, if there is one."""
     repair = raw.get("repair") or {}
     return Repair(str(repair["kind"]), str(repair.get("label"))) if repair.get("kind") else None
 

@@ -83,7 +83,6 @@ class Background(ProgressReporter[Progress], Generic[Progress, Result]):
         self.stop_requested.set()
 
     def wait(self, seconds: float | None = None) -> bool:
-        """Wait until the work has ended, or for this long; return whether it has ended."""
         return self._ended.wait(seconds)
 
     def _run(self, work: Callable[[ProgressReporter[Progress]], Result]) -> None:

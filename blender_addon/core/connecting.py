@@ -13,6 +13,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
@@ -151,13 +152,11 @@ def _search() -> set[str]:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
         sock.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, 2)
         until = time.monotonic() + SEARCH_S
-        try:
+        with suppress(OSError):  # a timeout, or no network
             sock.sendto(_REQUEST, GROUP)
             while (remaining := until - time.monotonic()) > 0:
                 sock.settimeout(remaining)
                 urls.update(filter(None, [_location(sock.recv(2048))]))
-        except OSError:  # a timeout, or no network
-            pass
     return urls
 
 

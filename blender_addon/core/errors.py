@@ -27,8 +27,6 @@ class NodeNotResponding(NodeUnreachable):
 
 
 class RequestRefused(FarmError):
-    """The node has refused a request; `status` is the HTTP status."""
-
     def __init__(self, status: int, problem: str) -> None:
         super().__init__(problem)
         self.status = status
@@ -42,7 +40,6 @@ class Stopped(FarmError):
 
 
 def unexpected(error: Exception) -> FarmError:
-    """Return the message for a bug of the add-on: its name, and how to report it."""
     return FarmError(
         f"The add-on has failed: {type(error).__name__}: {error}.",
         "Please report this, with what you did and the file that `flamenco-p2p selftest` writes.",

@@ -46,7 +46,6 @@ class FarmClient:
         return self._json("GET", f"{_P2P}/cluster", timeout_s=5)
 
     def cards(self, cluster: Mapping[str, Any]) -> dict[str, str]:
-        """Return the nodes' graphics cards, by node name."""
         return answers.read_cards(self._json("GET", f"{_P2P}/machines"), cluster)
 
     def workers(

@@ -10,6 +10,7 @@ import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from flamenco_p2p.system.node_search import read_address, read_token, usual_folders
 
@@ -41,20 +42,13 @@ def own_node(environ: Mapping[str, str] = os.environ) -> Node | None:
 
 def origin() -> Mapping[str, str]:
     """Return `data_dir` and `url` of the node from which the add-on comes, as far as known."""
-    try:
-        found = json.loads(_read(ORIGIN))
-    except ValueError:
-        return {}
-    return {key: str(value) for key, value in found.items() if value}
+    return {key: str(value) for key, value in (_read_json(ORIGIN) or {}).items() if value}
 
 
 def recorded_program(environ: Mapping[str, str]) -> tuple[str, ...]:
     """Return the command that last started a node here; () if there is none or it is gone."""
     for folder in data_folders(environ):
-        try:
-            command = json.loads(_read(folder / "program"))
-        except ValueError:
-            continue
+        command = _read_json(folder / "program")
         if isinstance(command, list) and command and Path(str(command[0])).exists():
             return tuple(map(str, command))
     return ()
@@ -70,8 +64,8 @@ def data_folders(environ: Mapping[str, str] = os.environ) -> Iterator[Path]:
     yield from usual_folders(environ)
 
 
-def _read(path: Path) -> str:
+def _read_json(path: Path) -> Any:
     try:
-        return path.read_text(encoding="utf-8").strip()
+        return json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError):
-        return ""
+        return None

@@ -43,12 +43,10 @@ def join_names(names: Sequence[str]) -> str:
 
 
 def counted(number: int, one: str) -> str:
-    """Return "1 frame" or "2 frames"."""
     return f"{number:,} {one}" if number == 1 else f"{number:,} {one}s"
 
 
 def size_text(size_bytes: float) -> str:
-    """Return "230 MB"."""
     units = ["bytes", "KB", "MB", "GB", "TB"]
     while size_bytes >= 1000 and len(units) > 1:
         size_bytes /= 1000
@@ -166,7 +164,6 @@ def job_strip(job: Job, count: int) -> tuple[Cell, ...]:
 
 
 def share_strip(share: float, count: int) -> tuple[Cell, ...]:
-    """Return cells of which this share is done."""
     done = round(count * share)
     return (Cell(DONE),) * done + (Cell(WAITING),) * (count - done)
 

@@ -32,7 +32,6 @@ class Growth:
 
 
 def is_one_image(job_type: str, settings: Mapping[str, Any]) -> bool:
-    """Return whether a job renders a single image."""
     frames, cameras = (str(settings.get(key) or "") for key in ("frames", "cameras"))
     return job_type == IMAGE_JOB_TYPE and frames.strip().isdecimal() and "," not in cameras
 

@@ -56,7 +56,6 @@ class JobType:
 
 
 def read_job_types(answer: Mapping[str, Any]) -> tuple[JobType, ...]:
-    """Return the job types sorted by label, without invalid ones."""
     found = [_job_type(raw) for raw in answer.get("job_types") or () if raw.get("name")]
     return tuple(sorted(found, key=lambda one: one.label.casefold()))
 
@@ -98,7 +97,6 @@ def _setting(raw: Mapping[str, Any]) -> Setting:
 
 
 def load_job_types(path: Path) -> tuple[JobType, ...]:
-    """Return the cached job types; none if there are none."""
     try:
         known = json.loads(path.read_text(encoding="utf-8"))
         return read_job_types(known["job_types"]) if known["format"] == CACHE_FORMAT else ()

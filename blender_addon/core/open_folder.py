@@ -7,6 +7,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -65,8 +66,6 @@ def newest_frame(folder: str, pattern: str = "") -> str:
         for name in filter(name_of_frames.match, names):
             if os.path.splitext(name)[1].lower() in PICTURES:  # noqa: PTH122 -- many names
                 path = os.path.join(place, name)  # noqa: PTH118
-                try:
+                with suppress(OSError):
                     newest = max(newest, (os.stat(path).st_mtime, path))  # noqa: PTH116
-                except OSError:
-                    continue
     return newest[1]

@@ -68,7 +68,6 @@ class SceneOutput:
 
     @property
     def shown_path(self) -> str:
-        """The path as people know it."""
         return self.video or self.pattern + self.extension
 
     @property
@@ -231,13 +230,18 @@ def _file_output_nodes(first: Any) -> Iterator[Any]:
                 scenes.append(strip.scene)
 
 
+def compositor_of(scene: Any) -> Any:
+    """Return the node tree that a scene's render passes through, or None."""
+    if not scene.render.use_compositing:
+        return None
+    if hasattr(scene, "compositing_node_group"):  # since Blender 5
+        return scene.compositing_node_group
+    return scene.node_tree if scene.use_nodes else None
+
+
 def _nodes_of(scene: Any) -> Iterator[Any]:
     """Yield the File Output nodes of a scene's compositor, also those in groups."""
-    if hasattr(scene, "compositing_node_group"):  # since Blender 5
-        first = scene.compositing_node_group
-    else:
-        first = scene.node_tree if scene.use_nodes else None
-    trees = [first] if first is not None and scene.render.use_compositing else []
+    trees = [] if (first := compositor_of(scene)) is None else [first]
     for tree in trees:  # grows meanwhile
         for node in (one for one in tree.nodes if not one.mute):
             if node.bl_idname == "CompositorNodeOutputFile":

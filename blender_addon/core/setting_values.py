@@ -121,9 +121,8 @@ def _with_frame_step(frames: Any, scene: Any) -> Any:
     return f"{frames}x{scene.frame_step}" if is_whole_range and scene.frame_step > 1 else frames
 
 
-@lru_cache(maxsize=200)
+@lru_cache(maxsize=200)  # compiling takes longer than evaluating
 def _compiled(expression: str) -> CodeType:
-    """Return the compiled expression; compiling takes longer than evaluating."""
     return compile(expression.strip(), "<job type>", "eval")
 
 

@@ -122,17 +122,14 @@ class Watch:
         self._wake.set()
 
     def close(self) -> None:
-        """End the thread soon."""
         self._closed.set()
         self._wake.set()
 
     def wait_closed(self, seconds: float) -> None:
-        """Wait until the thread has ended, but not for longer than this."""
         if self._started:
             self._ended.wait(seconds)
 
     def refresh(self) -> View:
-        """Request the farm's state now and return it."""
         with self._lock:
             if not self.view.job_types:
                 self._show(replace(self.view, job_types=load_job_types(self.cache_file)))
@@ -208,10 +205,7 @@ class Watch:
         return jobs
 
     def _connect(self) -> tuple[FarmClient, Mapping[str, Any]]:
-        """Return a client for the node here, or else for the address from the preferences.
-
-        Raises `FarmError`.
-        """
+        """Prefer the node here to the address from the preferences. Raises `FarmError`."""
         failure: NodeUnreachable | None = None
         elsewhere = self.fallback_address or origin().get("url")
         for node in (self.find(), Node(elsewhere) if elsewhere else None):
@@ -249,7 +243,6 @@ class Watch:
 
 
 def _own_name(node: Node, cluster: Mapping[str, Any]) -> str:
-    """Return the name of this machine's node, or ""."""
     here = node.url.partition("://")[2]
     nodes = cluster.get("nodes") or () if node.is_here else ()
     return next((str(one.get("name")) for one in nodes if here in str(one.get("url"))), "")

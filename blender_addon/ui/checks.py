@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 import bpy
 from bpy.props import EnumProperty
 
+from ..core.scene_output import compositor_of
 from .session import session
 
 SLICE_S = 0.002
@@ -71,7 +72,6 @@ def _lacks_camera(scene):
 
 
 def _renders_sequencer(scene):
-    """Return whether the sequencer makes the picture."""
     editing = scene.sequence_editor if scene.render.use_sequencer else None
     if editing is None:
         return False
@@ -83,11 +83,7 @@ def _renders_sequencer(scene):
 
 def _composed_scenes(scene):
     """Return the scenes that are rendered: this one, or those used by its compositor."""
-    if hasattr(scene, "compositing_node_group"):  # since Blender 5
-        tree = scene.compositing_node_group
-    else:
-        tree = scene.node_tree if scene.use_nodes else None
-    if tree is None or not scene.render.use_compositing or not tree.nodes:
+    if (tree := compositor_of(scene)) is None or not tree.nodes:
         return [scene]
     layers = [one for one in tree.nodes if one.type == "R_LAYERS" and not one.mute]
     return list(dict.fromkeys(one.scene or scene for one in layers))
@@ -220,7 +216,6 @@ class Checks:
 
     @property
     def is_done(self):
-        """Whether the visible scene was checked."""
         return self._finished_s > float("-inf")
 
     def run_slice(self, scene):

@@ -94,7 +94,6 @@ class FLAMENCO_P2P_MT_frames(bpy.types.Menu):
     bl_label = "Frames"
 
     def draw(self, context):
-        """Draw the sources that the scene has."""
         scene = context.scene
         is_available = {
             "ALL": scene.frame_step > 1,

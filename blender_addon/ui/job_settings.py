@@ -12,14 +12,7 @@ from pathlib import Path
 from zlib import crc32
 
 import bpy
-from bpy.props import (
-    BoolProperty,
-    EnumProperty,
-    FloatProperty,
-    IntProperty,
-    PointerProperty,
-    StringProperty,
-)
+from bpy import props
 
 from flamenco_p2p.submit.new_job import default_output_root
 
@@ -44,7 +37,7 @@ _SUBTYPES = {
     "hashed_file_path": "FILE_PATH",
 }
 _PATHS = ("file_path", "dir_path", "hashed_file_path")
-_NUMBERS = {"int32": (IntProperty, int), "float": (FloatProperty, float)}
+_NUMBERS = {"int32": (props.IntProperty, int), "float": (props.FloatProperty, float)}
 _LIMITS = ("min", "max", "soft_min", "soft_max")
 _WHOLE_NUMBERS = ("step", "precision")  # other arguments for numbers
 
@@ -123,7 +116,7 @@ def _register_properties(job_type):
                 raise
             continue  # the limits are invalid
         break
-    setattr(bpy.types.Scene, NAME, PointerProperty(type=group))
+    setattr(bpy.types.Scene, NAME, props.PointerProperty(type=group))
     _group, _type = group, job_type
 
 
@@ -135,7 +128,7 @@ def _properties(job_type, *, limited):
         if setting.editable:
             properties[setting.key] = _property(setting, limited=limited)
         if setting.linkable:
-            properties[LINK + setting.key] = BoolProperty(
+            properties[LINK + setting.key] = props.BoolProperty(
                 name=f"{setting.label}: {setting.link_description or 'from the scene'}",
                 description="Follow the scene, or enter a value",
                 default=True,
@@ -143,7 +136,7 @@ def _properties(job_type, *, limited):
                 options=set(),
             )
         if setting.linkable or not setting.editable:
-            properties[SHOWN + setting.key] = StringProperty(
+            properties[SHOWN + setting.key] = props.StringProperty(
                 name=setting.label,
                 description=setting.link_description or setting.description,
                 get=_shown_getter(setting.key),
@@ -180,7 +173,7 @@ def _property(setting, *, limited):
         items = [(one, one, "", crc32(one.encode()) >> 1) for one in setting.choices]
         if setting.default in setting.choices:
             arguments["default"] = setting.default
-        return EnumProperty(items=items, **arguments)
+        return props.EnumProperty(items=items, **arguments)
     if setting.kind in _NUMBERS:
         make, number = _NUMBERS[setting.kind]
         limits = setting.limits if limited else {}
@@ -192,8 +185,8 @@ def _property(setting, *, limited):
         arguments["subtype"] = subtype
     default = setting.default
     if setting.kind == "string":
-        return StringProperty(default="" if default is None else str(default), **arguments)
-    return BoolProperty(default=bool(default), **arguments)
+        return props.StringProperty(default="" if default is None else str(default), **arguments)
+    return props.BoolProperty(default=bool(default), **arguments)
 
 
 def _shown_getter(key):  # Blender checks the number of a getter's parameters
@@ -286,12 +279,10 @@ def are_known(scene):
 
 
 def shown_value(scene, key):
-    """Return a setting's last evaluated value as text."""
     return _shown.get(scene.name, {}).get(key, "")
 
 
 def mark_stale(_properties=None, _context=None):
-    """Evaluate the settings again soon."""
     global stale
     stale = True
 

@@ -13,18 +13,10 @@ from ..core.formatting import ended_text, job_strip, job_text, short_job_text, t
 from ..core.growing_image import is_one_image
 from ..core.open_folder import newest_frame, open_folder
 from ..core.remedies import DISMISS, REQUEUE, remedy_for
+from . import widgets
 from .job_settings import OUTPUT_PATH, VIDEO_FOLDER
 from .session import session
-from .widgets import (
-    DIALOG_WIDTH,
-    PER_ICON,
-    draw_button,
-    draw_strip,
-    draw_text,
-    icons_that_fit,
-    picture_icon,
-    show_message,
-)
+from .widgets import DIALOG_WIDTH, draw_button, draw_strip, draw_text, show_message
 
 STATUS_ICONS = {
     "active": "RENDER_ANIMATION",
@@ -67,15 +59,14 @@ ACTIONS = (
 
 
 def draw_newest(layout, width, job):
-    """Draw a job with all details."""
     row = layout.row()
-    picture, taken = picture_icon() if width >= WIDE else None, 0
+    picture, taken = widgets.picture_icon() if width >= WIDE else None, 0
     if picture:
         row.template_icon(icon_value=picture, scale=PICTURE)
         taken = PICTURE * 20 + 10
     column = row.column(align=True)
     _draw_name(column, job)
-    draw_strip(column, job_strip(job, icons_that_fit(width - taken) * PER_ICON))
+    draw_strip(column, job_strip(job, widgets.cells_that_fit(width - taken)))
     draw_text(column, width - taken, job_text(job))
     draw_text(column, width - taken, time_left_text(job))
     draw_results(column, job)
@@ -98,7 +89,6 @@ def draw_row(layout, width, job, *, needs_help):
 
 
 def draw_remedy(layout, job):
-    """Draw the button that fixes a failed or waiting job, if there is one."""
     fix = remedy_for(job)
     if fix and fix.repair:
         draw_button(layout, "flamenco_p2p.repair_job", fix.label, job=job.id, repair=fix.repair)
@@ -287,7 +277,7 @@ class FLAMENCO_P2P_OT_show_frame(bpy.types.Operator):
         """Find the frame in the output folder, or else load the farm's picture of it."""
         current, job, folder = session(), self.job, self.folder
         pictures = Path(bpy.app.tempdir)
-        known = next((one.settings for one in current.watch.view.jobs if one.id == job), {})
+        known = listed.settings if (listed := current.watch.view.job(job)) else {}
         pattern = str(known.get(OUTPUT_PATH, ""))
 
         def find():
@@ -302,7 +292,6 @@ class FLAMENCO_P2P_OT_show_frame(bpy.types.Operator):
 
 
 def _show_image(path):
-    """Show a picture in an Image Editor, or in a new window."""
     if not path:
         show_message("No frame is finished yet")
         return

@@ -14,7 +14,6 @@ import bpy
 
 
 def main(path):
-    """Save the copy, and print what is not in it."""
     bpy.ops.file.pack_all()
     bpy.ops.file.pack_libraries()
     bpy.ops.wm.save_as_mainfile(filepath=path, copy=True, compress=True)

@@ -9,7 +9,7 @@ from ..core.formatting import counted, current_job, share_strip, submission_text
 from ..core.frames import count_frames
 from ..core.remedies import earlier_versions, job_to_speed_up, jobs_to_help
 from ..core.submission import FilesMoved, FramesExist
-from . import farm, job_settings
+from . import farm, job_settings, widgets
 from .checks import Finding, checks, uses_gpu
 from .job_settings import FRAMES, VIDEO_FOLDER, has_scene_output
 from .jobs import draw_newest, draw_row
@@ -18,15 +18,7 @@ from .scene_properties import OUTPUTS, draw_conditions
 from .session import session
 from .submitting import TEST_FIRST
 from .timer import panel_drawn
-from .widgets import (
-    PER_ICON,
-    POPOVER_UNITS,
-    draw_button,
-    draw_strip,
-    draw_text,
-    icons_that_fit,
-    panel_width,
-)
+from .widgets import draw_button, draw_strip, draw_text, panel_width
 
 SHARE_OF_TEXTS = 0.66  # beside the button that fixes the problem
 NARROW = 215  # pixels; then buttons are below each other
@@ -52,7 +44,6 @@ class FLAMENCO_P2P_PT_farm(OutputProperties, bpy.types.Panel):
     bl_label = "Render Farm"
 
     def draw(self, context):
-        """Draw the button, problems, the place of the frames, and who renders."""
         panel_drawn()
         current, layout, scene = session(), self.layout, context.scene
         view, width = current.watch.view, panel_width(self, context)
@@ -81,7 +72,7 @@ class FLAMENCO_P2P_PT_popover(bpy.types.Panel):
     bl_label = "Render Farm"
     bl_space_type = "TOPBAR"  # where no panels are, except for those of buttons
     bl_region_type = "HEADER"
-    bl_ui_units_x = POPOVER_UNITS
+    bl_ui_units_x = widgets.POPOVER_UNITS
 
     def draw(self, context):
         FLAMENCO_P2P_PT_farm.draw(self, context)
@@ -90,7 +81,6 @@ class FLAMENCO_P2P_PT_popover(bpy.types.Panel):
 
 
 def _draw_findings(layout, width, current):
-    """Draw the problems, the worst first, each with its button."""
     findings = sorted((*checks.findings, *saved_file.findings()), key=lambda one: one.order)
     column = layout.column()
     for finding in findings:
@@ -129,7 +119,6 @@ def _draw_finding(layout, width, finding, icon):
 
 
 def _side_by_side(layout, width):
-    """Return a row for two buttons, or a column in a narrow panel."""
     return (layout.row if width >= NARROW else layout.column)(align=True)
 
 
@@ -194,7 +183,7 @@ def _draw_submitting(layout, width, current):
     progress = current.submitting.progress
     layout.label(text=submission_text(progress))  # where the button was that started it
     row = layout.row(align=True)
-    cells = (icons_that_fit(width) - 2) * PER_ICON
+    cells = widgets.cells_that_fit(width) - 2 * widgets.PER_ICON
     draw_strip(row, share_strip(progress.share, cells))
     row.operator("flamenco_p2p.stop_submitting", text="", icon="CANCEL", emboss=False)
 
@@ -243,7 +232,6 @@ class FLAMENCO_P2P_PT_jobs(OutputProperties, bpy.types.Panel):
         return bool(_listed_jobs())
 
     def draw(self, context):
-        """Draw the newest job with all details, and the others in a line each."""
         jobs, width = session().watch.view.jobs, panel_width(self, context)
         need_help = jobs_to_help(jobs)
         for job in _listed_jobs():

@@ -26,7 +26,6 @@ from .widgets import click, show_message
 
 POLL_S = 0.05
 BEGINS_WITHIN_S = 5.0
-
 REDRAW_S = 0.1
 
 

@@ -127,7 +127,6 @@ def _allowed():
 
 
 def whole_folders():
-    """Return the folders that the artist wants to be copied completely."""
     return tuple(bpy.context.scene.flamenco_p2p.whole_folders.splitlines())
 
 

@@ -199,7 +199,6 @@ def redraw_now():
 
 
 def _redraw(current):
-    """Redraw the panels if something has changed."""
     global _drawn_version
     if not current.stale and current.watch.version == _drawn_version:
         return

@@ -42,7 +42,6 @@ def panel_width(panel, context):
 
 
 def draw_button(layout, operator, text, icon="NONE", *, emboss=True, **arguments):
-    """Draw a button that calls an operator with these arguments."""
     button = layout.operator(operator, text=text, icon=icon, emboss=emboss)
     for name, value in arguments.items():
         setattr(button, name, value)
@@ -84,9 +83,8 @@ def _set_font_size():
     blf.size(0, points * _scale(), *((72,) if bpy.app.version < (4, 0) else ()))
 
 
-def icons_that_fit(width):
-    """Return how many icons fit side by side into a panel of this width, in pixels."""
-    return max(4, int((width - STRIP_MARGINS) / ICON_STEP))
+def cells_that_fit(width_px):
+    return PER_ICON * max(4, int((width_px - STRIP_MARGINS) / ICON_STEP))
 
 
 def draw_strip(layout, cells):

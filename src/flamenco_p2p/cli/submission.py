@@ -60,7 +60,6 @@ from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.submissions import PreflightWanted, Problem, Submission
 
 _SHOW_READING_AFTER_S: Final = 3.0
-
 MAX_PROBLEMS_SHOWN: Final = 10
 _SHOW_PROGRESS_AFTER_S: Final = 0.2
 _FIRST_PAUSE_S: Final = 5.0
@@ -242,7 +241,6 @@ def submit(
 
 
 def _parse_idle_limit(text: str) -> float:
-    """Return the idle limit in seconds; “0s” means no limit. Raises `Refused`."""
     try:
         return parse_duration(text) / 1000 or math.inf
     except ValueError as error:

@@ -18,7 +18,7 @@ from msgspec import Struct
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.base_client import AnyJson, as_record
-from flamenco_p2p.client.errors import FarmSaid
+from flamenco_p2p.client.errors import FarmSaid, suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Conflict, FarmError, Refused, Unknown
 from flamenco_p2p.library.arguments import AnyPath, path_text, require, seconds
@@ -167,12 +167,10 @@ class AsyncJob(JobFields):
         return self
 
     async def _load(self, farm: FarmClient) -> None:
-        try:
+        with suppress_status(Unknown.status):
             self.data = await farm.job_now(self.id)
-        except FarmSaid as error:
-            if error.answered != Unknown.status:
-                raise
-            self.data = self.data | {"status": "deleted"}
+            return
+        self.data = self.data | {"status": "deleted"}
 
     async def _poll(self) -> bool:
         await self._members.call(self._load, patience_s=math.inf)

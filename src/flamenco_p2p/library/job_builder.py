@@ -92,8 +92,6 @@ class JobRequest(NewJob):
 
 @dataclass(frozen=True, slots=True)
 class Scene:
-    """The .blend to render: its absolute path, and the version of Blender that saved it."""
-
     path: Path
     saved_by: tuple[int, int]
 

@@ -1,4 +1,7 @@
-"""Finds the jobs, job types and tags that a person names, at a node that answers."""
+"""Finds the jobs, job types and tags that a person names, at a node that answers.
+
+The functions raise `Refused` if nothing matches.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,13 @@ from typing import Any, Final, Protocol, TypeVar
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.base_client import AnyJson, as_record
-from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable, StrangeAnswer
+from flamenco_p2p.client.errors import (
+    TOO_SLOW,
+    FarmSaid,
+    FarmUnreachable,
+    StrangeAnswer,
+    suppress_status,
+)
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused, WrongNode
 from flamenco_p2p.farm.text import normalize_name
@@ -68,7 +77,6 @@ async def find_job(farm: FarmClient, text: str, candidates: list[AnyJson] | None
 
 
 async def find_job_or_deleted(farm: FarmClient, text: str) -> Job:
-    """Return the job that `text` names, also a deleted one that still exists. Raises `Refused`."""
     try:
         return await find_job(farm, text)
     except NoMatch:
@@ -80,24 +88,18 @@ async def find_tag_id(farm: FarmClient, text: str) -> str:
 
 
 async def find_job_type(farm: FarmClient, name: str) -> dict[str, Any]:
-    """Return the job type with this name. Raises `Refused`, naming all job types."""
-    try:
+    with suppress_status(404):
         return await farm.job_type(name)
-    except FarmSaid as error:
-        if error.answered != 404:
-            raise
-        listed = as_record(await farm.job_types(), list[AvailableJobType])
-        known = ", ".join(job_type.name for job_type in listed)
-        raise Refused(
-            f"The farm has no job type “{name}”.",
-            remedy=f"It has: {known or 'none'}.{if_new(await farm.update_advice())}",
-        ) from None
+    listed = as_record(await farm.job_types(), list[AvailableJobType])
+    known = ", ".join(job_type.name for job_type in listed)
+    raise Refused(
+        f"The farm has no job type “{name}”.",
+        remedy=f"It has: {known or 'none'}.{if_new(await farm.update_advice())}",
+    )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TypedConditions:
-    """The conditions as a person has typed them."""
-
     after: tuple[str, ...]
     by_frame: bool
     not_before: str | None
@@ -151,8 +153,6 @@ def match_one(text: str, noun: str, candidates: Sequence[N]) -> N:
 
 
 class NoMatch(Refused):
-    """Nothing has this id or name."""
-
     def __init__(self, noun: str, text: str) -> None:
         command = f"flamenco-p2p {_LISTED_BY.get(noun, f'{noun}s')}"
         super().__init__(f"There is no {noun} “{text}”.", remedy=f"List them with `{command}`.")

@@ -139,7 +139,6 @@ def pauses_for(seconds: float) -> Iterator[float]:
 
 
 def polling_pause_s(usual_s: float, took_s: float) -> float:
-    """Return the pause after a poll that took this long."""
     return max(usual_s, min(took_s / _MAX_POLLING_SHARE, _MAX_PAUSE_S))
 
 

@@ -37,13 +37,7 @@ from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.submit.following import FINAL_STATUSES
 from flamenco_p2p.system.disk import delete_file, lock, unlock
 from flamenco_p2p.system.errors import file_error_text
-from flamenco_p2p.wire.files.transferred_files import (
-    MAX_AT_ONCE,
-    HeldThing,
-    Holdings,
-    JobFiles,
-    MadeFile,
-)
+from flamenco_p2p.wire.files import transferred_files as wire
 from flamenco_p2p.wire.jobs import Job
 
 _RESULTS_TO_LOCATE: Final = 500
@@ -52,8 +46,8 @@ _POLL_INTERVAL_S: Final = 0.5
 Say = Callable[[str], None]
 
 
-async def job_files(farm: FarmClient, job: str, token: str = "") -> JobFiles:
-    return as_record(await farm.job_files(job, token), JobFiles)
+async def job_files(farm: FarmClient, job: str, token: str = "") -> wire.JobFiles:
+    return as_record(await farm.job_files(job, token), wire.JobFiles)
 
 
 async def wait_for_results(
@@ -71,14 +65,8 @@ async def wait_for_results(
                 if files.way == "shared" or not files.outputs or not folder:
                     return
                 if not files.home or not files.home.online:
-                    await fetch_results(
-                        farm,
-                        job,
-                        Path(folder),
-                        lambda *_: None,
-                        release_copies=not files.home,
-                        say=say,
-                    )
+                    release = not files.home
+                    await fetch_results(farm, job, Path(folder), release_copies=release, say=say)
                     return
         except FarmSaid as error:
             if error.answered == 404 and files is None:
@@ -105,7 +93,7 @@ async def result_folder(farm: FarmClient, job: str, output: str, expected: str) 
     paths = []
     async with aclosing(farm.job_outputs(job)) as results:
         async for result in results:
-            paths.append(as_record(result, MadeFile).path)
+            paths.append(as_record(result, wire.MadeFile).path)
             if len(paths) == _RESULTS_TO_LOCATE:
                 break
     return folder_of_frames(paths, output, expected, os_name())
@@ -148,7 +136,7 @@ async def fetch_results(
     farm: FarmClient,
     job: str,
     folder: Path,
-    on_progress: Callable[[FetchCount, Path], None],
+    on_progress: Callable[[FetchCount, Path], None] = lambda *_: None,
     *,
     release_copies: bool,
     say: Say = lambda _: None,
@@ -157,10 +145,10 @@ async def fetch_results(
 
     `release_copies`: report the results as delivered, so that the farm need not keep them.
     """
-    newest: dict[str, MadeFile] = {}
+    newest: dict[str, wire.MadeFile] = {}
     undelivered: dict[str, int] = {}
     async for plain in farm.job_outputs(job):
-        output = as_record(plain, MadeFile)
+        output = as_record(plain, wire.MadeFile)
         if output.path not in newest or newest[output.path].at < output.at:
             newest[output.path] = output
         if not output.home:
@@ -196,16 +184,16 @@ async def _report_delivered(farm: FarmClient, job: str, tasks: Mapping[str, int]
     """Report the results of these tasks, given with their epochs, as delivered."""
     node = (await farm.needed_files([])).node
     delivered = [
-        HeldThing(job_id=job, task_id=task, epoch=epoch, how="delivered")
+        wire.HeldThing(job_id=job, task_id=task, epoch=epoch, how="delivered")
         for task, epoch in tasks.items()
     ]
-    for start in range(0, len(delivered), MAX_AT_ONCE):
-        part = delivered[start : start + MAX_AT_ONCE]
-        await farm.tell_holdings(Holdings(node=node, held=part))
+    for start in range(0, len(delivered), wire.MAX_AT_ONCE):
+        part = delivered[start : start + wire.MAX_AT_ONCE]
+        await farm.tell_holdings(wire.Holdings(node=node, held=part))
 
 
 async def _fetch_file(
-    farm: FarmClient, output: MadeFile, folder: Path, records: DeliveryRecords, say: Say
+    farm: FarmClient, output: wire.MadeFile, folder: Path, records: DeliveryRecords, say: Say
 ) -> tuple[Path, bool]:
     """Download a file to a folder unless it is there; return its path, and whether it is new."""
     path, blob, platform = output.path, Blob(output.sha, output.size), os_name()
@@ -234,7 +222,6 @@ async def _fetch_file(
 
 
 async def read_log(farm: FarmClient, task: str) -> str:
-    """Return the whole log of a task; empty if there is none."""
     if (found := await farm.call(routes.FETCH_TASK_LOG_INFO, task)) is None:
         return ""
     return b"".join([chunk async for chunk in farm.download(found.url)]).decode("utf-8", "replace")

@@ -9,13 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-from collections.abc import (
-    AsyncIterator,
-    Collection,
-    Iterable,
-    Mapping,
-    Sequence,
-)
+from collections.abc import AsyncIterator, Collection, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any

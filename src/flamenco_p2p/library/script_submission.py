@@ -166,7 +166,6 @@ class _AnyMember(Submitter):
 
 
 def frames_text(frames: Frames) -> str:
-    """Return frames as people type them."""
     if isinstance(frames, str):
         return str(plain("frames", frames))
     return format_frames(

@@ -1,4 +1,4 @@
-"""Submitting a .blend: read its scene, upload the files it uses, create the job.
+"""Submitting a .blend: read its scene, upload the files that it uses, create the job.
 
 Only the scene knows some settings, such as the frame range; job types give them as Python
 expressions. The add-on evaluates them in the artist's Blender. For commands and scripts,

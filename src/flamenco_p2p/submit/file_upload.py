@@ -42,11 +42,10 @@ CHUNK_BYTES: Final = 8 * 1024 * 1024  # other machines get a chunk only once all
 TIMESTAMP_TOLERANCE_NS: Final = 2 * 10**9  # some disks store times only to two seconds
 TRIES: Final = 6
 RECHECK_AFTER_S: Final = 300.0  # stored blobs are safe from cleanup for this long
+SPEED_WINDOW_S: Final = 5.0
 _PAUSE_S: Final = 0.5  # before the second try; then longer
 
 OnStored = Callable[[Sequence[Blob]], None]
-
-SPEED_WINDOW_S: Final = 5.0
 
 
 class BlendChanged(TemporarilyUnavailable):
@@ -113,7 +112,11 @@ class FileUpload:
                 if not chunk:
                     break
                 if attempt == TRIES:
-                    raise _keeps_changing(chunk[0])
+                    raise Refused(
+                        f"“{os.fsdecode(chunk[0].path)}” keeps changing.",
+                        remedy="Wait until the program that writes it has finished, then submit "
+                        "again.",
+                    )
                 await asyncio.sleep(_PAUSE_S * attempt)
             on_stored([self._stored[place] for place in places])
 
@@ -132,14 +135,13 @@ class FileUpload:
         size = 0
         for chunk in _chunks(files):
             known = self._digests.lookup([_content(file) for file in chunk])
-            present = self._present({blob for blob in known if blob is not None})
+            present = self._present(known)
             size += sum(
                 file.size for file, blob in zip(chunk, known, strict=True) if blob not in present
             )
         return size
 
     def _all_present(self) -> bool:
-        """Return whether all stored blobs still exist."""
         stored = [*set(self._stored.values())]
         return all(
             all(self._target.has_each(stored[start : start + CHUNK_FILES]))
@@ -150,7 +152,7 @@ class FileUpload:
         """Store files; return those that another program is changing."""
         contents = [_content(file) for file in files]
         known = self._digests.lookup(contents)
-        present = self._present({blob for blob in known if blob is not None})
+        present = self._present(known)
         new, changing = [], []
         for file, content, blob in zip(files, contents, known, strict=True):
             if blob is None or blob not in present:
@@ -167,8 +169,8 @@ class FileUpload:
         self._digests.store([one for one in new if one[0].mtime_ns < settled_ns], now_ms)
         return changing
 
-    def _present(self, blobs: Iterable[Blob]) -> set[Blob]:
-        queried = list(blobs)
+    def _present(self, blobs: Iterable[Blob | None]) -> set[Blob]:
+        queried = [blob for blob in set(blobs) if blob is not None]
         present = self._target.has_each(queried) if queried else ()
         return {blob for blob, is_present in zip(queried, present, strict=True) if is_present}
 
@@ -249,13 +251,6 @@ def _blend_changed(path: Path) -> BlendChanged:
     )
 
 
-def _keeps_changing(file: NeededFile) -> Refused:
-    return Refused(
-        f"“{os.fsdecode(file.path)}” keeps changing.",
-        remedy="Wait until the program that writes it has finished, then submit again.",
-    )
-
-
 def write_edited_blend(original: Path, copy: Path, edits: Sequence[ByteEdit]) -> None:
     """Write a copy of a .blend with `edits`, which are sorted by position.
 
@@ -303,7 +298,6 @@ class Progress:
             return min(self.bytes_total, self._bytes_done + sum(self._reading.values()))
 
     def restart(self, files: int, size_bytes: int) -> None:
-        """Start again from zero, with these totals."""
         with self._lock:
             self.files_total, self.bytes_total = files, size_bytes
             self.files_done = self._bytes_done = 0

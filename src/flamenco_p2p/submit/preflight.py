@@ -16,10 +16,7 @@ import msgspec
 from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.folders import temporary_folder
-from flamenco_p2p.rules.files.transfer_mode import (
-    TransferChoice,
-    choose_transfer_mode,
-)
+from flamenco_p2p.rules.files.transfer_mode import TransferChoice, choose_transfer_mode
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.scan import scan_blend
@@ -30,18 +27,12 @@ from flamenco_p2p.submit.job_settings import is_path_of_other_system
 from flamenco_p2p.submit.profile_files import brings_addons, profile_files, profile_problems
 from flamenco_p2p.system.disk import flush_open
 from flamenco_p2p.system.errors import file_error_text, is_disk_full
-from flamenco_p2p.wire.submissions import (
-    BlenderProfile,
-    Preflight,
-    PreflightWanted,
-    Problem,
-    SubmissionWanted,
-)
+from flamenco_p2p.wire import submissions as wire
 
 _TEST_DATA: Final = bytes(64 * 1024)
 
 
-async def preflight(request: PreflightWanted, context: SubmissionContext) -> Preflight:
+async def preflight(request: wire.PreflightWanted, context: SubmissionContext) -> wire.Preflight:
     """Return what submitting a .blend would involve. Raises `Refused` if it is not a .blend."""
     path, saved_by = await checked_blend(request.blendfile)
     shared = tuple(context.shared_folders())
@@ -65,7 +56,7 @@ async def preflight(request: PreflightWanted, context: SubmissionContext) -> Pre
             await context.file_upload(Progress()).make_room(scan.files)
         except TemporarilyUnavailable as error:
             scan.problems.append(problems.no_room(error.problem, error.remedy))
-    return Preflight(
+    return wire.Preflight(
         way=choice.mode,
         why=choice.reason,
         saved_by=f"{saved_by[0]}.{saved_by[1]}",
@@ -87,30 +78,28 @@ def _absolute_path(blendfile: str) -> Path:
     return path
 
 
-def absolute_whole_folders(request: PreflightWanted | SubmissionWanted) -> Sequence[str]:
-    """Return the folders that are copied with all their files."""
+def absolute_whole_folders(request: wire.PreflightWanted | wire.SubmissionWanted) -> Sequence[str]:
     return [_absolute_path(folder).as_posix() for folder in request.whole_folders]
 
 
 def choose_mode(
-    blendfile: Path, shared: Sequence[str], request: PreflightWanted | SubmissionWanted
+    blendfile: Path, shared: Sequence[str], request: wire.PreflightWanted | wire.SubmissionWanted
 ) -> TransferChoice:
-    """Return whether the job's files are copied or shared, and why."""
     if request.way == "auto" and brings_addons(request.profile):
         return TransferChoice("peer", "The job's files are copied, as add-ons come with them.")
-    if request.way == "auto" and isinstance(request, SubmissionWanted) and _is_image(request):
+    if request.way == "auto" and isinstance(request, wire.SubmissionWanted) and _is_image(request):
         return TransferChoice("peer", "The job's files are copied, as for every single image.")
     return choose_transfer_mode(blendfile.as_posix(), shared, request.way)
 
 
-def _is_image(request: SubmissionWanted) -> bool:
+def _is_image(request: wire.SubmissionWanted) -> bool:
     job = msgspec.json.decode(request.job)
     return isinstance(job, dict) and job.get("type") == IMAGE_JOB_TYPE
 
 
 async def complete_scan(
-    scan: ScanResult, output: str, profile: BlenderProfile, folder: Path, *, copies_files: bool,
-    paths_differ: bool,
+    scan: ScanResult, output: str, profile: wire.BlenderProfile, folder: Path, *,
+    copies_files: bool, paths_differ: bool,
 ) -> None:  # fmt: skip
     """Add to a scan the problems of the output folder, and what the artist's Blender brings."""
     if output and (problem := await asyncio.to_thread(output_folder_problem, output)):
@@ -128,7 +117,7 @@ async def complete_scan(
     scan.device = msgspec.structs.replace(scan.device, platform=found.platform)
 
 
-def output_folder_problem(folder: str) -> Problem | None:
+def output_folder_problem(folder: str) -> wire.Problem | None:
     """Return why files cannot be saved in a folder, which need not exist yet. Blocks."""
     if is_path_of_other_system(folder):
         return problems.unwritable(folder, "it is a path of Windows")

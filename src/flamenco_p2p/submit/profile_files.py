@@ -52,7 +52,6 @@ class ProfileFiles(Struct):
 
 
 def brings_addons(profile: BlenderProfile) -> bool:
-    """Return whether the artist allows copying an add-on that the scene uses."""
     return any(addon.copy for addon in profile.addons)
 
 

@@ -19,14 +19,11 @@ import msgspec
 from msgspec import UNSET, Struct, structs
 
 from flamenco_p2p import clock, routes
+from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.devices import IMAGE_FORMATS, NO_DEVICE_NEED, DeviceNeed
-from flamenco_p2p.farm.errors import (
-    FarmError,
-    Refused,
-    unexpected,
-)
+from flamenco_p2p.farm.errors import FarmError, Refused, unexpected
 from flamenco_p2p.farm.ids import TagId, parse_id
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.files.checkout_layout import blender_relative_path
@@ -42,7 +39,7 @@ from flamenco_p2p.rules.frames.frame_ranges import count_frames
 from flamenco_p2p.rules.frames.overrides import input_paths
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, without_replaced_engine
 from flamenco_p2p.rules.jobs.job_summary import BAKES_FIRST
-from flamenco_p2p.submit import problems
+from flamenco_p2p.submit import preflight, problems
 from flamenco_p2p.submit.blend.paths import absolute
 from flamenco_p2p.submit.blend.scan import scan_blend
 from flamenco_p2p.submit.blend.scan_messages import NeededFile, ScanResult
@@ -55,43 +52,30 @@ from flamenco_p2p.submit.context import (
 )
 from flamenco_p2p.submit.file_upload import BlendChanged, Progress
 from flamenco_p2p.submit.following import FINAL_STATES, Retry
-from flamenco_p2p.submit.preflight import (
-    absolute_whole_folders,
-    checked_blend,
-    choose_mode,
-    complete_scan,
-)
 from flamenco_p2p.submit.scene_output import add_scene_output
+from flamenco_p2p.wire import submissions as wire
 from flamenco_p2p.wire.jobs import MAX_WARNINGS, parse_submitted_job
 from flamenco_p2p.wire.json import BadBody
-from flamenco_p2p.wire.submissions import (
-    ExpectedSubmission,
-    State,
-    Submission,
-    SubmissionError,
-    SubmissionWanted,
-)
 
 log = logging.getLogger(__name__)
 
 SCAN_TRIES: Final = 5
 
 T = TypeVar("T")
-AnyJson = dict[str, Any]
 
 
 @dataclass(eq=False)
 class SubmissionRun:
     """One submission. `changed` is set when its state or its notice changes."""
 
-    _request: SubmissionWanted
+    _request: wire.SubmissionWanted
     key: str  # a UUID that stays the same when the submission is tried again
     _context: SubmissionContext
     _preparation: asyncio.Task[EarlyScan | None] | None = None  # runs `prepare`
 
     def __post_init__(self) -> None:
         self.changed = asyncio.Event()
-        self._view = Submission(
+        self._view = wire.Submission(
             id=self.key, state="looking", way="peer", why="", files_total=0, files_done=0,
             bytes_total=0, bytes_done=0, bytes_per_s=0, problems=(),
         )  # fmt: skip
@@ -103,14 +87,14 @@ class SubmissionRun:
         self._output = ""
 
     @property
-    def state(self) -> State:
+    def state(self) -> wire.State:
         return self._view.state
 
     @property
     def is_over(self) -> bool:
         return self.state in FINAL_STATES
 
-    def view(self) -> Submission:
+    def view(self) -> wire.Submission:
         progress = self._progress
         speed = progress.speed(clock.steady_s()) if self.state == "storing" else 0
         left = progress.bytes_total - progress.bytes_done
@@ -137,10 +121,10 @@ class SubmissionRun:
             if not isinstance(error, FarmError):
                 log.exception("submitting “%s” failed", self._request.blendfile)
                 error = unexpected("The submission failed", error)
-            failure = SubmissionError(message=error.problem, remedy=error.remedy)
+            failure = wire.SubmissionError(message=error.problem, remedy=error.remedy)
             self._set_state("failed", error=failure)
 
-    def _set_state(self, state: State, notice: str = "", **more: object) -> None:
+    def _set_state(self, state: wire.State, notice: str = "", **more: object) -> None:
         if self.state != "aborted":  # that is final, although the job may have yet to be deleted
             self._view = structs.replace(self._view, state=state, notice=notice or UNSET, **more)
             self.changed.set()
@@ -151,7 +135,7 @@ class SubmissionRun:
 
     async def _run(self) -> str:
         job = _read_job(self._request)
-        path, saved_by = await checked_blend(self._request.blendfile)
+        path, saved_by = await preflight.checked_blend(self._request.blendfile)
         job.setdefault("blender", {"version": f"{saved_by[0]}.{saved_by[1]}"})
         if job.get("initial_status") != "paused":
             self._blender = saved_by
@@ -159,7 +143,7 @@ class SubmissionRun:
             await self._start_blender(NO_DEVICE_NEED)
         self._output = output_folder(job["settings"], self._request.output)
         shared = tuple(self._context.shared_folders())
-        choice = choose_mode(path, shared, self._request)
+        choice = preflight.choose_mode(path, shared, self._request)
         self._set_state("looking", way=choice.mode, why=choice.reason)
         async with temporary_folder(self._context.folder) as self._folder:
             with self._context.target.keep_incoming():  # until the job exists, nothing else does
@@ -222,7 +206,7 @@ class SubmissionRun:
         scene = _rendered_scene(job["settings"])
         preparation, self._preparation = self._preparation, None
         early = None if preparation is None else await preparation
-        whole_folders = absolute_whole_folders(self._request)
+        whole_folders = preflight.absolute_whole_folders(self._request)
         overridden = list(_overridden_paths(job, path).values())
         if (
             early is not None
@@ -247,7 +231,7 @@ class SubmissionRun:
         if scan.awaited:
             scan.files.append(await asyncio.to_thread(list_file, scan.awaited, self._folder))
         await self._start_blender(scan.device)
-        await complete_scan(
+        await preflight.complete_scan(
             scan, self._output, self._request.profile, self._folder,
             copies_files=shared is None, paths_differ=self._context.shared_paths_differ(),
         )  # fmt: skip
@@ -311,8 +295,7 @@ def _is_unavailable(error: Exception) -> bool:
     return is_busy or isinstance(error, FarmUnreachable)
 
 
-def _read_job(request: SubmissionWanted) -> AnyJson:
-    """Return the job to submit. Raises `BadBody` if it is not an object with settings."""
+def _read_job(request: wire.SubmissionWanted) -> AnyJson:
     job = msgspec.json.decode(request.job)
     if not isinstance(job, dict) or not all(
         isinstance(job.get(key, {}), dict) for key in ("settings", "device")
@@ -323,7 +306,6 @@ def _read_job(request: SubmissionWanted) -> AnyJson:
 
 
 def _overridden_paths(job: AnyJson, blendfile: Path) -> dict[str, tuple[str, bool]]:
-    """Return `input_paths` of a job, as absolute ones."""
     overrides = job.get("overrides")  # the manager checks them
     paths = input_paths(overrides if isinstance(overrides, dict) else {})
     return {
@@ -403,13 +385,13 @@ def _is_unchanged(file: NeededFile) -> bool:
     return (now.size, now.mtime_ns, now.inode) == (file.size, file.mtime_ns, file.inode)
 
 
-async def prepare(request: ExpectedSubmission, context: SubmissionContext) -> EarlyScan | None:
+async def prepare(request: wire.ExpectedSubmission, context: SubmissionContext) -> EarlyScan | None:
     """Start Blender for a .blend and scan it, while the submitter still reads its settings.
 
     Returns None if this fails; the submission then reports the problem.
     """
     try:
-        path, saved_by = await checked_blend(request.blendfile)
+        path, saved_by = await preflight.checked_blend(request.blendfile)
         await context.start_blender(saved_by, NO_DEVICE_NEED)
         if request.only_blender:
             return None

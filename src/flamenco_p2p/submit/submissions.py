@@ -21,13 +21,7 @@ from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.job_settings import ADDON_CORE, READ_SCENE
 from flamenco_p2p.submit.preflight import checked_blend
 from flamenco_p2p.submit.submission_run import EarlyScan, SubmissionRun, prepare
-from flamenco_p2p.wire.submissions import (
-    ExpectedSubmission,
-    SceneQuestion,
-    SceneReply,
-    Submission,
-    SubmissionWanted,
-)
+from flamenco_p2p.wire import submissions as wire
 
 MAX_AT_ONCE: Final = 20
 MAX_KEPT: Final = 200
@@ -38,7 +32,7 @@ UPDATE_EVERY_S: Final = 0.25
 class _Entry:
     run: SubmissionRun
     task: asyncio.Task[None]
-    last_sent: Submission | None = None  # to the client
+    last_sent: wire.Submission | None = None  # to the client
     last_sent_s: float = -math.inf
 
 
@@ -65,7 +59,7 @@ class Submissions:
     def is_busy(self) -> bool:
         return not all(entry.run.is_over for entry in self._entries.values())
 
-    async def expect(self, request: ExpectedSubmission) -> bool:
+    async def expect(self, request: wire.ExpectedSubmission) -> bool:
         """Prepare a submission that will begin soon; return whether Blender can read its scene."""
         if self._group is not None:
             preparation = self._group.create_task(prepare(request, self.context))
@@ -79,17 +73,17 @@ class Submissions:
             return False
         return self.context.waiting_blender(request.blender) is not None
 
-    async def read_scene(self, question: SceneQuestion) -> SceneReply:
+    async def read_scene(self, question: wire.SceneQuestion) -> wire.SceneReply:
         """Run `read_scene` in the waiting Blender; the reply is empty if anything goes wrong."""
         if (call := self.context.waiting_blender(question.blender)) is not None:
             async with temporary_folder(self.context.folder) as folder:
                 file, request = folder / "answer.json", question.request | {"core": str(ADDON_CORE)}
                 await call(READ_SCENE, "answer_and_forget", [request, question.folder, str(file)])
                 with suppress(OSError):
-                    return SceneReply(answer=await asyncio.to_thread(file.read_text, "utf-8"))
-        return SceneReply()
+                    return wire.SceneReply(answer=await asyncio.to_thread(file.read_text, "utf-8"))
+        return wire.SceneReply()
 
-    def begin(self, request: SubmissionWanted, key: str) -> Submission:
+    def begin(self, request: wire.SubmissionWanted, key: str) -> wire.Submission:
         """Start to submit a .blend, or continue the submission with this key; return its progress.
 
         A failed or cancelled submission is tried again.
@@ -117,7 +111,7 @@ class Submissions:
 
     async def wait_for_change(
         self, key: str, wait_s: float, gone: Callable[[], bool]
-    ) -> Submission:
+    ) -> wire.Submission:
         """Wait until a submission differs from its last sent state; return it.
 
         Returns at most four times a second. Raises `Unknown`.

@@ -61,8 +61,6 @@ class UploadTarget(DiskSpace, Protocol):
 
 
 class LocalUploadTarget:
-    """The blobs of this node."""
-
     def __init__(self, blobs: BlobStore, node: str, disk_space: DiskSpace) -> None:
         self.node = node
         self._blobs = blobs

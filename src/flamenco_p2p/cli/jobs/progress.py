@@ -64,7 +64,6 @@ class JobProgress:
 
     @property
     def state(self) -> str:
-        """The job's state for people."""
         return self.summary.state if self.summary else self.status
 
     def progress_text(self) -> str:
@@ -78,12 +77,10 @@ class JobProgress:
         return progress_text(counts["completed"], counts.total(), "task", failures, is_done=False)
 
     def update_tasks(self, tasks: Iterable[TaskSummary]) -> None:
-        """Replace all tasks by the API's list."""
         in_order = sorted(tasks, key=lambda task: task.id)  # an id ends in the task's number
         self.tasks = {task.id: task for task in in_order}
 
     def update_task(self, event: EventTaskUpdate) -> None:
-        """Update one task; ignore a task that is not listed yet."""
         if (known := self.tasks.get(event.id)) is not None:
             self.tasks[event.id] = structs.replace(
                 known,
@@ -96,7 +93,6 @@ class JobProgress:
                 self.activities[event.id] = event.activity
 
     def counts(self) -> Counter[str]:
-        """Return the number of tasks by status."""
         if self.totals:
             return Counter({str(status): count for status, count in self.totals.tasks.items()})
         return Counter(task.status for task in self.tasks.values())
@@ -152,8 +148,6 @@ def _worst(statuses: list[str]) -> str:
 
 @dataclass(frozen=True, slots=True)
 class TaskFailure:
-    """A task that failed, with its worker, the reason and the last lines of its log."""
-
     task: str
     worker: str
     why: str
@@ -190,7 +184,6 @@ class Display:
 
 @contextmanager
 def display(*, quiet: bool) -> Iterator[Display]:
-    """Yield the display that fits the output; nothing is shown if `quiet`."""
     target = console()
     if quiet:
         yield Display()
@@ -208,8 +201,6 @@ def headline(job: JobProgress, elapsed_s: float) -> str:
 
 
 class TerminalDisplay(Display):
-    """Redraws the progress in place on a terminal."""
-
     def __init__(self, live: Live) -> None:
         self._live = live
         has_unicode = live.console.encoding.lower().startswith("utf")

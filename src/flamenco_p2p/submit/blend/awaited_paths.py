@@ -112,7 +112,6 @@ class AwaitedPaths:
         return not all(job.is_delivered for job in jobs)
 
     def files(self, layout: CheckoutLayout) -> Iterator[AwaitedFiles]:
-        """Yield what the checkout lists."""
         for one, needed in self._found.items():
             yield AwaitedFiles(
                 job_id=one.job.id, job_name=one.job.name, names=one.names,

@@ -150,7 +150,6 @@ class Blend:
         return data_blocks
 
     def _structures_with_pointers(self) -> frozenset[int]:
-        """Return the numbers of all structures that may contain pointers."""
         known: dict[bytes, bool] = {}
 
         def has_pointers(name: bytes) -> bool:
@@ -231,7 +230,6 @@ class Blend:
         return b"" if packed is None or data is None else data.raw_data()[: packed[b"size"]]
 
     def structure(self, piece: BlendFileBlock) -> bytes:
-        """Return the name of a piece's structure."""
         return b"" if piece.sdna_index == _RAW else piece.dna_type_id
 
     def pieces_of(self, data_block: DataBlock, structure: bytes) -> list[BlendFileBlock]:
@@ -267,8 +265,6 @@ def array_items(piece: BlendFileBlock) -> Iterable[BlendFileBlock]:
 
 
 class ReferenceKind(StrEnum):
-    """What a path in a .blend refers to."""
-
     FILE = "file"
     LIBRARY = "library"
     FRAMES = "frames"  # the path of one frame, for all frames

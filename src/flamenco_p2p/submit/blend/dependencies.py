@@ -24,6 +24,7 @@ from flamenco_p2p.rules.files.file_names import TILE_MARKS
 from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
+from flamenco_p2p.submit.blend import scene_checks
 from flamenco_p2p.submit.blend.awaited_paths import AwaitedPaths, same_frame_paths
 from flamenco_p2p.submit.blend.data_blocks import (
     Blend,
@@ -52,12 +53,6 @@ from flamenco_p2p.submit.blend.paths import (
 )
 from flamenco_p2p.submit.blend.render_visibility import visible_in_render
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
-from flamenco_p2p.submit.blend.scene_checks import (
-    absolute_node_folders,
-    device_need,
-    only_reads_texture_cache,
-    scene_problems,
-)
 from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire.submissions import Problem
 
@@ -150,7 +145,10 @@ class DependencyTracer:
         for path, is_sure in overridden:
             self._add_overridden(path, is_sure=is_sure)
         self.problems += self._missing.problems.values()
-        self._check_texture_cache()
+        if self._reads_texture_cache:
+            folders = {f"{path.rpartition('/')[0]}/blender_tx" for path in self.files}
+            if folder := min(filter(os.path.isdir, folders), default=""):
+                self.problems.append(problems.texture_cache(folder))
 
     def _trace_library(self, blend: Blend, names: Mapping[bytes, bool]) -> None:
         """Trace the linked data-blocks. `names`: whether each of them affects the picture."""
@@ -174,20 +172,14 @@ class DependencyTracer:
         reference = ResolvedReference(FileReference(path, kind, sure=is_sure), path, self.blendfile)
         self._resolve(self.blendfile, reference, "override", shown=True)
 
-    def _check_texture_cache(self) -> None:
-        if self._reads_texture_cache:
-            folders = {f"{path.rpartition('/')[0]}/blender_tx" for path in self.files}
-            if folder := min(filter(os.path.isdir, folders), default=""):
-                self.problems.append(problems.texture_cache(folder))
-
     def _check_scene(self, blend: Blend, address: int) -> None:
         """Check a scene that is rendered, or remember to do so in the library that contains it."""
         scene = blend.data_blocks[address]
         self._linked_scene = scene.name if scene.is_linked else b""
-        self._reads_texture_cache |= only_reads_texture_cache(blend, scene)
-        self.problems += scene_problems(blend, address)
-        self.node_folders.update(absolute_node_folders(blend, scene))
-        self.device = join_device_needs(self.device, device_need(blend, address))
+        self._reads_texture_cache |= scene_checks.only_reads_texture_cache(blend, scene)
+        self.problems += scene_checks.scene_problems(blend, address)
+        self.node_folders.update(scene_checks.absolute_node_folders(blend, scene))
+        self.device = join_device_needs(self.device, scene_checks.device_need(blend, address))
 
     def _rendered(self, blend: Blend) -> list[int]:
         """Return the address of the scene to render, or those of all scenes if that is unknown."""
@@ -233,7 +225,6 @@ class DependencyTracer:
         self._queue_libraries(blend, linked)
 
     def _read(self, blend: Blend, data_block: DataBlock) -> Iterator[Finding]:
-        """Yield the paths in a data-block, and what is wrong with it."""
         path = blend.path.as_posix()
         for found in file_references(blend, data_block):
             if not isinstance(found, FileReference):
@@ -248,7 +239,6 @@ class DependencyTracer:
                     yield found._replace(text=beside, slot=None, sure=False)
 
     def _queue_libraries(self, blend: Blend, linked: Mapping[bytes, Mapping[bytes, bool]]) -> None:
-        """Queue the libraries in which linked data-blocks are to be traced."""
         blendfile = blend.path.as_posix()
         for library in blend.data_blocks.values():
             names = linked.get(library.name, {})
@@ -276,7 +266,6 @@ class DependencyTracer:
             self._packed[path] = Path(copy.name)
 
     def _library_path(self, blend: Blend, library: DataBlock) -> str:
-        """Return the path of a library's file, which may be missing."""
         named = (one for one in file_references(blend, library) if isinstance(one, FileReference))
         blendfile = blend.path.as_posix()
         return next((absolute(one.text, blendfile) for one in named), blendfile)
@@ -284,7 +273,6 @@ class DependencyTracer:
     def _resolve(
         self, blendfile: str, reference: ResolvedReference, used_by: str, *, shown: bool
     ) -> None:
-        """Find the files to which a path in the .blend `blendfile` refers."""
         named, target, _ = reference
         found = named.kind is ReferenceKind.NO_FILE
         without_content = ""

@@ -12,12 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.files.blend_file import placeholder_of
-from flamenco_p2p.rules.files.file_names import (
-    TILE_MARKS,
-    frame_name_pattern,
-    split_number,
-    tile_name_pattern,
-)
+from flamenco_p2p.rules.files import file_names
 from flamenco_p2p.rules.files.transfer_mode import is_inside
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.data_blocks import Blend, FileReference, ReferenceKind
@@ -50,9 +45,9 @@ class FileFinder:
             case ReferenceKind.FILE | ReferenceKind.LIBRARY:
                 yield target
             case ReferenceKind.FRAMES:
-                yield from self._numbered_files(folder, name, frame_name_pattern)
+                yield from self._numbered_files(folder, name, file_names.frame_name_pattern)
             case ReferenceKind.TILES:
-                yield from self._numbered_files(folder, name, tile_name_pattern)
+                yield from self._numbered_files(folder, name, file_names.tile_name_pattern)
             case ReferenceKind.LISTED:
                 yield from (f"{target}/{name}" for name, _ in named.names)
                 yield from (f"{target}/{name}" for name in names_of_views(named))
@@ -66,11 +61,11 @@ class FileFinder:
     def linked_files(self, target: str) -> Iterator[str]:
         """Yield the files to which a path in a file that is no .blend refers."""
         folder, _, name = target.rpartition("/")
-        if any(mark in name for mark in TILE_MARKS):
-            yield from self._numbered_files(folder, name, tile_name_pattern)
+        if any(mark in name for mark in file_names.TILE_MARKS):
+            yield from self._numbered_files(folder, name, file_names.tile_name_pattern)
         elif "#" in name:
             frame = re.sub("#+", "1", name)
-            yield from self._numbered_files(folder, frame, frame_name_pattern)
+            yield from self._numbered_files(folder, frame, file_names.frame_name_pattern)
         else:
             yield target
 
@@ -115,7 +110,7 @@ class FileFinder:
                 self._folders[folder] = sorted(os.listdir(folder or "/"))  # noqa: PTH208 -- fast
             except OSError:
                 self._folders[folder] = []
-        head, _, tail = split_number(name)
+        head, _, tail = file_names.split_number(name)
         start, end = len(_normalized(head)), len(_normalized(tail))
         exact = pattern_of(name)
         similar = re.compile(pattern_of(_normalized(name)).pattern, re.IGNORECASE)
@@ -160,7 +155,6 @@ class MissingFiles:
         self.problems: dict[str, Problem] = {}
 
     def add(self, named: FileReference, path: str, used_by: str, *, shown: bool) -> None:
-        """Report the file to which a path in a .blend refers."""
         earlier, needed = self.problems.get(path), shown and named.needed
         if earlier is None or (needed and not earlier.blocks):
             if placeholder := placeholder_of(path):

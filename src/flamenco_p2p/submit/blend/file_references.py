@@ -51,7 +51,6 @@ _CUSTOM_CAMERA: Final = 3
 
 
 def file_references(blend: Blend, data_block: DataBlock) -> Iterator[Finding]:
-    """Yield the files that a data-block itself refers to, and warnings."""
     unrendered: set[int] | None = None
     for piece in data_block.pieces:
         if (reader := READERS.get(blend.structure(piece))) is None:

@@ -19,17 +19,10 @@ import msgspec
 
 from flamenco_p2p.farm.errors import InternalError, Refused
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
-from flamenco_p2p.submit.blend.scan_messages import (
-    CheckoutPlace,
-    NeededFile,
-    ScanMessage,
-    ScanRequest,
-    ScanResult,
-    UnreadableBlend,
-)
+from flamenco_p2p.submit.blend import scan_messages as messages
 
 MAX_LINE: Final = 64 * 1024 * 1024  # for a .blend with many edits
-_decoder: Final = msgspec.json.Decoder[ScanMessage](ScanMessage)
+_decoder: Final = msgspec.json.Decoder[messages.ScanMessage](messages.ScanMessage)
 
 
 async def scan_blend(
@@ -42,12 +35,12 @@ async def scan_blend(
     whole_folders: Sequence[str] = (),
     awaited: Sequence[AwaitedJob] = (),
     overridden: Sequence[tuple[str, bool]] = (),
-) -> ScanResult:
+) -> messages.ScanResult:
     """Find the files that a .blend needs. Raises `Refused` if it cannot be read.
 
     `folder`: an existing one for temporary files. `ScanRequest` describes the other arguments.
     """
-    request = ScanRequest(
+    request = messages.ScanRequest(
         blendfile=os.fsencode(blendfile),
         more=tuple(map(os.fsencode, more)),
         shared=None if shared is None else tuple(map(os.fsencode, shared)),
@@ -63,7 +56,9 @@ async def scan_blend(
         await asyncio.to_thread(shutil.rmtree, unpacked, ignore_errors=True)
 
 
-async def _run_child(request: ScanRequest, blendfile: Path, unpacked: Path) -> ScanResult:
+async def _run_child(
+    request: messages.ScanRequest, blendfile: Path, unpacked: Path
+) -> messages.ScanResult:
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         "-m",
@@ -89,17 +84,17 @@ async def _run_child(request: ScanRequest, blendfile: Path, unpacked: Path) -> S
         await process.communicate()
 
 
-async def _read_result(lines: asyncio.StreamReader, blendfile: Path) -> ScanResult:
+async def _read_result(lines: asyncio.StreamReader, blendfile: Path) -> messages.ScanResult:
     files, places = [], {}
     async for line in lines:
         match _decoder.decode(line):
-            case NeededFile() as file:
+            case messages.NeededFile() as file:
                 files.append(file)
-            case CheckoutPlace(path=path, place=place):
+            case messages.CheckoutPlace(path=path, place=place):
                 places[os.fsdecode(path).replace(os.sep, "/")] = place
-            case UnreadableBlend(why=why):
+            case messages.UnreadableBlend(why=why):
                 raise Refused(f"“{blendfile}” cannot be submitted: {why}.")
-            case ScanResult() as result:
+            case messages.ScanResult() as result:
                 return msgspec.structs.replace(result, files=files, places=places)
     raise InternalError(
         f"Scanning “{blendfile}” failed.",

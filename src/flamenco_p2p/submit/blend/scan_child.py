@@ -59,17 +59,18 @@ def scan(request: ScanRequest) -> Iterator[ScanMessage]:
         return
     more = [path for path in request.more if tracer.add_setting(_text(path))]
     rewriting = PathRewriting(tracer)
+    place = rewriting.layout.file_path
     for path, file in tracer.files.items():
-        yield structs.replace(file, place=rewriting.place(path), edits=rewriting.edits(path))
-    yield CheckoutPlace(path=request.blendfile, place=rewriting.place(tracer.blendfile))
+        yield structs.replace(file, place=place(path), edits=rewriting.edits(path))
+    yield CheckoutPlace(path=request.blendfile, place=place(tracer.blendfile))
     for raw, is_sure in request.overridden:
         if is_sure or _text(raw) in tracer.files:
-            yield CheckoutPlace(path=raw, place=rewriting.place(_text(raw)))
+            yield CheckoutPlace(path=raw, place=place(_text(raw)))
     for raw in more:
         path = _text(raw)
         is_file = path in tracer.files or path in rewriting.awaited
         yield CheckoutPlace(
-            path=raw, place=rewriting.place(path) if is_file else rewriting.layout.folder_path(path)
+            path=raw, place=place(path) if is_file else rewriting.layout.folder_path(path)
         )
     if request.shared is None:
         outside = folder_problems(tracer, [rewriting.root], problems.outside_project)
@@ -128,10 +129,6 @@ class PathRewriting:
             [*tracer.files, *self.awaited], [*tracer.found_by_name, *tracer.awaited.found_by_name]
         )
 
-    def place(self, path: str) -> str:
-        """Return a file's path in the checkout."""
-        return self.layout.file_path(path)
-
     def edits(self, blendfile: str) -> tuple[ByteEdit, ...]:
         """Return the edits for the copy of a file, sorted by position."""
         references = self._tracer.references.get(blendfile, ())
@@ -140,13 +137,14 @@ class PathRewriting:
         return tuple(sorted(set(edits), key=lambda edit: edit.start))
 
     def _edits_for(self, found: ResolvedReference) -> Iterator[ByteEdit]:
-        reference, target, relative_to = found.named, found.target, self.place(found.relative_to)
+        reference, target = found.named, found.target
+        relative_to = self.layout.file_path(found.relative_to)
         if reference.slot is None:
             return
         if reference.kind is ReferenceKind.LISTED:
             yield from self._edits_for_names(reference, target)
         is_folder = reference.kind in _FOLDERS
-        place = self.layout.folder_path(target) if is_folder else self.place(target)
+        place = self.layout.folder_path(target) if is_folder else self.layout.file_path(target)
         text, rest = reference.text, ""
         if reference.kind is ReferenceKind.BUILT:
             text, rest = split_built_path(text)
@@ -163,13 +161,13 @@ class PathRewriting:
                 name = path.rpartition("/")[2]
                 self._tracer.problems.append(problems.fixed_path(target, f"file “{name}”"))
                 continue
-            relative = blender_relative_path(self.place(target), self.place(path))[2:]
+            relative = blender_relative_path(*map(self.layout.file_path, (target, path)))[2:]
             relative = relative if relative.startswith(".") else f"./{relative}"
             yield ByteEdit(link.start, link.size, relative.encode())
 
     def _edits_for_names(self, reference: FileReference, folder: str) -> Iterator[ByteEdit]:
         for name, slot in reference.names:
-            if (new := self.place(f"{folder}/{name}").rpartition("/")[2]) != name:
+            if (new := self.layout.file_path(f"{folder}/{name}").rpartition("/")[2]) != name:
                 yield from self._edits_for_text(slot, new, f"{folder}/{name}")
 
     def _edits_for_text(self, slot: TextSlot, text: str, path: str) -> Iterator[ByteEdit]:

@@ -17,14 +17,8 @@ from msgspec import structs
 from flamenco_p2p.farm.devices import CYCLES, DENOISER, NO_DEVICE_NEED, OSL, DeviceNeed
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
+from flamenco_p2p.submit.blend import render_visibility as visibility
 from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, list_items
-from flamenco_p2p.submit.blend.render_visibility import (
-    LAYER_RENDERS,
-    MUTED_NODE,
-    USE_COMPOSITING,
-    USE_SEQUENCER,
-    muted_strips,
-)
 from flamenco_p2p.wire.submissions import Problem
 
 ENGINES: Final = frozenset(
@@ -132,12 +126,12 @@ def _engine(blend: Blend, scene: DataBlock) -> str:
 
 
 def _uses_denoiser(blend: Blend, scene: DataBlock, settings: Mapping[bytes, int]) -> bool:
-    """Return whether Cycles denoises a scene with OpenImageDenoise."""
     if not settings.get(b"use_denoising", blend.version >= _DENOISES_BY_DEFAULT):
         return False
     layers = blend.pieces_of(scene, b"ViewLayer")
     return settings.get(b"denoiser", _OPENIMAGEDENOISE) == _OPENIMAGEDENOISE and any(
-        layer[b"flag"] & LAYER_RENDERS and _cycles_settings(blend, layer).get(b"use_denoising", 1)
+        layer[b"flag"] & visibility.LAYER_RENDERS
+        and _cycles_settings(blend, layer).get(b"use_denoising", 1)
         for layer in layers
     )
 
@@ -190,16 +184,16 @@ def _layer_problems(blend: Blend, scene: DataBlock, cameras: Sequence[str]) -> I
     if not scene.head[b"camera"] and not any(marker[b"camera"] for marker in markers):
         yield problems.no_camera(scene.title, cameras)
     layers = blend.pieces_of(scene, b"ViewLayer")
-    if layers and not any(layer[b"flag"] & LAYER_RENDERS for layer in layers):
+    if layers and not any(layer[b"flag"] & visibility.LAYER_RENDERS for layer in layers):
         yield problems.no_layer(scene.title)
 
 
 def _rendered_strips(blend: Blend, scene: DataBlock) -> Iterator[BlendFileBlock]:
     """Yield the strips that a scene renders instead of its 3D view."""
     editing = blend.block_at(scene.head[b"ed"])
-    if editing is None or not scene.head[(b"r", b"scemode")] & USE_SEQUENCER:
+    if editing is None or not scene.head[(b"r", b"scemode")] & visibility.USE_SEQUENCER:
         return
-    muted = set(muted_strips(blend, editing, muted=False))
+    muted = set(visibility.muted_strips(blend, editing, muted=False))
     for strip in list_items(blend, editing, b"seqbase"):
         if strip[b"type"] != _SOUND_STRIP and strip.addr_old not in muted:
             yield strip
@@ -217,12 +211,16 @@ def _composed_scenes(blend: Blend, scene: DataBlock) -> list[DataBlock]:
 
 
 def _unmuted(nodes: Sequence[BlendFileBlock], kind: bytes) -> list[BlendFileBlock]:
-    return [node for node in nodes if node[b"idname"] == kind and not node[b"flag"] & MUTED_NODE]
+    return [
+        node
+        for node in nodes
+        if node[b"idname"] == kind and not node[b"flag"] & visibility.MUTED_NODE
+    ]
 
 
 def _compositor_nodes(blend: Blend, scene: DataBlock) -> list[BlendFileBlock]:
     """Return the nodes of a scene's compositor, if that is used."""
-    if not scene.head[(b"r", b"scemode")] & USE_COMPOSITING:
+    if not scene.head[(b"r", b"scemode")] & visibility.USE_COMPOSITING:
         return []
     if group := scene.head.get(b"compositing_node_group", 0):  # since Blender 5
         tree = blend.data_blocks.get(group)
