@@ -32,6 +32,10 @@ class RequestRefused(FarmError):
         self.status = status
 
 
+class NotFound(RequestRefused):
+    """Status 404: the node lacks the thing, or is too old for the request."""
+
+
 class Stopped(FarmError):
     """The artist has canceled the work."""
 

@@ -12,7 +12,7 @@ import os
 import shutil
 import socket
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
@@ -20,7 +20,7 @@ from urllib.parse import quote, urlencode, urlsplit
 
 from . import answers
 from .background import ProgressReporter
-from .errors import NodeUnreachable, RequestRefused
+from .errors import NodeUnreachable, NotFound, RequestRefused
 from .find_node import Node, own_node
 
 TIMEOUT_S = 15.0  # longer than the 10 s for which a node holds requests while there is no manager
@@ -171,7 +171,7 @@ class FarmClient:
 
         If there are none of these, or with `replace`, the next job replaces what exists.
         """
-        with _unless_unknown():  # without a time limit, as files may have to be read
+        with suppress(NotFound):  # without a time limit, as files may have to be read
             found = self._json("POST", f"{_P2P}/existing-output", wanted, timeout_s=None)
             return list(found["existing"]), list(found["others"])
         return [], []  # an older node, which delivers new frames beside the old ones
@@ -184,7 +184,7 @@ class FarmClient:
     def submission(self, id_: str, wait_s: int) -> answers.Submission | None:
         """Return the progress when it changes, or after `wait_s`; None after a node's restart."""
         path, headers = f"{_P2P}/submissions/{id_}", {"Prefer": f"wait={wait_s}"}
-        with _unless_unknown():
+        with suppress(NotFound):
             raw = self._json("GET", path, headers=headers, timeout_s=wait_s + TIMEOUT_S)
             return answers.read_submission(raw)
         return None
@@ -272,7 +272,8 @@ class FarmClient:
                 401, "This farm is locked. Enter a link in the add-on's preferences."
             )
         if response.status >= 300:
-            raise RequestRefused(response.status, _error_message(response.status, answer))
+            kind = NotFound if response.status == 404 else RequestRefused
+            raise kind(response.status, _error_message(response.status, answer))
         return answer
 
     def _connection(self, timeout_s: float | None) -> http.client.HTTPConnection:
@@ -282,15 +283,6 @@ class FarmClient:
             raise ValueError("the address has no machine name")
         kind = http.client.HTTPSConnection if url.scheme == "https" else http.client.HTTPConnection
         return kind(url.hostname, url.port, timeout=timeout_s)
-
-
-@contextmanager
-def _unless_unknown() -> Iterator[None]:
-    try:
-        yield
-    except RequestRefused as refusal:
-        if refusal.status != 404:
-            raise
 
 
 def _error_message(status: int, answer: bytes) -> str:

@@ -62,7 +62,8 @@ async def follow_submission(
     submission = await retry(begin)
     while submission.state not in FINAL_STATES:
         show(submission)
-        submission = await retry(partial(progress, submission.id)) or await retry(begin)
+        known = await retry(partial(progress, submission.id))
+        submission = known or await retry(begin)
     return submission
 
 
