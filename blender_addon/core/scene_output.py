@@ -232,11 +232,11 @@ def _file_output_nodes(first: Any) -> Iterator[Any]:
 
 def compositor_of(scene: Any) -> Any:
     """Return the node tree that a scene's render passes through, or None."""
-    if not scene.render.use_compositing:
-        return None
     if hasattr(scene, "compositing_node_group"):  # since Blender 5
-        return scene.compositing_node_group
-    return scene.node_tree if scene.use_nodes else None
+        tree = scene.compositing_node_group
+    else:
+        tree = scene.node_tree if scene.use_nodes else None
+    return tree if tree is not None and scene.render.use_compositing else None
 
 
 def _nodes_of(scene: Any) -> Iterator[Any]:

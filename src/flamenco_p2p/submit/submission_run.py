@@ -178,8 +178,7 @@ class SubmissionRun:
         def show(why: str) -> None:
             self._set_state(self.state, why if self.state == "submitting" else "")
 
-        endless = chain((0.5, 1.0, 2.0), repeat(4.0))  # the artist can cancel at any time
-        return await retry_while_unavailable(request, show, endless)
+        return await retry_while_unavailable(request, show, _endless_pauses())
 
     def cancel(self) -> bool:
         """Cancel the submission; return whether it can be stopped at once.
@@ -293,6 +292,10 @@ async def retry_while_unavailable(
 def _is_unavailable(error: Exception) -> bool:
     is_busy = isinstance(error, FarmSaid) and error.answered == 503
     return is_busy or isinstance(error, FarmUnreachable)
+
+
+def _endless_pauses() -> Iterable[float]:
+    return chain((0.5, 1.0, 2.0), repeat(4.0))  # the artist can cancel at any time
 
 
 def _read_job(request: wire.SubmissionWanted) -> AnyJson:
