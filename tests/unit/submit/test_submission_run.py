@@ -265,7 +265,7 @@ async def test_stored_files_are_offered_before_the_job_exists(
 async def test_an_unexpected_error_names_itself(
     submission_run: SubmissionRun, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(module, "checked_blend", lambda _: 1 / 0)
+    monkeypatch.setattr(module.preflight, "checked_blend", lambda _: 1 / 0)
     await submission_run.run()
     assert "The submission failed (ZeroDivisionError: division by zero)." in str(
         submission_run.view()
