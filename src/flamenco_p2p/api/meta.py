@@ -15,8 +15,7 @@ from flamenco_p2p import __version__
 from flamenco_p2p.api.access import only_looks
 from flamenco_p2p.api.openapi import flamenco_document, openapi_document
 from flamenco_p2p.api.queries import read_journal_query
-from flamenco_p2p.api.request_context import FARM, Farm, is_stranger
-from flamenco_p2p.features.lock.wire import LOCKED_NAME
+from flamenco_p2p.api.request_context import FARM, Farm, shown_farm_name
 from flamenco_p2p.rules.journal import MAX_ENTRIES
 from flamenco_p2p.store.reads.journal import Journal
 from flamenco_p2p.wire import farm_info as wire
@@ -37,7 +36,7 @@ async def get_version(request: web.Request, farm: Farm) -> wire.FlamencoVersion:
     return wire.FlamencoVersion(
         version=f"{version} (flamenco-p2p {__version__})",
         shortversion=version,
-        name=LOCKED_NAME if is_stranger(request) else farm.name,
+        name=shown_farm_name(request),
         git=f"flamenco-p2p-{__version__}",
     )
 

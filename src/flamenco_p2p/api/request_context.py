@@ -161,6 +161,10 @@ def is_stranger(request: web.Request) -> bool:
     return caller_of(request).checked and caller_of(request).role is Role.OPEN
 
 
+def shown_farm_name(request: web.Request) -> str:
+    return "Locked farm" if is_stranger(request) else request.app[FARM].name
+
+
 def worker_credentials(request: web.Request) -> tuple[str, str]:
     """Return the id and the password that a worker has sent. Raises `NotAllowed`."""
     scheme, _, encoded = request.headers.get("Authorization", "").partition(" ")

@@ -268,3 +268,9 @@ async def test_files_are_encrypted_and_their_lines_cannot_be_replayed_altered_cu
         with pytest.raises(FarmUnreachable, match="another machine"):
             await download(url, ben, blob)
         await studio.stop("cleo")
+
+
+@pytest.mark.parametrize("path", ["/docs", "/get"])
+async def test_open_pages_hide_the_farms_name(studio: Studio, path: str) -> None:
+    _, body = await call("GET", studio.nodes["ben"].url + path)
+    assert b"Locked farm</title>" in body

@@ -17,10 +17,14 @@ from aiohttp.typedefs import Handler
 
 from flamenco_p2p import __version__
 from flamenco_p2p.api.access import is_from_this_machine
-from flamenco_p2p.api.request_context import FARM, REFERENCE_PATH, is_stranger, json_response
+from flamenco_p2p.api.request_context import (
+    FARM,
+    REFERENCE_PATH,
+    json_response,
+    shown_farm_name,
+)
 from flamenco_p2p.distribution.archives import Archive, addon_archive
 from flamenco_p2p.farm.errors import Unknown
-from flamenco_p2p.features.lock.wire import LOCKED_NAME
 from flamenco_p2p.wire.cluster import ssdp
 
 REPOSITORY_PATH: Final = "/blender"
@@ -88,7 +92,7 @@ async def device_description(request: web.Request) -> web.Response:
         raise Unknown(
             "Automatic discovery of this farm is off.", remedy="Turn on `autodiscoverable`."
         )
-    name = LOCKED_NAME if is_stranger(request) else farm.name
+    name = shown_farm_name(request)
     body = ssdp.device_description(name, __version__)
     return web.Response(body=body, content_type="application/xml", charset="UTF-8")
 

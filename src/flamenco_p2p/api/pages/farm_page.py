@@ -21,7 +21,7 @@ from msgspec import Struct
 
 from flamenco_p2p.api.access import is_from_this_machine
 from flamenco_p2p.api.pages.addon_and_redirects import drag_and_drop_link
-from flamenco_p2p.api.request_context import FARM, is_stranger
+from flamenco_p2p.api.request_context import FARM, is_stranger, shown_farm_name
 from flamenco_p2p.distribution.archives import is_installed
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import format_id
@@ -161,13 +161,13 @@ async def text_page(
     request: web.Request, title: str, body: str, *, sidebar: str = "", query: str = ""
 ) -> web.Response:
     """`body` and `sidebar` are HTML; only the help has a sidebar. `query`: the searched text."""
-    farm = request.app[FARM]
+    name = shown_farm_name(request)
     files = f"{FILES_PATH}/{(await asyncio.to_thread(read_page)).version}"
     styles = "\n".join(
         f'<link rel="stylesheet" href="{files}/styles/{name}.css">' for name in _STYLES
     )
     text = _TEMPLATE.format(
-        title=escape(title), farm=escape(farm.name), files=files, styles=styles, sidebar=sidebar,
+        title=escape(title), farm=escape(name), files=files, styles=styles, sidebar=sidebar,
         body=body, query=escape(query), is_help="page" if sidebar else "false",
     )  # fmt: skip
     headers = {

@@ -9,8 +9,6 @@ from msgspec import Meta, Struct
 from flamenco_p2p.features.lock.records import Caller, LinkRole, Role
 from flamenco_p2p.wire.json import Timestamp
 
-LOCKED_NAME: Final = "Locked farm"  # its name for strangers
-
 PROOF_HEADER: Final = "X-Flamenco-Proof"
 """A node's key and its signature for the receiver. Only inside TLS, and never in a log."""
 
