@@ -1,6 +1,8 @@
-"""Rules for imports that `lint-imports` cannot express."""
+"""Rules for the source tree that `lint-imports` cannot express."""
 
+import re
 from graphlib import TopologicalSorter
+from pathlib import Path
 
 import grimp
 import pytest
@@ -36,3 +38,20 @@ def test_no_imports_form_a_circle(imports):
 def test_features_keep_to_the_layers_of_the_core(imports):
     pairs = [(module, other) for module, others in imports.items() for other in others]
     assert [pair for pair in pairs if layer_of(pair[0]) < layer_of(pair[1])] == []
+
+
+def test_design_documents_name_modules_that_exist():
+    root = Path(__file__).parents[2]
+    package = root / "src/flamenco_p2p"
+    folders = "|".join(one.name for one in package.iterdir() if one.is_dir())
+    missing = [
+        (document.parent.name, path)
+        for document in (root / "ARCHITECTURE.md", *package.rglob("README.md"))
+        for path in re.findall(rf"`((?:{folders})/[\w/.-]+)`", document.read_text("utf-8"))
+        if not any(
+            (base / (path + suffix)).exists()
+            for base in (package, document.parent)
+            for suffix in ("", ".py")
+        )
+    ]
+    assert missing == []

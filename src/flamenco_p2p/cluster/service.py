@@ -161,12 +161,14 @@ class ClusterService:
         )
         if not config.discovery:
             return [power]
-        announcement = Announcement(  # without names: everybody on the network can read it
+        discovery = Discovery(self._announcement(), self.membership.on_node_announced, config.host)
+        return [power, discovery.run()]
+
+    def _announcement(self) -> Announcement:
+        return Announcement(  # without names: everybody on the network can read it
             node=self._node, life=secrets.token_bytes(LIFE_BYTES), name="", farm="",
             version=__version__, port=self.membership.port(),
         )  # fmt: skip
-        discovery = Discovery(announcement, self.membership.on_node_announced, config.host)
-        return [power, discovery.run()]
 
     def _initial_state(self, opened: recovery.RecoveredState) -> InitialState:
         """Return the state from disk, with the time to look for others if there may be any."""
