@@ -47,11 +47,11 @@ def test_design_documents_name_modules_that_exist():
     missing = [
         (document.parent.name, path)
         for document in (root / "ARCHITECTURE.md", *package.rglob("README.md"))
-        for path in re.findall(rf"`((?:{folders})/[\w/.-]+)`", document.read_text("utf-8"))
+        for path in re.findall(rf"`((?:{folders})/[\w/-]+)", document.read_text("utf-8"))
         if not any(
             (base / (path + suffix)).exists()
             for base in (package, document.parent)
-            for suffix in ("", ".py")
+            for suffix in ("", ".py", ".js", ".md", ".sql")
         )
     ]
     assert missing == []
