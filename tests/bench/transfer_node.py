@@ -85,7 +85,7 @@ class ProjectNode(Node):
         self.disk_cache = DiskCache(
             self.blobs, self.workspaces,
             RetentionFinder(self.id, cast("FileReads", None), self.blobs, tuple),
-            LocationReporter(self.id, str), self.fetching, percent=100, jobs=folder / "jobs",
+            LocationReporter(self.id, str), self.fetching, 100, folder / "jobs",
         )  # fmt: skip
         self.head_start = HeadStart(
             self.blobs, self.fetching, self.disk_cache, self.peers, self.members

@@ -48,7 +48,7 @@ def blender(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     drivers = GraphicsDrivers(may_render=True, identity="test")
     monkeypatch.setattr(devices, "graphics_drivers", lambda: drivers)
     for other in others:  # with new drivers they would be asked again, which takes seconds
-        devices._remember(other, drivers, structs.replace(other.devices, cards=()))
+        devices._cache_answer(other, drivers, structs.replace(other.devices, cards=()))
     (tmp_path / "cards.py").write_text(CARDS)
     path = tmp_path / "blender"
     path.write_text(

@@ -11,12 +11,8 @@ from pathlib import Path
 from typing import IO, Final, cast
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.rules.files.blend_header import (
-    HEADER_BYTES,
-    Compression,
-    blender_version_of,
-    compression_of,
-)
+from flamenco_p2p.rules.files import blend_header
+from flamenco_p2p.rules.files.blend_header import HEADER_BYTES, Compression
 
 _HEAD_BYTES: Final = 4096
 _POINTER_BYTES: Final = 1024  # pointers are smaller
@@ -31,26 +27,23 @@ _PLACEHOLDERS: Final = (".{}.icloud", "{}.nextcloud", "{}.owncloud", "{}.dvc")
 
 
 def read_blender_version(path: Path) -> tuple[int, int] | None:
-    """Return the Blender that saved a file, as (major, minor); None if it is not a .blend.
-
-    Reads a few kilobytes, so call it in a thread. Raises `OSError` if the file cannot be read.
-    """
+    """Return (major, minor) from the header; None for other files. Blocks. Raises `OSError`."""
     import zstandard
 
     try:
         with open_blend(path) as (content, _):
-            return blender_version_of(content.read(HEADER_BYTES))
+            return blend_header.blender_version_of(content.read(HEADER_BYTES))
     except (zstandard.ZstdError, gzip.BadGzipFile, zlib.error, EOFError):
         return None
 
 
 @contextmanager
 def open_blend(path: Path) -> Iterator[tuple[IO[bytes], Compression | None]]:
-    """Yield the content of a .blend, and the compression that was taken from it. Blocks."""
+    """Yield the decompressed content of a .blend, and its compression. Blocks."""
     import zstandard
 
     with path.open("rb") as file:
-        compression = compression_of(file.read(HEADER_BYTES))
+        compression = blend_header.compression_of(file.read(HEADER_BYTES))
         file.seek(0)
         content: IO[bytes] = file
         if compression == "gzip":

@@ -10,10 +10,10 @@ import shutil
 import stat
 import subprocess
 import sys
-import tempfile
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 from flamenco_p2p.farm.errors import Refused
@@ -31,12 +31,10 @@ _PRIVATE_FOLDERS: Final = (*_LASTING_FOLDERS, "attic", "incoming", "snapshots", 
 
 @asynccontextmanager
 async def temporary_folder(parent: Path | None = None) -> AsyncIterator[Path]:
-    """Yield a new folder, in `parent` or the system's folder for such; delete it at the end."""
+    """`TemporaryDirectory` that does not block the event loop."""
 
-    def create() -> tempfile.TemporaryDirectory[str]:
-        return tempfile.TemporaryDirectory(
-            prefix="flamenco-p2p-", dir=parent, ignore_cleanup_errors=True
-        )
+    def create() -> TemporaryDirectory[str]:
+        return TemporaryDirectory(prefix="flamenco-p2p-", dir=parent, ignore_cleanup_errors=True)
 
     creating = asyncio.get_running_loop().run_in_executor(None, create)
     try:
@@ -46,10 +44,7 @@ async def temporary_folder(parent: Path | None = None) -> AsyncIterator[Path]:
 
 
 def delete_folder(path: str) -> None:
-    """Delete a folder with its content, if it exists. An interrupted call can be repeated.
-
-    Links in it are deleted, never followed.
-    """
+    """Delete a folder if it exists, without following links. Repeat it if interrupted."""
 
     def retry(action: Callable[..., Any], target: str, error: Any) -> None:
         if isinstance(error[1], FileNotFoundError):
@@ -91,10 +86,10 @@ def make_private(folder: Path) -> None:
     elsewhere it stays open, and its entries are closed. A umask would also close delivered frames.
     """
     for name in _LASTING_FOLDERS:
-        with _warning(folder / name):
+        with _warn_on_error(folder / name):
             (folder / name).mkdir(mode=0o700, exist_ok=True)
-    with _warning(folder):
-        _close(folder)
+    with _warn_on_error(folder):
+        _restrict_access(folder)
 
 
 def _is_public(entry: Path) -> bool:
@@ -102,7 +97,7 @@ def _is_public(entry: Path) -> bool:
 
 
 @contextmanager
-def _warning(path: Path) -> Iterator[None]:
+def _warn_on_error(path: Path) -> Iterator[None]:
     try:
         yield
     except FileNotFoundError:
@@ -123,14 +118,14 @@ if sys.platform == "win32":
     _TOKEN_USER: Final = 1
     _ALL_USERS: Final = r";(WD|BU|AU|IU|DU)\)"
 
-    def _close(folder: Path) -> None:
+    def _restrict_access(folder: Path) -> None:
         """Leave the folder to this user, the system and administrators; its entries inherit it."""
         acl = read_acl(folder)
         if acl.startswith("D:P") and not re.search(_ALL_USERS, acl):
             return  # Windows would visit each file again
         (folder / OWN_STORAGE).mkdir(exist_ok=True)
         for entry in filter(_is_public, folder.iterdir()):
-            with _warning(entry):  # what it has inherited becomes its own
+            with _warn_on_error(entry):  # what it has inherited becomes its own
                 _write_acl(entry, re.sub(r"(\(\w+;\w*)ID", r"\1", read_acl(entry)))
         entries = (f"(A;OICI;FA;;;{who})" for who in (_own_user(), "SY", "BA"))
         _write_acl(folder, "D:P" + "".join(entries))
@@ -181,9 +176,9 @@ if sys.platform == "win32":
 
 else:
 
-    def _close(folder: Path) -> None:
+    def _restrict_access(folder: Path) -> None:
         for entry in folder.iterdir():
-            with _warning(entry):
+            with _warn_on_error(entry):
                 mode = entry.lstat().st_mode  # others may need the file to which a link leads
                 if mode & 0o077 and not stat.S_ISLNK(mode) and not _is_public(entry):
                     entry.chmod(stat.S_IMODE(mode) & ~0o077)

@@ -46,13 +46,12 @@ _HDR_SIZE: Final = re.compile(rb"\n\n-Y ([0-9]+) \+X ([0-9]+)\n")
 _HDR_CODED: Final = range(8, 32768)  # widths with run-length encoding
 _PNG_MAGIC: Final = b"\x89PNG\r\n\x1a\n"
 _EXR_MAGIC: Final = b"\x76\x2f\x31\x01"
-# Rows per chunk, indexed by compression method.
-_EXR_ROWS: Final = (1, 1, 1, 16, 32, 16, 32, 32, 32, 256)
+_EXR_ROWS: Final = (1, 1, 1, 16, 32, 16, 32, 32, 32, 256)  # per chunk, by compression method
 _EXR_TILED, _EXR_DEEP, _EXR_MULTIPART = 0x200, 0x800, 0x1000
 
 _LABEL: Final = b"File "
 _JPEG_COMMENT: Final = b"\xff\xfe"
-_MOST_BYTES: Final = 1 << 26  # of one attribute; a damaged file may claim any size
+_MAX_BYTES: Final = 1 << 26  # of one attribute; a damaged file may claim any size
 
 _Change = Callable[[bytes, bytes], list[tuple[bytes, bytes]]]
 """Returns the keys and texts that take the place of one."""
@@ -69,10 +68,7 @@ class ImageState(Enum):
 
 
 def check_image(path: Path) -> ImageState:
-    """Check the file at `path`. Never raises.
-
-    A file that a network disk cannot show at the moment does not count as broken.
-    """
+    """Never raises. A file that a network disk cannot show at the moment is not `BROKEN`."""
     for _ in range(TRIES):
         try:
             return _check(path)
@@ -86,7 +82,6 @@ def check_image(path: Path) -> ImageState:
 
 
 def _check(path: Path) -> ImageState:
-    """Check a file. Raises `OSError` if the system cannot read it."""
     with path.open("rb") as file:
         head = file.read(4)
         if not head:
@@ -212,8 +207,7 @@ def _exr_chunks(header: dict[bytes, bytes], *, tiled: bool) -> int | None:
 
 
 def _number(file: BinaryIO) -> int:
-    number: int = struct.unpack("<I", file.read(4))[0]
-    return number
+    return int(struct.unpack("<I", file.read(4))[0])
 
 
 def name_artists_file(
@@ -269,7 +263,7 @@ def _copy(path: Path, part: Path, change: _Change) -> bool:
 
 
 def _read(file: BinaryIO, size: int) -> bytes:
-    if not 0 <= size <= _MOST_BYTES or len(content := file.read(size)) < size:
+    if not 0 <= size <= _MAX_BYTES or len(content := file.read(size)) < size:
         raise ValueError("the file is damaged")
     return content
 
@@ -337,7 +331,7 @@ def pixel_digest(path: Path) -> bytes:
         start = file.read(8)
         if start.startswith(b"\x89PNG"):
             return _png_digest(file, _PNG_METADATA)[0]
-        if start.startswith(b"v/1\x01"):
+        if start.startswith(_EXR_MAGIC):
             _skip_exr_headers(file, int.from_bytes(start[4:], "little"))
         elif start.startswith(b"\xff\xd8"):
             _skip_jpeg_metadata(file)

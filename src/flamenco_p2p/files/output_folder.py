@@ -28,11 +28,8 @@ from flamenco_p2p.files.blobs.staging import blob_of, clear_integrity_mark, sha2
 from flamenco_p2p.files.blobs.store import Unreadable, copy_and_hash
 from flamenco_p2p.files.images import are_equal_pictures
 from flamenco_p2p.files.output_mark import has_output_mark
-from flamenco_p2p.rules.files.file_names import (
-    delivered_path,
-    short_result_path,
-    validate_file_path,
-)
+from flamenco_p2p.rules.files import file_names
+from flamenco_p2p.rules.files.file_names import delivered_path, validate_file_path
 from flamenco_p2p.rules.files.windows_names import MAX_PATH
 from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES, backup_path
 from flamenco_p2p.system.disk import (
@@ -52,7 +49,7 @@ _PART_LENGTH: Final = 22  # of `_part_name`
 _ALTERNATIVE_MARK: Final = re.compile(r" \(farm( [0-9]+)?\)(?=(\.[^./]*)?$)")
 _NO_SUCH_NAME: Final = frozenset({errno.EINVAL, errno.ENOENT, errno.EILSEQ, errno.ENAMETOOLONG})
 _NO_FOLDER: Final = frozenset({errno.EEXIST, errno.ENOTDIR})
-_NO_RIGHT: Final = frozenset({errno.EACCES, errno.EPERM})
+_NO_PERMISSION: Final = frozenset({errno.EACCES, errno.EPERM})
 
 
 class Undeliverable(Refused):
@@ -60,8 +57,6 @@ class Undeliverable(Refused):
 
 
 class Unwritable(TemporarilyUnavailable):
-    """The disk accepts no file at the moment."""
-
     def __init__(self, folder: Path, error: OSError) -> None:
         path = Path(error.filename) if isinstance(error.filename, str | Path) else folder
         places = [one for one in (path, *path.parents) if one.is_relative_to(folder)] or [folder]
@@ -77,10 +72,10 @@ class Unwritable(TemporarilyUnavailable):
                 "Mount it with write access; systems take that away after errors, so check the "
                 "disk first."
             )
-        elif error.errno in _NO_RIGHT and os.name == "nt" and os.path.isfile(path):
+        elif error.errno in _NO_PERMISSION and os.name == "nt" and os.path.isfile(path):
             problem = f"“{path}” is open in another program, or protected."
             remedy = "Close it there, or allow changes to it."
-        elif error.errno in _NO_RIGHT:
+        elif error.errno in _NO_PERMISSION:
             place = next(filter(os.path.isdir, places), folder)
             problem = f"flamenco-p2p may not write to “{place}”: {error.strerror}."
             remedy = "Give its user write access."
@@ -190,7 +185,7 @@ def name_candidates(folder: Path, path: str, platform: str) -> list[str]:
     """Return the file's name for this platform, for disks with Windows' rules, and a short one."""
     names = [delivered_path(validate_file_path(path), each) for each in (platform, "windows")]
     if len(f"{folder}/{names[-1]}") + _PART_LENGTH > MAX_PATH:
-        names.append(short_result_path(path))
+        names.append(file_names.short_result_path(path))
     return list(dict.fromkeys(names))
 
 
@@ -327,8 +322,6 @@ def intended_path(path: str) -> str:
 def _existing_at(target: Path, blob: Blob, ours: Collection[Blob]) -> _Existing:
     try:
         status = target.lstat()
-    except FileNotFoundError:
-        return _Existing.NOTHING
     except OSError as error:
         if error.errno in _NO_SUCH_NAME:
             return _Existing.NOTHING
@@ -418,8 +411,6 @@ def delete_video_frames(folder: Path, beside: Path, records: DeliveryRecords) ->
 
 
 class FolderRecords(Protocol):
-    """What this node has delivered into folders."""
-
     def deliveries_in(self, folder: Path) -> Mapping[str, frozenset[Blob]]:
         """Return the delivered files by their paths below a folder."""
 

@@ -19,17 +19,8 @@ from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.events import AttemptsMerged, ResultsUndelivered
 from flamenco_p2p.farm.files import Blob, Checkout, FileLocation, OutputFile, ReplicaState
 from flamenco_p2p.farm.ids import JobId, TaskKey, format_id
-from flamenco_p2p.files.output_folder import (
-    DeliveredFile,
-    delete_video_frames,
-    deliver_file,
-    find_delivered,
-    find_lost_folder,
-    flush_folders,
-    has_video_frames,
-    name_candidates,
-    require_mounted,
-)
+from flamenco_p2p.files import output_folder
+from flamenco_p2p.files.output_folder import delete_video_frames, find_delivered, has_video_frames
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES, is_image, is_video
 from flamenco_p2p.rules.frames.image_slices import is_range_file
@@ -43,7 +34,7 @@ log = logging.getLogger(__name__)
 CHECK_EVERY_S: Final = 10.0
 CHECK_SOON_S: Final = 0.5  # several machines return together
 AT_ONCE: Final = 4
-TOGETHER: Final = 50  # tasks
+GROUP_SIZE: Final = 50  # tasks
 IDLE_TIMEOUT_S: Final = 5.0
 FIRST_PAUSE_S: Final = 5.0
 MAX_PAUSE_S: Final = 300.0
@@ -61,18 +52,16 @@ def _how_to_get(job: JobId) -> str:
 class _Backoff(NamedTuple):
     """A pause after a failed delivery. `problem`: its cause, if it is on this machine."""
 
-    until_s: float
+    failed_s: float
     length_s: float
     problem: str
 
     @property
-    def failed_s(self) -> float:
-        return self.until_s - self.length_s
+    def until_s(self) -> float:
+        return self.failed_s + self.length_s
 
 
 class Delivery(TransferPart):
-    """Delivers the results of all jobs whose output folder is on this machine."""
-
     def __init__(self, context: TransferContext) -> None:
         super().__init__(context)
         self._slots = asyncio.Semaphore(AT_ONCE)
@@ -166,7 +155,6 @@ class Delivery(TransferPart):
                 together.create_task(self._try_delivery(group))
 
     async def deliver(self) -> None:
-        """Deliver all results that are available now."""
         self._check_all_at_s = clock.steady_s() + CHECK_EVERY_S
         await self._claim_output_folders()
         self._lost_folders = await asyncio.to_thread(self._output_folders.lost_folders)
@@ -177,9 +165,7 @@ class Delivery(TransferPart):
         self._delivered &= seen
         self._not_downloaded &= seen
         waiting = {task for task, _ in seen}
-        self._backoffs = {
-            task: backoff for task, backoff in self._backoffs.items() if task in waiting
-        }
+        self._backoffs = {task: one for task, one in self._backoffs.items() if task in waiting}
         for job in self._videos.keys() - {task.job for task, _ in seen - self._delivered}:
             records = self._output_folders.deliveries_of(job)
             await asyncio.to_thread(delete_video_frames, *self._videos.pop(job), records)
@@ -191,9 +177,8 @@ class Delivery(TransferPart):
         for job in jobs:
             if job.checkout.submitting_node == self._node and job.job not in self._claimed_jobs:
                 self._claimed_jobs.add(job.job)
-                await asyncio.to_thread(
-                    self._output_folders.claim_folder, job.checkout.folder_id, job.job
-                )
+                claim = self._output_folders.claim_folder
+                await asyncio.to_thread(claim, job.checkout.folder_id, job.job)
 
     async def _groups(self, page: Sequence[UndeliveredResults]) -> list[list[UndeliveredResults]]:
         """Return the results to deliver now; those of a job together, unless they have failed."""
@@ -212,7 +197,7 @@ class Delivery(TransferPart):
             else:
                 groups.append([results])
         for some in by_job.values():
-            groups += [some[at : at + TOGETHER] for at in range(0, len(some), TOGETHER)]
+            groups += [some[at : at + GROUP_SIZE] for at in range(0, len(some), GROUP_SIZE)]
         return groups
 
     def _probes(self) -> set[TaskKey]:
@@ -258,15 +243,11 @@ class Delivery(TransferPart):
         problem = "" if isinstance(error, NoSource) else f"Results cannot be delivered: {error}"
         before = self._backoffs.get(results.task)
         length_s = FIRST_PAUSE_S if before is None else min(2 * before.length_s, MAX_PAUSE_S)
-        self._backoffs[results.task] = _Backoff(clock.steady_s() + length_s, length_s, problem)
+        self._backoffs[results.task] = _Backoff(clock.steady_s(), length_s, problem)
         self._not_downloaded.discard((results.task, results.epoch))  # more blobs may have arrived
 
     async def _is_downloaded(self, results: UndeliveredResults) -> bool:
-        """Return whether all that a task has made for the output folder is on this machine.
-
-        An earlier run may have stopped before it could deliver them, or report the delivery to the
-        farm.
-        """
+        """An earlier run may have downloaded results, and stopped before it reported a delivery."""
         key = (results.task, results.epoch)
         if key in self._not_downloaded:
             return False
@@ -304,17 +285,14 @@ class Delivery(TransferPart):
         return missing, [file.path for file in files if self._is_unrecorded(job, folder, file.path)]
 
     def folder_for(self, job: JobId, checkout: Checkout) -> tuple[Path, Path | None]:
-        """Return a job's output folder, and the mount point of its disk, if known. Blocks.
-
-        Raises `Refused` for an unknown folder, `DiskNotMounted`.
-        """
+        """Return the folder and its mount point. Blocks. Raises `Refused`, `DiskNotMounted`."""
         if (folder := self._output_folders.claim_folder(checkout.folder_id, job)) is None:
             raise Refused(
                 "This machine does not know the job's output folder.",
                 remedy="Fetch the results with `flamenco-p2p fetch JOB FOLDER`.",
             )
         disk = self._output_folders.mount_point(checkout.folder_id)
-        require_mounted(folder, disk)
+        output_folder.require_mounted(folder, disk)
         return folder, disk
 
     def _is_unrecorded(self, job: JobId, folder: Path, path: str) -> bool:
@@ -340,18 +318,18 @@ class Delivery(TransferPart):
             for file in files
             if not is_range_file(file.path)
         ]
-        flush_folders(folder, delivered)
+        output_folder.flush_folders(folder, delivered)
         for path in (one.path for one in delivered):
             if is_video(path.name) or (not is_image(path.name) and has_video_frames(path)):
                 self._videos[job] = folder, path.parent
 
     def _deliver_file(
         self, job: JobId, folder: Path, disk: Path | None, file: OutputFile, earlier: Set[Blob]
-    ) -> DeliveredFile:
+    ) -> output_folder.DeliveredFile:
         records = self._output_folders.deliveries_of(job)
-        lost = find_lost_folder(folder, file.path, records, self._platform)
+        lost = output_folder.find_lost_folder(folder, file.path, records, self._platform)
         if lost and not lost.name.endswith(VIDEO_FRAMES):
-            require_mounted(folder, disk)  # otherwise it comes back with its disk
+            output_folder.require_mounted(folder, disk)  # otherwise it comes back with its disk
             log.warning("“%s” was renamed or deleted before all results were there", lost)
             # Other jobs find the new folder there, and would say nothing.
             unfinished = {one.job for one in self._jobs.values() if not one.ended}
@@ -359,9 +337,9 @@ class Delivery(TransferPart):
             self._lost_folders = self._output_folders.lost_folders()
         with self._path_locks[hash(file.path.lower()) % len(self._path_locks)]:
             if (own := self._jobs.get(job)) is not None and own.overwrites:
-                for path in name_candidates(folder, file.path, self._platform):
-                    records.take_over(folder, path, lambda job: self._gives_way(job, own, file))
-            delivered = deliver_file(
+                for path in output_folder.name_candidates(folder, file.path, self._platform):
+                    records.take_over(folder, path, lambda job: self._is_superseded(job, own, file))
+            delivered = output_folder.deliver_file(
                 folder, file.path, file.blob, self._blobs.path(file.blob), records, self._platform,
                 disk=disk, earlier=earlier,
             )  # fmt: skip
@@ -374,7 +352,7 @@ class Delivery(TransferPart):
             )  # fmt: skip
         return delivered
 
-    def _gives_way(self, job: JobId, later: JobWithFiles, file: OutputFile) -> bool:
+    def _is_superseded(self, job: JobId, later: JobWithFiles, file: OutputFile) -> bool:
         """Return whether a job was submitted before another one, or is deleted.
 
         The preview videos of unrelated scenes may have one name, which nobody has chosen.
@@ -402,12 +380,8 @@ class ResultRecovery(TransferPart):
         await repeat(self.recover, RECOVER_EVERY_S, "looking for missing results")
 
     async def recover(self) -> None:
-        """Get the missing results of all jobs that were submitted here."""
-        jobs = [
-            job
-            for job in await self._files.jobs_with_files()
-            if job.checkout.submitting_node == self._node
-        ]
+        jobs = await self._files.jobs_with_files()
+        jobs = [job for job in jobs if job.checkout.submitting_node == self._node]
         self._complete &= {job.job for job in jobs if job.ended}
         for job in jobs:
             try:
@@ -454,9 +428,8 @@ class ResultRecovery(TransferPart):
         Artists may delete or move their results, so these only count if later tasks use them.
         """
         needed = vanished if job.ended else vanished | await self._files.awaited_tasks(job.job)
-        wanted = await asyncio.to_thread(
-            self._missing, [one for one in delivered if one.task in needed]
-        )
+        used = [one for one in delivered if one.task in needed]
+        wanted = await asyncio.to_thread(self._missing, used)
         nowhere = await self._downloader.unavailable([one.file.blob for one in wanted])
         lost = {one.task for one in wanted if one.file.blob in nowhere}
         for task in vanished - lost:
@@ -477,10 +450,7 @@ class ResultRecovery(TransferPart):
         }
 
     def _vanished(self, folder: Path, results: Sequence[JobResult]) -> set[TaskKey]:
-        """Return the tasks with results that are gone together with the record of their delivery.
-
-        Then the folder is from a backup, too.
-        """
+        """Return the tasks whose results and delivery records are both gone, as after a restore."""
         paths = [one.file.path for one in results if not is_range_file(one.file.path)]
         unrecorded = self._output_folders.unrecorded(folder, paths)
         if not (gone := {path for path in unrecorded if not (folder / path).exists()}):

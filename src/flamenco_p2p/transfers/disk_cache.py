@@ -15,22 +15,16 @@ import logging
 import shutil
 from collections.abc import AsyncIterator, Callable, Collection, Sequence
 from contextlib import asynccontextmanager, nullcontext, suppress
+from dataclasses import dataclass
 from itertools import filterfalse, islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm import files
 from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
-from flamenco_p2p.farm.files import (
-    BATCH_SUFFIX,
-    JOB_INPUTS,
-    Blob,
-    FileLocation,
-    ReplicaState,
-    ReturnCause,
-    StorageUnfit,
-)
+from flamenco_p2p.farm.files import BATCH_SUFFIX, JOB_INPUTS, Blob, FileLocation, ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, format_id
 from flamenco_p2p.files.blobs.checkouts import UsedBlobs, find_used_blobs, iterate_blobs
 from flamenco_p2p.files.blobs.staging import delete_old_partials
@@ -59,13 +53,13 @@ SYNC_WITHIN_S: Final = 5.0
 GATHER_S: Final = 0.1  # between two reports, as each one is a decision
 
 
-class DiskShareFull(StorageUnfit):
+class DiskShareFull(files.StorageUnfit):
     """Files do not fit on this node. `spare_bytes`: how much would fit after a cleanup.
 
     `may_pass`: they may fit once the present tasks and transfers have ended.
     """
 
-    cause = ReturnCause.NO_DISK_SPACE
+    cause = files.ReturnCause.NO_DISK_SPACE
     may_pass = False
 
     def __init__(self, needed_bytes: int, spare_bytes: int, machine: str = "This machine") -> None:
@@ -80,8 +74,6 @@ class DiskShareFull(StorageUnfit):
 
 
 class DiskFull(TemporarilyUnavailable):
-    """The disk is so full that tasks may fail because they cannot write."""
-
     def __init__(self, free_bytes: int) -> None:
         super().__init__(
             f"This machine's disk is full: {size_text(free_bytes)} are free.",
@@ -101,38 +93,26 @@ class _Room(NamedTuple):
     later_bytes: int
 
 
+@dataclass(eq=False)
 class DiskCache:
-    """Limits the blobs and work folders of this node to `percent` of the disk.
+    """Limits the blobs and work folders of this node to a share of the disk, while `run` runs."""
 
-    Call `run` to start. `jobs`: the folder with Shaman's checkouts, which use blobs, too.
-    """
+    _blobs: BlobStore
+    _workspaces: Workspaces
+    retention: RetentionFinder
+    _reporter: LocationReporter
+    _downloader: Downloader
+    _percent: int
+    _checkouts: Path  # Shaman's, which use blobs, too
 
-    def __init__(
-        self,
-        blobs: BlobStore,
-        workspaces: Workspaces,
-        retention: RetentionFinder,
-        reporter: LocationReporter,
-        downloader: Downloader,
-        *,
-        percent: int,
-        jobs: Path,
-    ) -> None:
-        self._blobs = blobs
-        self._workspaces = workspaces
-        self.retention = retention
-        self.keep_incoming = blobs.holds.hold
-        self._downloader = downloader
+    def __post_init__(self) -> None:
+        self.keep_incoming = self._blobs.holds.hold
         self._promised: list[Collection[Blob]] = []  # downloads that have got room
         self._promise_lock = asyncio.Lock()
-        self._reporter = reporter
-        self._percent = percent
-        self._jobs = str(jobs)
         self._cleanup_lock = asyncio.Lock()
         self._before_bytes = 0  # stored before this program started
         self._counted_s = float("-inf")
-        # When a cleanup has failed, and how much space it could have made at most.
-        self._failed_cleanup = float("-inf"), 0
+        self._failed_cleanup = float("-inf"), 0  # its time, and the most space it could have made
         self._next_urgent_s = float("-inf")
         self._retention_lock = asyncio.Lock()
         self._retained_jobs: Collection[JobRetention] = ()
@@ -253,11 +233,8 @@ class DiskCache:
         """
         async with self._cleanup_lock:
             failed_s, most_bytes = self._failed_cleanup
-            if (
-                not is_urgent
-                and clock.steady_s() - failed_s < CLEANUP_RETRY_S
-                and size > most_bytes
-            ):
+            has_just_failed = clock.steady_s() - failed_s < CLEANUP_RETRY_S
+            if not is_urgent and has_just_failed and size > most_bytes:
                 return _Room(most_bytes, most_bytes)
             self._counted_s = float("-inf")
             if (spare_bytes := await self.spare_bytes()) >= size:
@@ -304,14 +281,11 @@ class DiskCache:
         for idle in self._workspaces.idle_inputs():
             self._workspaces.delete_inputs(idle.name)
 
-    def _used_blobs(self) -> UsedBlobs:
-        with suppress(FileNotFoundError):
-            return find_used_blobs(self._jobs)
-        return UsedBlobs(set(), set())
-
     def _deletable(self, retained: RetainedBlobs, before_s: float) -> tuple[list[_CachedBlob], int]:
         """Return the blobs that may be deleted, longest unused first, and the size of held ones."""
-        used, blobs, held_bytes = self._used_blobs(), [], 0
+        used, blobs, held_bytes = UsedBlobs(set(), set()), [], 0
+        with suppress(FileNotFoundError):
+            used = find_used_blobs(str(self._checkouts))
         for blob in iterate_blobs(self._blobs):
             used_s = self._blobs.last_used_s(blob)
             if used_s is None or used.has(blob) or retained.is_pinned(blob):
@@ -386,7 +360,6 @@ class LocationReporter:
         """How often this node has answered a request before its own tables had the change."""
 
     def report(self, location: FileLocation) -> None:
-        """Queue a report."""
         self._pending[location.job, location.task] = location
         self._wake_up.set()
 

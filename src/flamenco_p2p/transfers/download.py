@@ -11,15 +11,9 @@ import asyncio
 import hashlib
 import logging
 from collections import defaultdict, deque
-from collections.abc import (
-    AsyncGenerator,
-    AsyncIterable,
-    Callable,
-    Iterable,
-    Iterator,
-    Sequence,
-)
+from collections.abc import AsyncGenerator, AsyncIterable, Callable, Iterable, Iterator, Sequence
 from contextlib import aclosing, suppress
+from dataclasses import dataclass
 from itertools import islice
 from random import random
 from typing import Final, NamedTuple
@@ -34,15 +28,8 @@ from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.files.blobs.staging import PartialBlob, ProgressCallback, as_storage_errors
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.transfers.file_locations import FileLocations, IncomingTraffic, NoSource, Peer
-from flamenco_p2p.wire.files.peers import (
-    MAX_ASKED,
-    MAX_BUNDLED_BYTES,
-    SMALL_BYTES,
-    AvailableParts,
-    has_part,
-    pack_parts,
-    part_range,
-)
+from flamenco_p2p.wire.files import peers as wire
+from flamenco_p2p.wire.files.peers import MAX_ASKED, MAX_BUNDLED_BYTES, SMALL_BYTES, AvailableParts
 
 log = logging.getLogger(__name__)
 
@@ -62,30 +49,23 @@ RETRY_S: Final = 0.25
 
 
 class DownloadContext(NamedTuple):
-    """What a download reports to, how long it waits without progress, and which blobs come next."""
-
-    on_progress: Callable[[int], None]
+    on_progress: ProgressCallback
     idle_timeout_s: float
-    next: deque[Blob]
+    queue: deque[Blob]
 
 
+@dataclass(eq=False)
 class Downloader:
-    """Downloads blobs for all parts of this node. `peers` must be open."""
+    _node: NodeId
+    blobs: BlobStore
+    _peers: PeerBlobs  # must be open
+    _members: Callable[[], Sequence[Peer]]  # connected now
 
-    def __init__(
-        self,
-        node: NodeId,
-        blobs: BlobStore,
-        peers: PeerBlobs,
-        members: Callable[[], Sequence[Peer]],
-    ) -> None:
-        self._node = node
-        self.blobs = blobs
-        self._peers = peers
+    def __post_init__(self) -> None:
         self.slots = asyncio.Semaphore(AT_ONCE)
         self.incoming = IncomingTraffic()
         self._in_progress: dict[Blob, asyncio.Event] = {}
-        self.locations = FileLocations(peers, members)
+        self.locations = FileLocations(self._peers, self._members)
         self.partials: dict[Blob, PartialBlob] = {}
 
     async def fetch(
@@ -157,13 +137,12 @@ class Downloader:
     def available_parts(self, blob: Blob) -> AvailableParts:
         """Return which parts of an incomplete blob can be sent to other nodes."""
         partial = self.partials.get(blob)
-        return False if partial is None else pack_parts(partial.present_parts())
+        return False if partial is None else wire.pack_parts(partial.present_parts())
 
     def _missing(self, wanted: Iterable[Blob]) -> list[Blob]:
         return sorted(self.blobs.missing(wanted), key=self._download_order)
 
-    def _download_order(self, blob: Blob) -> bytes:
-        """Return the sort key of a blob; it differs on each node."""
+    def _download_order(self, blob: Blob) -> bytes:  # differs on each node
         return hashlib.blake2b(blob.sha.encode(), key=self._node, digest_size=8).digest()
 
     async def _fetch_bundles(self, bundles: Iterator[list[Blob]], count: ProgressCallback) -> None:
@@ -203,8 +182,8 @@ class Downloader:
             writing.create_task(write(arrived))
 
     async def _process_queue(self, context: DownloadContext) -> None:
-        while context.next:
-            blob = context.next.popleft()
+        while context.queue:
+            blob = context.queue.popleft()
             while not await asyncio.to_thread(self.blobs.has, blob):
                 if (finished := self._in_progress.get(blob)) is None:
                     await self._download(blob, context)
@@ -255,7 +234,6 @@ class Downloader:
 
 
 def _bundles(blobs: Iterable[Blob]) -> Iterator[list[Blob]]:
-    """Yield the blobs in bundles, each small enough for one request."""
     bundle: list[Blob] = []
     size = 0
     for blob in blobs:
@@ -341,7 +319,7 @@ class _BlobDownload:
     async def _work(self) -> None:
         failed = False
         while True:
-            blobs = [self._blob, *islice(self._context.next, MAX_ASKED - 1)]
+            blobs = [self._blob, *islice(self._context.queue, MAX_ASKED - 1)]
             await self._locations.refresh(blobs, after_failure=failed)
             parts = enumerate(self._partial.present_parts())
             missing = [at for at, is_here in parts if not is_here and at not in self._under_way]
@@ -377,8 +355,7 @@ class _BlobDownload:
 
         ready = self._locations.ready_sources(self._blob)
         for part in sorted(missing[:WINDOW], key=rarity):
-            sources = [member for member, parts in ready if has_part(parts, part)]
-            if sources:
+            if sources := [member for member, parts in ready if wire.has_part(parts, part)]:
                 return part, self._locations.least_busy(sources)
         return missing[0], None
 
@@ -388,17 +365,19 @@ class _BlobDownload:
         if self._locations.is_source_busy(self._blob, part):
             self._last_progress_s = now_s
         elif now_s - self._last_progress_s > self._context.idle_timeout_s:
-            raise NoSource(self._blob, len(self._context.next))
+            raise NoSource(self._blob, len(self._context.queue))
 
     async def _download_part(self, part: int, source: Peer) -> bool:
         """Download a part; return whether it is complete."""
-        at, stop = part_range(self._blob.size, part)
+        at, stop = wire.part_range(self._blob.size, part)
         loop = asyncio.get_running_loop()
 
         def take(piece: memoryview) -> None:
             nonlocal at
             with as_storage_errors(self._downloader.blobs.root):
-                self._compare(part, at, piece)
+                first_sender = self._suspects.get(part)
+                if first_sender is not None and self._partial.read(at, len(piece)) != piece:
+                    self._wrong_senders[part] = first_sender
                 self._partial.write(at, piece)
                 at += len(piece)
                 if at == stop:
@@ -408,11 +387,6 @@ class _BlobDownload:
         async with self._downloader.slots:
             await self._downloader.read_part(source, self._blob, at, stop, take)
         return at == stop
-
-    def _compare(self, part: int, at: int, piece: memoryview) -> None:
-        first_sender = self._suspects.get(part)
-        if first_sender is not None and self._partial.read(at, len(piece)) != piece:
-            self._wrong_senders[part] = first_sender
 
     def _on_progress(self, size: int) -> None:
         self._last_progress_s = clock.steady_s()

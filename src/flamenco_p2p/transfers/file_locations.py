@@ -73,7 +73,7 @@ class FileLocations:
     async def query(self, blobs: Sequence[Blob]) -> bool:
         """Ask all members which of these blobs they have; return whether all have answered."""
         now_s = clock.steady_s()
-        members = [each for each in self._members() if each.id not in self._suspended(now_s)]
+        members = [each for each in self._members() if not self.is_suspended(each)]
         answers: dict[NodeId, list[AvailableParts]] = {}
 
         async def ask(member: Peer) -> None:
@@ -92,9 +92,7 @@ class FileLocations:
                 group.create_task(ask(member))
         answered_s = clock.steady_s()
         for number, blob in enumerate(blobs):
-            available = {
-                node: offered[number] for node, offered in answers.items() if offered[number]
-            }
+            available = {node: parts[number] for node, parts in answers.items() if parts[number]}
             self._known[blob] = _Answers(answered_s, answered_s - now_s, available)
         return all(member.id in answers for member in self._members())
 
@@ -104,17 +102,11 @@ class FileLocations:
         `after_failure`: none of the nodes that had the blob could send it, so ask again sooner.
         """
         async with self._query_lock:
-            known = self._known.get(blobs[0])
-            if known is not None:
+            if (known := self._known.get(blobs[0])) is not None:
                 fresh_s = FRESH_AFTER_FAILURE_S if after_failure else FRESH_S
                 if clock.steady_s() - known.answered_s < max(fresh_s, known.took_s / ASKING_SHARE):
                     return
             await self.query(blobs[:MAX_ASKED])
-
-    def _suspended(self, now_s: float) -> set[NodeId]:
-        return {
-            id for id, until_s in self._suspended_until_s.items() if until_s > now_s
-        } - self._busy_peers
 
     def forget(self, blob: Blob) -> None:
         self._known.pop(blob, None)
@@ -130,7 +122,6 @@ class FileLocations:
         ]
 
     def is_source_busy(self, blob: Blob, part: int) -> bool:
-        """Return whether a member has the blob but is busy with other requests."""
         return any(
             member.id in self._busy_peers or self._requests[member.id] >= MAX_PER_PEER
             for member, available in self.available_from(blob)
@@ -149,15 +140,13 @@ class FileLocations:
 
     def choose_source(self, blob: Blob) -> Peer | None:
         """Return the member to ask for a whole blob; None if none can be asked now."""
-        return self.least_busy(
-            member for member, available in self.ready_sources(blob) if available is True
-        )
+        return self.least_busy(peer for peer, parts in self.ready_sources(blob) if parts is True)
 
     def least_busy(self, members: Iterable[Peer]) -> Peer | None:
-        return min(members, key=self._load, default=None)
+        def load(member: Peer) -> tuple[int, float]:
+            return max(self._busy[member.id], self._requests[member.id]), random()  # noqa: S311
 
-    def _load(self, member: Peer) -> tuple[int, float]:
-        return max(self._busy[member.id], self._requests[member.id]), random()  # noqa: S311
+        return min(members, key=load, default=None)
 
     @contextmanager
     def count_request(self, member: Peer) -> Iterator[None]:
@@ -170,11 +159,10 @@ class FileLocations:
             self._busy[member.id] = max(0, self._busy[member.id] - 1)
 
     def is_suspended(self, member: Peer) -> bool:
-        """Return whether a member is not asked for a while after a failure."""
-        return member.id in self._suspended(clock.steady_s())
+        until_s = self._suspended_until_s.get(member.id, 0.0)
+        return until_s > clock.steady_s() and member.id not in self._busy_peers
 
     def report_busy(self, member: Peer) -> None:
-        """Pause requests to a member that is busy with others."""
         self._busy_peers.add(member.id)
         self._suspended_until_s[member.id] = clock.steady_s() + BUSY_BACKOFF_S * (0.5 + random())  # noqa: S311
 
@@ -187,11 +175,7 @@ class FileLocations:
         self._suspended_until_s[member.id] = clock.steady_s() + for_s
 
     def report_wrong_data(self, member: Peer, blob: Blob, *, passed_on: bool = False) -> None:
-        """Ignore a member that sent wrong bytes for a blob.
-
-        `passed_on`: it had received them from another node, so only this blob is not fetched from
-        it.
-        """
+        """Suspend a member; if it has only `passed_on` the bytes, avoid it just for this blob."""
         self._wrong_data.add((member.id, blob))
         if not passed_on:
             self._suspend(member, WRONG_DATA_BACKOFF_S)

@@ -13,7 +13,7 @@ import logging
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import filterfalse, islice
 from typing import Final
 
 from flamenco_p2p.client.peer_blobs import PeerBlobs
@@ -41,8 +41,6 @@ WouldBegin = Callable[[NodeId, ExpectedJob], bool]
 
 @dataclass(eq=False)
 class HeadStart:
-    """Offers blobs to other nodes, and accepts their offers."""
-
     _blobs: BlobStore
     _downloader: Downloader
     _disk_cache: DiskCache
@@ -103,7 +101,6 @@ class HeadStart:
     async def _send_offers(
         self, member: Peer, queue: asyncio.Queue[Blob], job: ExpectedJob, would_begin: WouldBegin
     ) -> None:
-        """Offer blobs until the machine would no longer begin the job."""
         while True:
             blobs = [await queue.get()]
             blobs += [queue.get_nowait() for _ in range(min(queue.qsize(), MAX_ASKED - 1))]
@@ -132,8 +129,6 @@ class HeadStart:
         if job_bytes > share.used_bytes + share.available_bytes:  # not even in an emptied share
             raise DiskShareFull(job_bytes, share.available_bytes)
         with self._disk_cache.keep_incoming():
-            missing = await asyncio.to_thread(
-                lambda: [blob for blob in set(blobs) if not self._blobs.touch(blob)]
-            )
+            missing = await asyncio.to_thread(list, filterfalse(self._blobs.touch, set(blobs)))
             async with self._disk_cache.room_for(missing, is_urgent=False):
                 await self._downloader.fetch(missing, idle_timeout_s=IDLE_TIMEOUT_S)

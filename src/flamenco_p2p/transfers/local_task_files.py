@@ -1,8 +1,4 @@
-"""Give this machine's worker the files of a task, and store what it makes.
-
-Implements `farm/files`: all files are downloaded and laid out before a task starts,
-and its results are checked and stored before they are reported.
-"""
+"""Download and lay out a task's files before it starts; check and store its results after it."""
 
 from __future__ import annotations
 
@@ -26,15 +22,10 @@ from flamenco_p2p.farm.files import (
     TaskFolders,
 )
 from flamenco_p2p.farm.ids import TaskKey
+from flamenco_p2p.files.blobs import workspaces
 from flamenco_p2p.files.blobs.staging import StorageError, StorageFull
 from flamenco_p2p.files.blobs.store import FileChanged
-from flamenco_p2p.files.blobs.workspaces import (
-    InputMissing,
-    awaited_files,
-    check_manifest,
-    manifest_files,
-    put_manifest,
-)
+from flamenco_p2p.files.blobs.workspaces import InputMissing, manifest_files, put_manifest
 from flamenco_p2p.files.images import ImageState, check_image
 from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, place_results, require_files
 from flamenco_p2p.rules.files.file_names import validate_file_path
@@ -81,7 +72,6 @@ class LocalTaskFiles(TransferPart):
         self._chunks: dict[str, str] = {}  # by attempt: a name for all that its frames depend on
 
     async def open(self, request: TaskFilesRequest, on_progress: ReportProgress) -> TaskFolders:
-        """Download the files of a task and lay them out."""
         await self._disk_cache.require_free_disk()
         deadline = None
         for _ in range(OPEN_TRIES - 1):
@@ -163,7 +153,7 @@ class LocalTaskFiles(TransferPart):
             return
         await self._downloader.fetch([manifest])
         path = self._blobs.path(manifest)
-        await self._blobs.in_thread(check_manifest, path)
+        await self._blobs.in_thread(workspaces.check_manifest, path)
         await self._fetch((file.blob for file in manifest_files(path)), on_progress)
 
     def _has_inputs(self, manifest: Blob) -> bool:
@@ -211,7 +201,7 @@ class LocalTaskFiles(TransferPart):
     ) -> TaskInputs:
         """Add the results of the job's dependencies to its files, as an ordinary manifest."""
         files, blobs = self._files, self._blobs
-        listed = await blobs.in_thread(awaited_files, blobs, request.manifest)
+        listed = await blobs.in_thread(workspaces.awaited_files, blobs, request.manifest)
         if not listed:
             return TaskInputs(request.manifest, is_shared=True)
         dependencies = await files.links(request.task.job)
@@ -267,15 +257,17 @@ class LocalTaskFiles(TransferPart):
         """Store the results of a task durably, or `only` some paths; return them."""
         keeping = self._holds.setdefault(request.attempt, ExitStack())
         keeping.enter_context(self._disk_cache.keep_incoming())
+
+        def outputs() -> list[tuple[str, str]]:
+            earlier = self._earlier_results[request.attempt]
+            made = self._workspaces.new_outputs(request.attempt, earlier)
+            return [one for one in made if only is None or one[0] in only]
+
         saved = await self._write(
-            lambda: self._save_all(self._outputs(request.attempt, only)),
-            lambda: (Path(one).stat().st_size for _, one in self._outputs(request.attempt, only)),
+            lambda: self._save_all(outputs()),
+            lambda: (Path(source).stat().st_size for _, source in outputs()),
         )
         return tuple(saved)
-
-    def _outputs(self, attempt: str, only: Collection[str] | None) -> list[tuple[str, str]]:
-        made = self._workspaces.new_outputs(attempt, self._earlier_results[attempt])
-        return [one for one in made if only is None or one[0] in only]
 
     def _save_all(self, outputs: list[tuple[str, str]]) -> list[OutputFile]:
         if len(outputs) < 2:  # as most tasks have
@@ -301,16 +293,15 @@ class LocalTaskFiles(TransferPart):
         """Delete the folders of an attempt; `disk_cache` deletes those of interrupted chunks."""
         self._earlier_results.pop(request.attempt, None)
         chunk = self._chunks.pop(request.attempt, "")
-        with self._holds.pop(request.attempt, ExitStack()):  # its folders link to the blobs
-            await self._blobs.in_thread(
-                self._leave, request.attempt, chunk if is_interrupted else ""
-            )
 
-    def _leave(self, attempt: str, kept_as: str) -> None:
-        self._workspaces.leave(attempt)
-        if kept_as:
-            self._workspaces.move_outputs(attempt, kept_as)
-        self._workspaces.delete_outputs(attempt)
+        def leave() -> None:
+            self._workspaces.leave(request.attempt)
+            if chunk and is_interrupted:
+                self._workspaces.move_outputs(request.attempt, chunk)
+            self._workspaces.delete_outputs(request.attempt)
+
+        with self._holds.pop(request.attempt, ExitStack()):  # its folders link to the blobs
+            await self._blobs.in_thread(leave)
 
 
 def _check(path: str, source: str) -> None:

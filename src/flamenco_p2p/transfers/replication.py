@@ -92,11 +92,8 @@ class Replicator(TransferPart):
         self._new_inputs, self._new_results = asyncio.Event(), asyncio.Event()
 
     def on_event(self, event: ResultsUndelivered | FileLocationChanged) -> None:
-        match event:
-            case ResultsUndelivered():
-                self._new_results.set()
-            case FileLocationChanged():
-                self._new_inputs.set()
+        wake_up = self._new_results if isinstance(event, ResultsUndelivered) else self._new_inputs
+        wake_up.set()
 
     async def run(self) -> None:
         async with asyncio.TaskGroup() as group:
@@ -104,7 +101,6 @@ class Replicator(TransferPart):
             group.create_task(_run_periodically(self.replicate_results, self._new_results))
 
     async def replicate_inputs(self) -> None:
-        """Copy the input files of active jobs, where it is this node's turn."""
         for job in await self._files.jobs_with_files():
             location = FileLocation(job.job, JOB_INPUTS, 0, ReplicaState.HELD)
             holders = () if job.ended else await self._files.locations(job.job)
@@ -163,22 +159,18 @@ class Replicator(TransferPart):
                 self._report(FileLocation(job, JOB_INPUTS, 0, ReplicaState.HELD))
 
     async def replicate_results(self) -> None:
-        """Copy undelivered results, where it is this node's turn."""
         if clock.steady_s() - self._last_reset_s > VERIFY_EVERY_S:
             self._verified, self._last_reset_s = set(), clock.steady_s()
         async for page in self._files.undelivered_pages():
             for results in page:
-                location = FileLocation(
-                    results.task.job, results.task.no, results.epoch, ReplicaState.HELD
-                )
+                location = FileLocation(*results.task, results.epoch, ReplicaState.HELD)
                 artist_node = results.checkout.submitting_node
                 is_here = partial(self._has_results, results.task)
                 await self._verify(location, results.holders, is_here)
                 if artist_node == self._node:
                     continue  # `delivery` downloads them
-                if self._results.is_my_turn(location, results.holders, artist_node) and (
-                    await self._copy_results(results)
-                ):
+                is_my_turn = self._results.is_my_turn(location, results.holders, artist_node)
+                if is_my_turn and await self._copy_results(results):
                     self._report(location)
         self._results.end_round()
 

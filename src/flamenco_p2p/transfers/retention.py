@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable, Collection, Iterable
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final
 
 from msgspec import Struct, field
@@ -75,7 +76,6 @@ class RetainedBlobs(Struct):
         return sorted(jobs, key=lambda job: not self.of_jobs[job].is_releasable)
 
     def release(self, job: JobId) -> None:
-        """Stop keeping the files of a job, as the farm knows that they are deleted here."""
         del self._releasable[job]
         del self.of_jobs[job]
 
@@ -92,16 +92,14 @@ def _add(digests: set[bytes], blobs: Iterable[Blob]) -> int:
     return size
 
 
+@dataclass(eq=False)
 class RetentionFinder:
-    """Finds the blobs to keep. `up` returns the nodes that can be reached now."""
+    _node: NodeId
+    _files: FileReads
+    _blobs: BlobStore
+    _up: Callable[[], Collection[NodeId]]  # the nodes that can be reached now
 
-    def __init__(
-        self, node: NodeId, files: FileReads, blobs: BlobStore, up: Callable[[], Collection[NodeId]]
-    ) -> None:
-        self._node = node
-        self._files = files
-        self._blobs = blobs
-        self._up = up
+    def __post_init__(self) -> None:
         self._started_s = clock.steady_s()
         self._offered_ms: dict[Blob, int] = {}
         self._last_offer_s = 0.0

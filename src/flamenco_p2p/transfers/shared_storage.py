@@ -177,7 +177,6 @@ def why_unusable(path: str) -> str:
 
 
 def own_mark(folder: str, node: NodeId) -> str:
-    """Return the mark that this node has left in a folder; "" if there is none."""
     try:
         return Path(folder, MARKS, format_id(node)).read_text(encoding="ascii")
     except (OSError, ValueError):
@@ -195,10 +194,9 @@ def view_folder(
         disk = Path(folder).stat().st_dev
         is_empty = not any(_has_files(one, disk) for one in {folder, *shared_folders})
         if not own_mark(folder, node):
+            mark = secrets.token_hex(16).encode()
             with suppress(OSError):  # the folder may be read-only here
-                write_atomically(
-                    Path(folder, MARKS, format_id(node)), secrets.token_hex(16).encode()
-                )
+                write_atomically(Path(folder, MARKS, format_id(node)), mark)
         marks = {one: own_mark(folder, one) for one in _marked_by(folder) | {asking or node}}
     except OSError:
         return None

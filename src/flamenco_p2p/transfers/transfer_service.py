@@ -44,20 +44,13 @@ KEEP_UNUSED_S: Final = 31 * DAY_S
 
 
 class TransferSettings(Struct, frozen=True, kw_only=True):
-    """What the transfers need to know about this machine.
-
-    `folder`: for the folders in which tasks work. `jobs`: the folder with Shaman's checkouts, which
-    use blobs, too. `url`: this node's own API. `percent`: the share of the disk for files of jobs.
-    `shared_folders`: what all machines should see, by name, as paths here.
-    """
-
     node: NodeId
     platform: str
-    folder: Path
-    jobs: Path
-    url: Callable[[], str]
-    percent: int
-    shared_folders: Callable[[], Mapping[str, str]] = dict
+    folder: Path  # for the folders in which tasks work
+    jobs: Path  # Shaman's checkouts, which use blobs, too
+    url: Callable[[], str]  # of this node's own API
+    percent: int  # the share of the disk for files of jobs
+    shared_folders: Callable[[], Mapping[str, str]] = dict  # by name, as paths here
 
 
 class TransferService:
@@ -92,7 +85,7 @@ class TransferService:
         retention = RetentionFinder(node, files, blobs, lambda: up() - temporary())
         self.disk_cache = DiskCache(
             blobs, workspaces, retention, self.location_reporter, self.downloader,
-            percent=settings.percent, jobs=settings.jobs,
+            settings.percent, settings.jobs,
         )  # fmt: skip
         self.head_start = HeadStart(blobs, self.downloader, self.disk_cache, self.peers, members)
         context = TransferContext(
@@ -113,7 +106,6 @@ class TransferService:
         bus.subscribe(self.replicator.on_event)
 
     async def run(self) -> None:
-        """Deliver, replicate, report and clean up until cancelled."""
         async with asyncio.TaskGroup() as group:
             for part in (
                 self.location_reporter, self.delivery, self.result_recovery, self.replicator,

@@ -41,7 +41,6 @@ class Uploads:
         self.rate = TransferRate()
 
     async def offer(self, blobs: Sequence[Blob]) -> BlobAvailability:
-        """Return which of these blobs this node has, completely or in part."""
         complete = await self._blobs.has_each(blobs)
         available = [
             is_complete or self._downloads.available_parts(blob)

@@ -45,19 +45,13 @@ _SET_SCORE_AND_EXEC: Final = 'echo "$0" > /proc/self/oom_score_adj; exec "$@"'
 
 
 class FrameCost(NamedTuple):
-    """What a frame took of the machine: seconds, seconds of processor cores, and graphics cards."""
-
     seconds: float
-    processor_s: float
+    processor_s: float  # of all cores together
     cards: int = 0
 
 
 class FramesAtOnce:
-    """Learns from the frames of the present job.
-
-    `count`: how many to render at once, each in a Blender of its own. `batch`: how many each of
-    these should get in one go.
-    """
+    """Learns from the frames of the present job."""
 
     def __init__(self, cores: int) -> None:
         self._cores = cores
@@ -69,11 +63,11 @@ class FramesAtOnce:
         self._alone_s = 0.0  # from frame to frame
         self._has_tried = False
         self._frames = 0  # since the first of `_ends_s`
-        self.count = self.batch = 1
+        self.count = 1  # frames to render at once, each in a Blender of its own
+        self.batch = 1  # frames that each Blender should get in one go
         self.uses_one_card_each = False
 
     def begin(self, job: str) -> None:
-        """Start to learn anew if this is another job."""
         if job != self._job:
             self._begin(job)
 
@@ -129,8 +123,6 @@ class FramesAtOnce:
 
 
 class IdleCores:
-    """Measures how many cores no program has used from one call to the next."""
-
     def __init__(self) -> None:
         self._before: tuple[float, float] | None = None
 
@@ -207,20 +199,16 @@ def room_for_more(used_bytes: int) -> int:
 
 
 class FrameMemory:
-    """What a Blender uses after its frames: decides whether it may stay open.
-
-    `is_too_large`: Blender should be closed, as it grows or as the machine has little memory left.
-    """
+    """What a Blender uses after its frames: decides whether it may stay open."""
 
     def __init__(self) -> None:
-        self.is_too_large = False
+        self.is_too_large = False  # it grows, or the machine has little memory left
         self._first_bytes = 0
 
     def add(self, used_bytes: int, free_share: float) -> None:
         self._first_bytes = self._first_bytes or used_bytes
-        self.is_too_large = (
-            free_share < _SCARCE_SHARE or used_bytes > 2 * self._first_bytes + _GROWTH_BYTES
-        )
+        has_grown = used_bytes > 2 * self._first_bytes + _GROWTH_BYTES
+        self.is_too_large = free_share < _SCARCE_SHARE or has_grown
 
 
 def with_oom_score(argv: Sequence[str], score: int | None) -> Sequence[str]:

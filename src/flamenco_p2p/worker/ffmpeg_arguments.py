@@ -62,10 +62,7 @@ def requested_encoder(args: Sequence[str]) -> str:
 
 
 def replace_missing_encoder(args: Sequence[str], encoders: Collection[str]) -> list[str]:
-    """Return arguments that this FFmpeg supports, if necessary with another encoder for H.264.
-
-    `encoders`: the encoders of this FFmpeg; empty if unknown.
-    """
+    """Use another encoder if H.264 is not among `encoders`, which is empty if they are unknown."""
     if requested_encoder(args) != H264 or not encoders or H264 in encoders:
         return list(args)
     name, encoder_args = next(

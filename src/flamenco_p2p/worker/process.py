@@ -43,9 +43,7 @@ log = logging.getLogger(__name__)
 GRACE_S: Final = 0.3
 """Time for a cancelled program to end by itself before it is killed."""
 
-NICE_INCREMENT: Final = 5
-"""How much lower the priority of programs is: people at this machine and the node itself come
-first. Without competition, a render is as fast as ever."""
+NICE_INCREMENT: Final = 5  # people and the node come first; alone, a render is as fast as ever
 
 LOWEST_NICE_INCREMENT: Final = 19
 
@@ -142,10 +140,9 @@ async def kill_orphans(children: Iterable[tuple[int, float]]) -> list[int]:
     ended = []
     for pid, started_s in children:
         identity = await asyncio.to_thread(process_identity, pid)
-        if identity is None or abs(identity[1] - started_s) > _START_TIME_TOLERANCE_S:
-            continue
-        await _end_group(pid)
-        ended.append(pid)
+        if identity is not None and abs(identity[1] - started_s) <= _START_TIME_TOLERANCE_S:
+            await _end_group(pid)
+            ended.append(pid)
     return ended
 
 
@@ -199,9 +196,9 @@ class _Child(asyncio.SubprocessProtocol):
 
     def _end_gathering(self) -> None:
         self._is_gathering, self._gathered_at_s = False, steady_s()
-        self._read_on()
+        self._resume_reading()
 
-    def _read_on(self) -> None:
+    def _resume_reading(self) -> None:
         if not self._is_gathering and self._chunks.qsize() < _MAX_QUEUED_CHUNKS:
             self._pipe().resume_reading()
 
@@ -218,7 +215,7 @@ class _Child(asyncio.SubprocessProtocol):
         """Return the next bytes; `b""` after the last ones, None when the process has ended."""
         chunk = await self._chunks.get()
         if chunk:
-            self._read_on()
+            self._resume_reading()
         return chunk
 
     def _pipe(self) -> asyncio.ReadTransport:
@@ -299,7 +296,6 @@ async def _forward_output(
 
 
 async def _end(child: _Child) -> None:
-    """End the program and its process group, once."""
     if child.group_ended:
         return
     await _end_group(child.pid)

@@ -79,16 +79,11 @@ _STEAM_LIBRARY: Final = re.compile(r'"path"\s+"(.+)"')
 
 
 class BlenderProgram(Struct, frozen=True):
-    """A Blender. `argv` starts it; `path` is its place for people.
-
-    `devices`: what it can render with; None: not known yet, see `blender/devices`.
-    """
-
     version: Version
     kind: BlenderKind
     argv: tuple[str, ...]
-    path: str
-    devices: RenderDevices | None = None
+    path: str  # as shown to people
+    devices: RenderDevices | None = None  # None: not probed yet, see `blender/devices`
 
     def lacking_for(self, need: DeviceNeed) -> tuple[str, ...]:
         """Return the features that a job needs and that it is known to lack."""
@@ -100,24 +95,18 @@ class BlenderProgram(Struct, frozen=True):
 
 
 class FfmpegProgram(Struct, frozen=True):
-    """An FFmpeg. `encoders`: their names; empty if unknown."""
-
     kind: FfmpegKind
     path: str
-    encoders: frozenset[str] = frozenset()
+    encoders: frozenset[str] = frozenset()  # empty if unknown
 
 
 class BlenderRequirement(Struct, frozen=True):
-    """The Blender that a job needs. `version`: (major, minor), None if unknown."""
-
-    version: tuple[int, int] | None
+    version: tuple[int, int] | None  # major and minor; None: unknown
     newer_allowed: bool
 
 
 class NoBlender(Struct, frozen=True):
-    """This machine has no suitable Blender. `reason`: why, in sentences."""
-
-    reason: str
+    reason: str  # why none of this machine's is suitable, in sentences
 
 
 class Programs(Struct, frozen=True):
@@ -196,10 +185,7 @@ class Programs(Struct, frozen=True):
         return other if encoder in other.encoders else self.ffmpeg
 
     def runnable_task_types(self, task_types: Sequence[str]) -> tuple[str, ...]:
-        """Return which of these task types this machine has the programs for.
-
-        The worker does not ask for other tasks, so that they do not fail here.
-        """
+        """The worker asks only for these, so that no task fails here for lack of a program."""
         unavailable = set()
         if not self.blenders or self.more.awaits_blender:
             unavailable.add("blender")
@@ -230,7 +216,6 @@ class Programs(Struct, frozen=True):
 async def find_blenders(
     extra_blenders: Sequence[str] = (), copied: Collection[str] = ()
 ) -> Programs:
-    """Return this machine's Blenders, without searching for FFmpeg."""
     async with asyncio.TaskGroup() as tasks:
         programs = [
             tasks.create_task(probe_blender(kind, path))
@@ -264,9 +249,8 @@ async def find_programs(
 
 async def why_not_working(kind: Literal["blender", "ffmpeg"], path: str) -> str:
     """Start a new program; return its error if it does not tell its version, else ""."""
-    lines = await _program_output(
-        (path, "--version" if kind == "blender" else "-version"), is_new=True
-    )
+    option = "--version" if kind == "blender" else "-version"
+    lines = await _program_output((path, option), is_new=True)
     if _parse_version(lines) or any(line.startswith("ffmpeg version ") for line in lines):
         return ""
     return error_line(lines).replace(f"{path}: ", "") or "nothing"
@@ -368,7 +352,6 @@ async def _probe_ffmpeg(kind: FfmpegKind, path: str) -> FfmpegProgram | None:
 
 
 def _embedded_ffmpegs() -> list[str]:
-    """Return the programs in the `imageio-ffmpeg` wheel, if it is installed."""
     wheel = importlib.util.find_spec("imageio_ffmpeg")
     folders = (wheel.submodule_search_locations if wheel else None) or []
     return [str(path) for folder in folders for path in Path(folder).glob("binaries/ffmpeg-*")]
@@ -413,10 +396,7 @@ def cache_answer(program: str, answer: str) -> None:
 
 
 def _cache_file(program: str) -> Path:
-    """Return the file for a program's answer.
-
-    Its name depends on the machine, as several machines may share a home folder.
-    """
+    """Its name depends on the machine, as several machines may share a home folder."""
     identity = (*program_identity(program), *_system_libraries(program))
     name = hashlib.sha256(repr(identity).encode()).hexdigest()[:32]
     return cache_folder() / "blenders" / name
@@ -443,7 +423,6 @@ def program_identity(program: str) -> tuple[str, str, int, int]:
 
 
 def installed_blenders() -> Iterator[Path]:
-    """Yield the Blenders in the usual folders, and in Steam's libraries."""
     if sys.platform == "win32":
         program = "blender.exe"
         places = {os.environ.get(name) for name in ("ProgramFiles", "ProgramW6432")}

@@ -29,15 +29,8 @@ from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.files.artifacts.store import ArtifactFolder, PartWriter, append, require_space
 from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, FrameLook
 from flamenco_p2p.system.disk import replace
-from flamenco_p2p.wire.files.artifacts import PREVIEWS as PREVIEW_NAMES
-from flamenco_p2p.wire.files.artifacts import (
-    ArtifactPart,
-    PreviewName,
-    is_thumbnails_part,
-    parse_preview_name,
-    preview_part,
-    thumbnails_part,
-)
+from flamenco_p2p.wire.files import artifacts
+from flamenco_p2p.wire.files.artifacts import PREVIEWS, ArtifactPart, PreviewName
 
 log = logging.getLogger(__name__)
 
@@ -51,7 +44,7 @@ GROWING_PICTURE_QUALITY: Final = 92  # it is encoded again with each range
 
 BUDGET_BYTES: Final = 1 << 30
 _TIDY_EVERY_BYTES: Final = BUDGET_BYTES // 64
-_MAX_KNOWN: Final = 64  # jobs whose indexes stay in memory
+_MAX_INDEXES: Final = 64  # jobs whose indexes stay in memory
 _THUMBNAIL_HEAD: Final = struct.Struct(">IIQI")  # frame, task, milliseconds since 1970, size
 
 _LOOK_HEAD: Final = struct.Struct(">5sIIf")  # mark, width, height, share of invalid pixels
@@ -59,8 +52,7 @@ _LOOK_MARK: Final = b"look1"
 _LOOK_CELLS: Final = WIDTH * HEIGHT * 3
 _JPEG_COMMENT: Final = 0xFE
 _JPEG_STREAM_BEGINS: Final = 0xDA
-READ_BYTES: Final = 4096
-"""The comment lies within these first bytes of a thumbnail."""
+READ_BYTES: Final = 4096  # the comment lies within these first bytes of a thumbnail
 
 
 def to_ppm(path: Path) -> bytes:
@@ -72,14 +64,10 @@ def to_ppm(path: Path) -> bytes:
 
 
 class QueueFull(TemporarilyUnavailable):
-    """Too many pictures are waiting already; this one is skipped."""
-
     status = 429
 
 
 class Previews(PartWriter):
-    """The last rendered pictures of all jobs on this node."""
-
     def __init__(self, files: ArtifactFolder, bus: EventBus) -> None:
         super().__init__("previews", files, bus)
         self._waiting = 0
@@ -96,12 +84,12 @@ class Previews(PartWriter):
 
     def _migrate_names(self, job: JobId) -> None:
         """Rename the previews of versions up to 0.1."""
-        for name in PREVIEW_NAMES:
+        for name in PREVIEWS:
             path = self._files.folder(job) / name
             with suppress(OSError):
                 status = path.stat()
                 picture = PreviewName(name, int(status.st_mtime * 1000), status.st_size)
-                new = self._files.part(preview_part(job, picture))
+                new = self._files.part(artifacts.preview_part(job, picture))
                 new.parent.mkdir(exist_ok=True)
                 replace(path, new)
 
@@ -132,14 +120,14 @@ class Previews(PartWriter):
 
     async def add_replicated(self, part: ArtifactPart) -> None:
         """Register a preview copied from another node, and delete older ones."""
-        if (picture := parse_preview_name(part)) is None:
+        if (picture := artifacts.parse_preview_name(part)) is None:
             return
         newest = await self._thread.run(lambda: self._drop_older(part.job))
         if newest.get(picture.preview) == picture.stamp:
             self._note_newest(part.job, picture.stamp)
 
     async def has(self, job: JobId) -> bool:
-        return await self.find(job, PREVIEW_NAMES[-1]) is not None
+        return await self.find(job, PREVIEWS[-1]) is not None
 
     async def find(self, job: JobId, preview: str) -> Path | None:
         newest = await self._thread.run(lambda: self._files.newest_pictures(job))
@@ -147,7 +135,7 @@ class Previews(PartWriter):
 
     async def newest_as_bytes(self, job: JobId) -> bytes:
         """Return a job's newest picture in a middle size as JPEG; b"" if there is none here."""
-        path = await self.find(job, PREVIEW_NAMES[1])
+        path = await self.find(job, PREVIEWS[1])
         try:
             return b"" if path is None else await self._thread.run(path.read_bytes)
         except OSError:
@@ -155,7 +143,7 @@ class Previews(PartWriter):
 
     def _make(self, job: JobId, picture: bytes, stamp: int) -> list[ArtifactPart]:
         try:
-            resized = _resized(self._grown(job, picture))
+            resized = _resized(self._with_earlier_ranges(job, picture))
             parts = [self._save(job, name, stamp, data) for name, data in resized]
         except Exception as error:  # a broken picture can raise anything
             log.warning("cannot make a preview: %s", error)
@@ -163,18 +151,18 @@ class Previews(PartWriter):
         self._drop_older(job)
         return parts
 
-    def _grown(self, job: JobId, picture: bytes) -> bytes:
+    def _with_earlier_ranges(self, job: JobId, picture: bytes) -> bytes:
         """Return the job's last picture with this one, if both are ranges of an image."""
         with _open(picture) as new:
             shown = read_range(new)
-            last = None if shown is None else self._files.newest_pictures(job).get(PREVIEW_NAMES[0])
+            last = None if shown is None else self._files.newest_pictures(job).get(PREVIEWS[0])
             if shown is None or last is None:
                 return picture
             with Image.open(last[1]) as before:
                 return add_range(before, new, shown) or picture
 
     def _save(self, job: JobId, name: str, stamp: int, data: bytes) -> ArtifactPart:
-        part = preview_part(job, PreviewName(name, stamp, len(data)))
+        part = artifacts.preview_part(job, PreviewName(name, stamp, len(data)))
         path = self._files.part(part)
         path.parent.mkdir(parents=True, exist_ok=True)
         require_space(path.parent)
@@ -187,7 +175,7 @@ class Previews(PartWriter):
         """Delete all but the newest complete preview of each kind; return their stamps."""
         newest = {name: stamp for name, (stamp, _) in self._files.newest_pictures(job).items()}
         for part, _ in self._files.picture_parts(job):
-            picture = parse_preview_name(part)
+            picture = artifacts.parse_preview_name(part)
             if picture is not None and picture.stamp < newest.get(picture.preview, 0):
                 with suppress(OSError):  # Windows cannot delete open files; the next call does it
                     self._files.part(part).unlink(missing_ok=True)
@@ -209,7 +197,7 @@ def make_thumbnail(picture: bytes) -> bytes | None:
 
 def _resized(picture: bytes) -> list[tuple[str, bytes]]:
     resized = []
-    names_and_sizes = [*zip(PREVIEW_NAMES, SIZES, strict=True)]
+    names_and_sizes = [*zip(PREVIEWS, SIZES, strict=True)]
     with _open(picture) as opened:
         (largest_name, largest), (_, second) = names_and_sizes[:2]
         fits = opened.width <= largest[0] and opened.height <= largest[1]
@@ -240,7 +228,6 @@ class ShownRange(msgspec.Struct, frozen=True):
 
 
 def read_range(picture: Image.Image) -> ShownRange | None:
-    """Return what a picture shows; None if it is an ordinary frame."""
     try:
         return msgspec.json.decode(picture.info.get("comment", b""), type=ShownRange)
     except msgspec.DecodeError:
@@ -285,17 +272,14 @@ def _jpeg(image: Image.Image, shown: ShownRange | None = None) -> bytes:
     if shown is None:
         image.save(file, "JPEG", quality=QUALITY)
     else:
-        image.save(
-            file, "JPEG", quality=GROWING_PICTURE_QUALITY, comment=msgspec.json.encode(shown)
-        )
+        comment = msgspec.json.encode(shown)
+        image.save(file, "JPEG", quality=GROWING_PICTURE_QUALITY, comment=comment)
     return file.getvalue()
 
 
 class Thumbnail(NamedTuple):
-    """The thumbnail of a frame: the task of the job that rendered it, and when."""
-
     frame: int
-    task: int
+    task: int  # its number in the job
     at_ms: int
 
 
@@ -336,19 +320,19 @@ class Thumbnails(PartWriter):
 
     def should_replicate(self, part: ArtifactPart) -> bool:
         """Return whether to copy a part from other nodes: not if the budget deleted it here."""
-        return not is_thumbnails_part(part) or part.job > self._deleted_until
+        return not artifacts.is_thumbnails_part(part) or part.job > self._deleted_until
 
     async def add(self, task: TaskKey, frame: int, picture: bytes) -> None:
-        """Store the thumbnail of a frame. Raises `OSError`."""
+        """Raises `OSError`."""
         await self.add_each([(task, frame, picture)])
 
     async def add_each(self, thumbnails: Iterable[tuple[TaskKey, int, bytes]]) -> None:
-        """Store several thumbnails, each with the arguments of `add`. Raises `OSError`."""
+        """Raises `OSError`."""
         records, events = defaultdict[ArtifactPart, bytearray](bytearray), []
         for task, frame, picture in thumbnails:
             at_ms = self._last_ms = max(clock.now_ms(), self._last_ms + 1)
             record = _THUMBNAIL_HEAD.pack(frame, task.no, at_ms, len(picture)) + picture
-            records[thumbnails_part(task.job, self._period)] += record
+            records[artifacts.thumbnails_part(task.job, self._period)] += record
             events.append(ThumbnailStored(key=task, frame=frame, at_ms=at_ms))
         for part, data in records.items():
             await self._thread.run(partial(self._write, self._files.part(part), bytes(data)))
@@ -390,8 +374,7 @@ class Thumbnails(PartWriter):
                 size = sum(stored.size for stored in self._files.thumbnail_parts(job))
                 if size and self._newest.get(job, (0,))[0] != size:
                     locations = self._update_index(job).locations.values()
-                    thumbnails = [one.thumbnail for one in locations]
-                    if thumbnails:
+                    if thumbnails := [one.thumbnail for one in locations]:
                         self._newest[job] = size, max(thumbnails, key=lambda one: one.at_ms)
                 if size and job in self._newest:
                     found[job] = self._newest[job][1]
@@ -406,7 +389,7 @@ class Thumbnails(PartWriter):
         if not sizes.keys() >= index.read.keys():
             index = _Index()  # files were deleted
         self._indexes[job] = index
-        if len(self._indexes) > _MAX_KNOWN:
+        if len(self._indexes) > _MAX_INDEXES:
             self._indexes.popitem(last=False)
         for path, size in sizes.items():
             if size > index.read.get(path, 0):
@@ -459,10 +442,7 @@ def format_look(look: FrameLook) -> bytes:
 
 
 def read_look(thumbnail: bytes) -> FrameLook | None:
-    """Return what a frame looks like, from the beginning of its thumbnail; None if that is missing.
-
-    Flamenco's own workers and older versions of this program do not write it.
-    """
+    """Read a thumbnail's comment, which Flamenco's workers and older versions do not write."""
     at = 2
     while at + 4 <= len(thumbnail) and thumbnail[at] == 0xFF:
         kind, length = thumbnail[at + 1], int.from_bytes(thumbnail[at + 2 : at + 4], "big")

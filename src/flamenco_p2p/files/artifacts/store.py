@@ -21,23 +21,8 @@ from typing import TypeVar
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.ids import JobId, TaskKey, format_id, parse_id
 from flamenco_p2p.system.disk import O_BINARY, write_all
-from flamenco_p2p.wire.files.artifacts import (
-    CANNOT_STORE,
-    LOGS,
-    MAX_PIECES_BYTES,
-    PICTURES,
-    THUMBNAILS,
-    URL_PREFIX,
-    ArtifactPart,
-    PartChunk,
-    StoredPart,
-    format_part_path,
-    job_folder,
-    log_part,
-    parse_part_path,
-    parse_preview_name,
-    task_log_name,
-)
+from flamenco_p2p.wire.files import artifacts
+from flamenco_p2p.wire.files.artifacts import ArtifactPart, PartChunk, StoredPart
 
 log = logging.getLogger(__name__)
 
@@ -55,7 +40,7 @@ class ArtifactFolder:
         self.root = root
 
     def folder(self, job: JobId) -> Path:
-        return self.root / job_folder(job).removeprefix(f"{URL_PREFIX}/")
+        return self.root / artifacts.job_folder(job).removeprefix(f"{artifacts.URL_PREFIX}/")
 
     def part(self, part: ArtifactPart) -> Path:
         return self.folder(part.job) / part.name
@@ -69,8 +54,8 @@ class ArtifactFolder:
 
     def log_paths(self, task: TaskKey) -> list[Path]:
         """Return the paths of the parts of a task's log that exist here, in order."""
-        name = task_log_name(task)
-        parts = [self.part(log_part(task, ""))]
+        name = artifacts.task_log_name(task)
+        parts = [self.part(artifacts.log_part(task, ""))]
         parts += (folder / name for folder in self._log_folders(task.job))
         return [path for path in parts if path.is_file()]
 
@@ -79,23 +64,23 @@ class ArtifactFolder:
 
     def picture_parts(self, job: JobId) -> list[StoredPart]:
         """Return the previews that exist here, complete or not."""
-        return list(self._parts_in(job, self.folder(job) / PICTURES))
+        return list(self._parts_in(job, self.folder(job) / artifacts.PICTURES))
 
     def thumbnail_parts(self, job: JobId) -> list[StoredPart]:
-        """Return the parts with thumbnails that exist here, in order."""
-        return sorted(self._parts_in(job, self.folder(job) / THUMBNAILS))
+        return sorted(self._parts_in(job, self.folder(job) / artifacts.THUMBNAILS))
 
     def all_parts(self, job: JobId) -> Generator[StoredPart, None, None]:
         """Yield all parts of a job that exist here; there may be a million."""
         folder = self.folder(job)
-        for each in (folder, *self._log_folders(job), folder / PICTURES, folder / THUMBNAILS):
+        pictures = folder / artifacts.PICTURES, folder / artifacts.THUMBNAILS
+        for each in (folder, *self._log_folders(job), *pictures):
             yield from self._parts_in(job, each)
 
     def newest_pictures(self, job: JobId) -> dict[str, tuple[int, Path]]:
         """Return the stamp and path of the newest complete preview of each kind, by its name."""
         newest: dict[str, tuple[int, Path]] = {}
         for part, size in self.picture_parts(job):
-            picture = parse_preview_name(part)
+            picture = artifacts.parse_preview_name(part)
             if picture is not None and picture.size == size:
                 candidate = (picture.stamp, self.part(part))
                 newest[picture.preview] = max(newest.get(picture.preview, candidate), candidate)
@@ -107,7 +92,7 @@ class ArtifactFolder:
 
     def _log_folders(self, job: JobId) -> list[Path]:
         try:
-            return sorted((self.folder(job) / LOGS).iterdir())
+            return sorted((self.folder(job) / artifacts.LOGS).iterdir())
         except OSError:
             return []
 
@@ -116,7 +101,7 @@ class ArtifactFolder:
             for entry in entries:
                 with suppress(FileNotFoundError):  # deleted meanwhile
                     stored = self._stored(job, Path(entry.path))
-                    if parse_part_path(f"{format_id(job)}/{stored.part.name}"):
+                    if artifacts.parse_part_path(f"{format_id(job)}/{stored.part.name}"):
                         yield stored
 
 
@@ -131,7 +116,7 @@ class SerialThread(ThreadPoolExecutor):
 
 
 class PartWriter:
-    """The base of what writes parts while this node is the manager, each in a thread of its own."""
+    """Base class of the manager's writers of parts; each has its own thread."""
 
     def __init__(self, name: str, files: ArtifactFolder, bus: EventBus) -> None:
         self._files = files
@@ -153,20 +138,16 @@ class PartWriter:
         self._period = period
 
     async def close(self) -> None:
-        """Finish pending work."""
         await asyncio.to_thread(self._thread.shutdown)
 
 
 class ArtifactStore:
-    """Reads and extends the parts that this node has."""
-
     def __init__(self, files: ArtifactFolder) -> None:
         self.files = files
         self._thread = SerialThread("parts")
         self._write_failed = False
 
     async def close(self) -> None:
-        """Finish pending work."""
         await asyncio.to_thread(self._thread.shutdown)
 
     async def jobs(self) -> list[JobId]:
@@ -179,7 +160,6 @@ class ArtifactStore:
         yield await self._thread.run(find)
 
     async def pages(self, job: JobId) -> AsyncIterator[list[StoredPart]]:
-        """Yield all parts of a job that are here, a page at a time."""
         parts = self.files.all_parts(job)
         try:
             while page := await self._thread.run(lambda: list(islice(parts, PAGE))):
@@ -188,16 +168,12 @@ class ArtifactStore:
             await self._thread.run(parts.close)
 
     async def missing_parts(self, offered: Sequence[StoredPart]) -> list[StoredPart]:
-        """Return the parts of which another node has more, with their sizes here.
-
-        Previews older than the newest one here are left out.
-        """
+        """Return the local sizes of parts that are longer elsewhere, except outdated previews."""
         return await self._thread.run(lambda: list(self._missing_parts(offered)))
 
     def _missing_parts(self, offered: Sequence[StoredPart]) -> Iterable[StoredPart]:
         for part, size in offered:
-            picture = parse_preview_name(part)
-            if picture is not None:
+            if (picture := artifacts.parse_preview_name(part)) is not None:
                 newest = self.files.newest_pictures(part.job).get(picture.preview)
                 if newest is not None and newest[0] >= picture.stamp:
                     continue
@@ -213,7 +189,7 @@ class ArtifactStore:
         return await self._thread.run(lambda: list(self._read_pieces(wanted)))
 
     def _read_pieces(self, wanted: Sequence[StoredPart]) -> Iterable[PartChunk]:
-        budget = MAX_PIECES_BYTES
+        budget = artifacts.MAX_PIECES_BYTES
         for part, at in wanted:
             try:
                 with self.files.part(part).open("rb") as file:
@@ -221,7 +197,7 @@ class ArtifactStore:
                     data = file.read(budget)
             except OSError:
                 continue
-            yield PartChunk(format_part_path(part), at, data)
+            yield PartChunk(artifacts.format_part_path(part), at, data)
             budget -= len(data)
             if budget <= 0:
                 return
@@ -235,8 +211,8 @@ class ArtifactStore:
         return await self._thread.run(lambda: [self._append_piece(piece) for piece in pieces])
 
     def _append_piece(self, piece: PartChunk) -> int:
-        if (part := parse_part_path(piece.path)) is None:
-            return CANNOT_STORE
+        if (part := artifacts.parse_part_path(piece.path)) is None:
+            return artifacts.CANNOT_STORE
         path = self.files.part(part)
         try:
             size = size_of(path)
@@ -249,23 +225,20 @@ class ArtifactStore:
             if not self._write_failed:
                 log.warning("cannot store copies of other nodes' logs and pictures: %s", error)
             self._write_failed = True
-            return CANNOT_STORE
+            return artifacts.CANNOT_STORE
         self._write_failed = False
         return size + len(added)
 
 
 def require_space(folder: Path) -> None:
-    """Raise `OSError` if the rest of the disk is for the farm's tables."""
+    """Raise `OSError` if the remaining space is reserved for the farm's database."""
     disk = shutil.disk_usage(folder)
     if disk.free < min(KEPT_FREE_BYTES, disk.total // KEPT_FREE_SHARE):
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
 
 def append(path: Path, data: bytes, *, had_space: bool = False) -> None:
-    """Append bytes to a file. Raises `OSError`, also if the disk is almost full.
-
-    `had_space`: the disk was checked a moment ago.
-    """
+    """Raises `OSError`, also on an almost full disk. `had_space`: that was just checked."""
     if not had_space:
         require_space(path.parent)
     descriptor = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | O_BINARY, 0o644)
@@ -288,11 +261,8 @@ def last_bytes(paths: Sequence[Path], count: int) -> bytes:
     for path in reversed(paths):
         if len(end) >= count:
             break
-        try:
-            with path.open("rb") as file:
-                size = file.seek(0, 2)
-                file.seek(max(0, size - (count - len(end))))
-                end = file.read(count - len(end)) + end
-        except FileNotFoundError:
-            continue
+        with suppress(FileNotFoundError), path.open("rb") as file:
+            size = file.seek(0, os.SEEK_END)
+            file.seek(max(0, size - (count - len(end))))
+            end = file.read(count - len(end)) + end
     return end

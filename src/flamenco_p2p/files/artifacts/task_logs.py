@@ -18,22 +18,11 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from flamenco_p2p.event_bus import EventBus
+from flamenco_p2p.farm import ids
 from flamenco_p2p.farm.events import TaskLogged
-from flamenco_p2p.farm.ids import (
-    AttemptId,
-    JobId,
-    TaskKey,
-    format_id,
-    format_task_id,
-    parse_task_id,
-)
-from flamenco_p2p.files.artifacts.store import (
-    ArtifactFolder,
-    PartWriter,
-    append,
-    last_bytes,
-    size_of,
-)
+from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, format_id
+from flamenco_p2p.files.artifacts import store
+from flamenco_p2p.files.artifacts.store import ArtifactFolder, PartWriter, last_bytes, size_of
 from flamenco_p2p.system.disk import replace
 from flamenco_p2p.wire.files.artifacts import SaidInLogs, StoredPart, TaskSaid, log_part
 
@@ -51,16 +40,13 @@ _MARK: Final = re.compile(
 _MAX_LINE: Final = 64 * 1024
 
 MAX_SEARCHED_BYTES: Final = 256 * 1024 * 1024
-FILE_OPEN_COST_BYTES: Final = 16 * 1024
-"""The cost of opening a file, in bytes that could be read instead."""
+FILE_OPEN_COST_BYTES: Final = 16 * 1024  # could be read in the time that opening a file takes
 
 PIECE_BYTES: Final = 1024 * 1024
 MAX_SHOWN: Final = 300
 
 
 class TaskLogs(PartWriter):
-    """The logs of all tasks that run while this node is the manager."""
-
     def __init__(self, files: ArtifactFolder, bus: EventBus) -> None:
         super().__init__("task-logs", files, bus)
         self._buffer: dict[TaskKey, bytearray] = {}
@@ -70,11 +56,7 @@ class TaskLogs(PartWriter):
         self._write_failed = False
 
     async def append(self, task: TaskKey, text: str, *, skip_duplicate: bool = False) -> None:
-        """Append text, with a newline at its end, and return once it is written.
-
-        `skip_duplicate`: the text may have arrived before; it is appended only if the log's end
-        does not contain it.
-        """
+        """Append lines, and wait for the disk. `skip_duplicate`: unless the log's end has them."""
         await self.append_each({task: text}, skip_duplicate=skip_duplicate)
 
     async def append_each(self, texts: Mapping[TaskKey, str], *, skip_duplicate: bool) -> None:
@@ -89,11 +71,7 @@ class TaskLogs(PartWriter):
         self._notify_listener(texts)
 
     def append_buffered(self, task: TaskKey, line: str) -> None:
-        """Append a line of the manager's own, in order and without waiting.
-
-        Lines are collected for a moment, so that a task of milliseconds costs one write instead of
-        three.
-        """
+        """Append in order, without waiting; a short task then costs one write instead of three."""
         if self._closed or (task not in self._buffer and len(self._buffer) >= MAX_BUFFERED_TASKS):
             self._warn_lines_lost("too many lines wait for the disk")
             return
@@ -118,16 +96,16 @@ class TaskLogs(PartWriter):
         """Make the thread write all buffered lines before its next action."""
         buffered, self._buffer = self._buffer, {}
 
+        def write() -> None:
+            had_space = False
+            for task, data in buffered.items():
+                had_space = self._write(task, b"", bytes(data), had_space=had_space)
+
         def written(_: asyncio.Future[None]) -> None:
             self._notify_listener(buffered)
             then()
 
-        self._thread.run(lambda: self._write_all(buffered)).add_done_callback(written)
-
-    def _write_all(self, buffered: dict[TaskKey, bytearray]) -> None:
-        had_space = False
-        for task, data in buffered.items():
-            had_space = self._write(task, b"", bytes(data), had_space=had_space)
+        self._thread.run(write).add_done_callback(written)
 
     def _notify_listener(self, tasks: Collection[TaskKey]) -> None:
         for task in tasks:
@@ -148,11 +126,10 @@ class TaskLogs(PartWriter):
             if self._prepared_folders.get(task.job) != period:
                 path.parent.mkdir(parents=True, exist_ok=True)
                 self._prepared_folders[task.job] = period
-            if skip_duplicate and data in self._last_bytes(
-                task, DUPLICATE_SEARCH_BYTES + len(data)
-            ):
+            searched_bytes = DUPLICATE_SEARCH_BYTES + len(data)
+            if skip_duplicate and data in self._last_bytes(task, searched_bytes):
                 data = b""
-            append(path, buffered + data, had_space=had_space)
+            store.append(path, buffered + data, had_space=had_space)
         except OSError as error:
             self._warn_lines_lost(error)
             self._prepared_folders.pop(task.job, None)
@@ -182,7 +159,6 @@ class TaskLogs(PartWriter):
         return first_line.lstrip(UTF8_CONTINUED) + line_end
 
     async def size(self, task: TaskKey) -> int:
-        """Return the log's size in bytes; 0 if there is none."""
         self._flush()
         return await self._thread.run(lambda: sum(map(size_of, self._files.log_paths(task))))
 
@@ -205,7 +181,6 @@ class TaskLogs(PartWriter):
             _delete(folder)
 
     async def close(self) -> None:
-        """Write the buffered lines."""
         self._flush()
         self._closed = True
         await super().close()
@@ -237,11 +212,7 @@ def attempt_marker(attempt: AttemptId) -> str:
 def find_attempt(
     paths: Sequence[Path], sizes: Sequence[int], attempt: AttemptId
 ) -> LogRange | None:
-    """Return the range of an attempt in a log; None if the attempt wrote nothing.
-
-    Reads the whole log. `sizes`: how many bytes of each part to read; text added meanwhile is left
-    out.
-    """
+    """Scan a log for an attempt. `sizes` limits each part, as text may be added meanwhile."""
     wanted = format_id(attempt).encode()
     start, at = None, 0
     for path, size in zip(paths, sizes, strict=True):
@@ -293,7 +264,7 @@ def _logs(files: ArtifactFolder, job: JobId) -> dict[int, list[StoredPart]]:
     logs: dict[int, list[StoredPart]] = {}
     for stored in files.all_parts(job):
         name = stored.part.name.rpartition("/")[2]
-        task = parse_task_id(name.removeprefix("task-").removesuffix(".txt"))
+        task = ids.parse_task_id(name.removeprefix("task-").removesuffix(".txt"))
         if task is not None:
             logs.setdefault(task.no, []).append(stored)
     return logs
@@ -316,7 +287,7 @@ def _search_log(
         return None
     shown = line.decode("utf-8", "replace").rstrip("\r")
     return TaskSaid(
-        task_id=format_task_id(task), no=task.no, count=count, at=first_match, line=shown
+        task_id=ids.format_task_id(task), no=task.no, count=count, at=first_match, line=shown
     )
 
 

@@ -32,11 +32,8 @@ from flamenco_p2p.files.blobs.staging import has_integrity_mark, sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import needs_write_access
 from flamenco_p2p.files.folders import delete_folder
-from flamenco_p2p.rules.files.file_names import (
-    is_safe_checkout_path,
-    safe_checkout_path,
-    validate_file_path,
-)
+from flamenco_p2p.rules.files import file_names
+from flamenco_p2p.rules.files.file_names import is_safe_checkout_path, validate_file_path
 from flamenco_p2p.system.disk import copy, delete_file, link, real_path, replace
 
 TRIES: Final = 10
@@ -48,8 +45,6 @@ _TO_BLOB: Final = re.compile(r"(?:^|.*/)([0-9a-f]{2})/([0-9a-f]{62})/([0-9]+)\.b
 
 
 class FilesMissing(Refused):
-    """Some files of a checkout are not in the store."""
-
     status = 424
 
 
@@ -88,21 +83,19 @@ class Checkouts:
         Returns the path. The same request gets the same checkout. Raises `InvalidPath`,
         `FilesMissing`, `CheckoutConflict` and `OSError`, and then leaves nothing behind.
         """
-        wanted = safe_checkout_path(wanted)
+        wanted = file_names.safe_checkout_path(wanted)
         self._require_blobs(files)
         place, is_new = self._make_folder(wanted, request)
         if not is_new:
             return place
         try:
-            plain = self._create_links(place, files)
+            plain = tuple(self._create_links(place, files))
         except BaseException:
             delete_folder(f"{self._folder}/{place}")
             self._delete_record(place)
             self._remove_empty_parents(place)
             raise
-        self._write_record(
-            CheckoutRecord(place=place, request=request, whole=True, plain=tuple(plain))
-        )
+        self._write_record(CheckoutRecord(place=place, request=request, whole=True, plain=plain))
         return place
 
     def _require_blobs(self, files: Iterable[tuple[Blob, str]]) -> None:
@@ -160,7 +153,10 @@ class Checkouts:
         for blob, path in files:
             parent = path.rpartition("/")[0]
             if parent not in folders:
-                _make_folders(root, parent)
+                try:
+                    os.makedirs(f"{root}/{parent}", exist_ok=True)
+                except (FileExistsError, NotADirectoryError):
+                    raise _path_conflict(parent) from None
                 folders.add(parent)
             target = f"{'../' * path.count('/')}{stored_folder}/"
             target += f"{blob.sha[:2]}/{blob.sha[2:]}/{blob.size}.blob"
@@ -181,10 +177,8 @@ class Checkouts:
 
     def checkout_containing(self, path: str) -> str | None:
         """Return the checkout that contains a file, given by its path below the folder."""
-        for place in _path_prefixes(path):
-            if is_safe_checkout_path(place) and self.record(place) is not None:
-                return place
-        return None
+        places = filter(is_safe_checkout_path, _path_prefixes(path))
+        return next((place for place in places if self.record(place) is not None), None)
 
     def _record_path(self, place: str) -> str:
         return f"{self._records_folder}/{hashlib.sha256(place.encode()).hexdigest()}.json"
@@ -254,13 +248,6 @@ def _suffix(request: str, attempt: int) -> str:
 def _path_prefixes(place: str) -> list[str]:
     """Return all parent folders of a path, outermost first, and the path itself."""
     return list(accumulate(place.split("/"), "{}/{}".format)) if place else []
-
-
-def _make_folders(root: str, path: str) -> None:
-    try:
-        os.makedirs(f"{root}/{path}", exist_ok=True)
-    except (FileExistsError, NotADirectoryError):
-        raise _path_conflict(path) from None
 
 
 def _link(target: str, path: str) -> bool:
@@ -333,7 +320,6 @@ class UsedBlobs(NamedTuple):
     sizes: set[int]
 
     def has(self, blob: Blob) -> bool:
-        """Return whether a blob is used, or may be."""
         return blob in self.linked or blob.size in self.sizes
 
 
@@ -368,7 +354,8 @@ def collect_garbage(
     used = find_used_blobs(jobs, stop)
     count = size_bytes = 0
     for blob in old:
-        _raise_if_stopped(stop)
+        if stop():
+            raise CollectionStopped
         if not used.has(blob) and blob not in protected and blobs.delete(blob, before_s):
             count, size_bytes = count + 1, size_bytes + blob.size
     return DeletedBlobs(count, size_bytes)
@@ -385,7 +372,8 @@ def _walk(root: str, stop: Callable[[], bool]) -> Iterator[os.DirEntry[str]]:
     """Yield everything below a folder except folders, without following links."""
     folders = [root]
     while folders:
-        _raise_if_stopped(stop)
+        if stop():
+            raise CollectionStopped
         folder = folders.pop()
         try:
             entries = os.scandir(folder)
@@ -399,8 +387,3 @@ def _walk(root: str, stop: Callable[[], bool]) -> Iterator[os.DirEntry[str]]:
                     folders.append(entry.path)
                 else:
                     yield entry
-
-
-def _raise_if_stopped(stop: Callable[[], bool]) -> None:
-    if stop():
-        raise CollectionStopped

@@ -16,7 +16,6 @@ import os
 import secrets
 import shutil
 import stat
-import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -76,29 +75,26 @@ class StagingArea:
         self.root = root
         self.owner = owner
         self.folder = str(root / "uploading")
-        self.lock = threading.Lock()  # between using and deleting a file
+        self.lock = Lock()  # between using and deleting a file
         self.holds = Holds()
         self.reserved_bytes = 0  # still to be written by files in progress
         self.committed_bytes = 0  # committed since this program started
         self._open = 0
 
     def commit(self, source: str, path: str, size: int) -> bool:
-        """Move a complete, closed file to its final path, durably.
-
-        Returns False if a file of this size exists there already.
-        """
+        """Rename a complete, closed file durably; return False if one of this size is there."""
         return bool(self.commit_each([(source, path, size)]))
 
     def commit_each(self, files: Sequence[tuple[str, str, int]]) -> list[str]:
         """Commit files step by step, so that the disk saves them together; return the new paths."""
         for source, _, _ in files:
             flush(source)
-        new = [path for source, path, size in files if self._give_name(source, path, size)]
+        new = [path for source, path, size in files if self._rename_if_new(source, path, size)]
         for path in new:
             flush(os.path.dirname(path))
         return new
 
-    def _give_name(self, source: str, path: str, size: int) -> bool:
+    def _rename_if_new(self, source: str, path: str, size: int) -> bool:
         set_integrity_mark(source)
         with self.lock:
             self.holds.add(path)
@@ -115,14 +111,10 @@ class StagingArea:
             for name in names:
                 path = f"{folder}/{name}"
                 with suppress(OSError), self.lock:
-                    if self._is_leftover(name, path, now_s):
+                    is_of_earlier_run = f"-{self.owner}-" in name and not self._open
+                    if is_of_earlier_run or now_s - os.stat(path).st_mtime > LEFTOVER_AGE_S:
                         delete_file(path)
             self.remove_empty_folders(folder)
-
-    def _is_leftover(self, name: str, path: str, now_s: float) -> bool:
-        if f"-{self.owner}-" in name and not self._open:
-            return True
-        return now_s - os.stat(path).st_mtime > LEFTOVER_AGE_S
 
     def remove_empty_folders(self, folder: str) -> None:
         """Delete a folder if it is empty, and then its parent as well."""
@@ -160,10 +152,7 @@ class Reservation:
 
 
 class StagedFile:
-    """A new, unfinished file; always call `close`.
-
-    `place`: a folder and a subfolder. `size` becomes part of its name.
-    """
+    """An unfinished file in `place`, a folder and a subfolder; always call `close`."""
 
     def __init__(self, staging: StagingArea, place: str, size: int) -> None:
         self._staging = staging
@@ -180,7 +169,6 @@ class StagedFile:
         self.space.release(len(piece))
 
     def commit_as(self, path: str, size: int) -> bool:
-        """Move the file to its final path, durably; return False if one of this size is there."""
         self.file.close()
         return self._staging.commit(self.path, path, size)
 
@@ -250,7 +238,6 @@ def set_integrity_mark(path: str) -> None:
 
 
 def has_integrity_mark(status: os.stat_result) -> bool:
-    """Return whether a file is unchanged since it was marked."""
     return status.st_mtime_ns % _SECOND_NS == INTEGRITY_MARK_NS
 
 
@@ -278,10 +265,7 @@ def ignore_progress(_: int) -> None:
 
 
 def sha256_of(path: str, on_progress: ProgressCallback = ignore_progress) -> str:
-    """Return the SHA-256 of a file's content in hex. Reads the whole file.
-
-    `on_progress` gets the size of each piece; an exception it raises ends the reading.
-    """
+    """`on_progress` gets the size of each piece; an exception that it raises ends the reading."""
     sha, piece = hashlib.sha256(), memoryview(bytearray(PIECE_BYTES))
     with open(path, "rb", buffering=0) as file:
         while count := file.readinto(piece):
@@ -394,9 +378,8 @@ class PartialBlob:
 
     def matches_digest(self) -> bool:
         """Return whether the whole blob, hashed to its end, has the right digest."""
-        return self._hash.hexdigest() == self.blob.sha and (
-            os.path.getsize(self.path) == self.blob.size
-        )
+        is_right = self._hash.hexdigest() == self.blob.sha
+        return is_right and os.path.getsize(self.path) == self.blob.size
 
     def commit_as(self, path: str) -> None:
         """Move the complete blob to its final path, unless `close` came first."""

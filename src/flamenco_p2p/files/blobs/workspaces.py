@@ -42,17 +42,8 @@ from flamenco_p2p.rules.files.windows_names import without_stand_ins
 from flamenco_p2p.rules.frames.blender_arguments import is_backup
 from flamenco_p2p.system.disk import clone, copy, delete_file, link, replace
 from flamenco_p2p.system.tools import user_id
-from flamenco_p2p.wire.files.checkout_manifest import (
-    MAX_LINE_BYTES,
-    BadManifest,
-    ManifestFile,
-    ManifestHeader,
-    check_manifest_size,
-    decode_files,
-    decode_header,
-    encode_manifest,
-    sort_key,
-)
+from flamenco_p2p.wire.files import checkout_manifest
+from flamenco_p2p.wire.files.checkout_manifest import MAX_LINE_BYTES, ManifestFile, sort_key
 
 _MANIFEST: Final = "manifest"
 
@@ -87,16 +78,15 @@ class Workspaces:
         self._outputs = str(root / "outputs")
         self._blobs = blobs
         self._platform = platform
-        self._is_windows = platform == "windows"
         self._linker = BlobLinker(blobs.staging, str(root))
         self._lock = Lock()
         self._used: dict[str, str] = {}  # the input folder of each attempt
-        self._unkept: set[str] = set()  # input folders that go with their last attempt
+        self._temporary: set[str] = set()  # input folders that go with their last attempt
         self._attempts: set[str] = set()
 
     @property
     def command_prefix(self) -> tuple[str, ...]:
-        """The words with which command lines must begin whose programs work in these folders."""
+        """The prefix for the command lines of programs that work in these folders."""
         return self._linker.read_only_prefix or ()
 
     def enter(self, attempt: str, manifest: Blob, *, keep: bool = True) -> str:
@@ -119,15 +109,14 @@ class Workspaces:
                 number += 1  # changed, and in use by another attempt or program
             self._used[attempt] = name
             if not keep:
-                self._unkept.add(name)
+                self._temporary.add(name)
             return f"{self._inputs}/{name}/files"
 
     def leave(self, attempt: str) -> None:
-        """Release the input folder of an attempt, if it has one."""
         with self._lock:
             name = self._used.pop(attempt, None)
-            if name in self._unkept and name not in self._used.values():
-                self._unkept.remove(name)
+            if name in self._temporary and name not in self._used.values():
+                self._temporary.remove(name)
                 delete_folder(f"{self._inputs}/{name}")
 
     def _is_pristine(self, name: str, manifest: Blob) -> bool:
@@ -163,10 +152,7 @@ class Workspaces:
     def _prepare_places(
         self, root: str, files: Iterable[tuple[str, Blob]]
     ) -> Iterator[tuple[str, str]]:
-        """Yield the path of each blob and its new path, once the folder for it exists.
-
-        Raises `InputMissing`.
-        """
+        """Create the folders, and yield each blob's path with its target. Raises `InputMissing`."""
         known = {""}
         for local, blob in files:
             if not self._blobs.touch_intact(blob):
@@ -199,7 +185,8 @@ class Workspaces:
         for path, full_path in _files_below(f"{self._outputs}/{attempt}"):
             blob = known.get(path)
             if blob is None or not self._linker.is_unchanged(full_path, blob):
-                outputs.append((without_stand_ins(path) if self._is_windows else path, full_path))
+                name = without_stand_ins(path) if self._platform == "windows" else path
+                outputs.append((name, full_path))
         return sorted(outputs)
 
     def _local_names(self, results: Mapping[str, Blob]) -> dict[str, Blob]:
@@ -254,10 +241,7 @@ def _files_below(root: str) -> Iterable[tuple[str, str]]:
 
 
 def needs_write_access(path: str) -> bool:
-    """Return whether programs open a file for writing although they only read it.
-
-    Blender does so with baked geometry nodes, and shows nothing if it may not write.
-    """
+    """Blender opens baked geometry nodes for writing, and shows nothing if that fails."""
     return _BAKED.search(path) is not None
 
 
@@ -274,7 +258,7 @@ class BlobLinker:
 
     @cached_property
     def read_only_prefix(self) -> tuple[str, ...] | None:
-        """The words with which a command line must begin there; see `find_read_only_prefix`."""
+        """See `find_read_only_prefix`."""
         os.makedirs(self._folder, exist_ok=True)
         return find_read_only_prefix(self._folder)
 
@@ -314,10 +298,6 @@ class BlobLinker:
                 space.release(os.path.getsize(path))
 
     def is_unchanged(self, path: str, blob: Blob) -> bool:
-        """Return whether a placed file still exists and is unchanged.
-
-        On disks that cannot keep integrity marks, the file is read.
-        """
         try:
             status = os.lstat(path)
             if not stat.S_ISREG(status.st_mode) or status.st_size != blob.size:
@@ -342,19 +322,16 @@ def _clone(blob: str, path: str) -> bool:
 
 
 def find_read_only_prefix(folder: str) -> tuple[str, ...] | None:
-    """Return the words that start a program without the right to write to read-only files.
+    """Return a command prefix that keeps a program from writing to read-only files.
 
-    None: there is no way. The program can still write to `folder`. Blocks. Raises `OSError`.
+    None: there is none with which it can still write to `folder`. Blocks. Raises `OSError`.
     """
     if user_id() != 0:
         return ()
     with NamedTemporaryFile(dir=folder) as file:
-        try:
-            Path(file.name).chmod(0o444)
-        except OSError:  # a disk without permissions
-            return None
         command = [*_SETPRIV, "sh", "-c", _MODES_TEST, folder, file.name]
         try:
+            Path(file.name).chmod(0o444)  # fails on a disk without permissions
             result = subprocess.run(command, check=False, capture_output=True)  # noqa: S603 -- ours
         except OSError:
             return None
@@ -362,11 +339,9 @@ def find_read_only_prefix(folder: str) -> tuple[str, ...] | None:
 
 
 def put_manifest(blobs: BlobStore, files: Iterable[ManifestFile]) -> Blob:
-    """Store a list of files; return its blob. Raises `BadManifest` if the list is invalid.
-
-    Also raises the errors of `BlobStore.put_pieces`.
-    """
-    blob = check_manifest_size(blobs.put_pieces(encode_manifest(files)))
+    """Raises `BadManifest`, and the errors of `BlobStore.put_pieces`."""
+    blob = blobs.put_pieces(checkout_manifest.encode_manifest(files))
+    checkout_manifest.check_manifest_size(blob)
     check_manifest(blobs.path(blob))
     return blob
 
@@ -377,10 +352,10 @@ def check_manifest(path: str) -> None:
         pass
 
 
-def read_manifest_head(path: str) -> ManifestHeader:
+def read_manifest_head(path: str) -> checkout_manifest.ManifestHeader:
     """Return the number and size of the files in a manifest. Raises `BadManifest`, `OSError`."""
     with open(path, "rb") as file:
-        return decode_header(file.readline(MAX_LINE_BYTES))
+        return checkout_manifest.decode_header(file.readline(MAX_LINE_BYTES))
 
 
 def manifest_files(path: str) -> Iterator[ManifestFile]:
@@ -390,12 +365,13 @@ def manifest_files(path: str) -> Iterator[ManifestFile]:
     no effect.
     """
     with open(path, "rb") as file:
-        head = decode_header(file.readline(MAX_LINE_BYTES))
-        for each in decode_files(iter(lambda: file.readline(MAX_LINE_BYTES), b""), head):
+        head = checkout_manifest.decode_header(file.readline(MAX_LINE_BYTES))
+        lines = iter(lambda: file.readline(MAX_LINE_BYTES), b"")
+        for each in checkout_manifest.decode_files(lines, head):
             try:
                 validate_file_path(each.path)
             except InvalidPath as error:
-                raise BadManifest(error.problem.rstrip(".")) from error
+                raise checkout_manifest.BadManifest(error.problem.rstrip(".")) from error
             yield each
 
 

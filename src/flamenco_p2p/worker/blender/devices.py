@@ -57,7 +57,7 @@ _NO_DISPLAY: Final = re.compile(
 _CLOCK_CHANGES_S: Final = 60.0  # setting the clock shifts the time of the machine's start
 
 
-class _RememberedAnswer(msgspec.Struct, frozen=True):
+class _CachedAnswer(msgspec.Struct, frozen=True):
     """An answer on disk. `boot_s`: when the machine was started, for an answer with a problem."""
 
     devices: RenderDevices
@@ -74,7 +74,7 @@ def known_devices(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDe
     """Return what a Blender can render with; None if it must be asked. Blocks briefly."""
     try:
         content = _cache_file(blender, drivers).read_bytes()
-        answer = msgspec.json.decode(content, type=_RememberedAnswer)
+        answer = msgspec.json.decode(content, type=_CachedAnswer)
     except (OSError, msgspec.DecodeError):
         return None
     # A new start of the machine may have repaired a driver.
@@ -83,23 +83,19 @@ def known_devices(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDe
 
 
 async def with_known_devices(programs: Programs) -> Programs:
-    """Return the programs with the devices of all Blenders for which no question is needed.
-
-    On a machine without any card these are at least known to have none.
-    """
+    """Add the devices that need no probe: cached ones, and none on a machine without a card."""
 
     def find() -> Programs:
         drivers = graphics_drivers()
         without = None if drivers.may_render else RenderDevices()
-        return _with_devices(
-            programs, [known_devices(one, drivers) or without for one in programs.blenders]
-        )
+        answers = [known_devices(one, drivers) or without for one in programs.blenders]
+        return _with_devices(programs, answers)
 
     return await asyncio.to_thread(find)
 
 
 async def ask_for_devices(programs: Programs) -> Programs:
-    """Return the programs with the devices of all Blenders; ask those that are not known yet."""
+    """Add the devices of all Blenders, and probe those that are not cached."""
     drivers = await asyncio.to_thread(graphics_drivers)
     answers = []
     for blender in programs.blenders:  # one after the other: they share the cards
@@ -107,7 +103,7 @@ async def ask_for_devices(programs: Programs) -> Programs:
         if known is None:
             try:
                 known = await _ask(blender, drivers)
-                await asyncio.to_thread(_remember, blender, drivers, known)
+                await asyncio.to_thread(_cache_answer, blender, drivers, known)
             except Exception as error:  # the farm must not wait for an answer that never comes
                 log.exception("asking %s for graphics cards failed", blender.path)
                 known = RenderDevices(problem=f"Looking for graphics cards failed: {error!r}")
@@ -136,7 +132,6 @@ def device_choice(
 
 
 def uses_card(programs: Programs, need: DeviceNeed) -> bool:
-    """Return whether a graphics card of this machine may render such a scene."""
     known = [one.devices for one in programs.blenders if one.devices is not None]
     if need.eevee and any(devices.eevee is Drawing.GPU for devices in known):
         return True
@@ -144,15 +139,12 @@ def uses_card(programs: Programs, need: DeviceNeed) -> bool:
 
 
 def without_optix(programs: Programs) -> Programs:
-    """Return the programs as if no card had OptiX."""
-
     def others(devices: RenderDevices) -> RenderDevices:
         cards = tuple(card for card in devices.cards if card.type != OPTIX)
         return structs.replace(devices, cards=cards)
 
-    return _with_devices(
-        programs, [one.devices and others(one.devices) for one in programs.blenders]
-    )
+    answers = [one.devices and others(one.devices) for one in programs.blenders]
+    return _with_devices(programs, answers)
 
 
 def fallback_after_failure(why: str, programs: Programs, need: DeviceNeed) -> DeviceNeed | None:
@@ -161,11 +153,8 @@ def fallback_after_failure(why: str, programs: Programs, need: DeviceNeed) -> De
     A scene that did not fit into a card is tried by the farm: other machines may have a larger one.
     """
     missing = missing_device(why, programs, need)
-    has_failed = (
-        output_parser.CARD_FAILED in why
-        or output_parser.USED_CARD in why
-        or (missing is not None and missing.gpu)
-    )
+    is_suspect = output_parser.CARD_FAILED in why or output_parser.USED_CARD in why
+    has_failed = is_suspect or (missing is not None and missing.gpu)
     if not has_failed or not need.cpu_allowed or (missing is not None and missing.larger_than_mib):
         return None
     processor = structs.replace(need, larger_than_mib=UNKNOWN_SIZE_MIB)
@@ -173,10 +162,7 @@ def fallback_after_failure(why: str, programs: Programs, need: DeviceNeed) -> De
 
 
 def missing_device(why: str, programs: Programs, need: DeviceNeed) -> DeviceNeed | None:
-    """Return what a scene needs that this machine lacks, if a task has failed for that reason.
-
-    `why`: the sentences about the failure.
-    """
+    """Return the device that this machine lacks, if the failure text `why` names one."""
     if features := output_parser.lacking_features(why):
         return DeviceNeed(features=features)
     if output_parser.NO_CARD in why:
@@ -194,9 +180,8 @@ def missing_device(why: str, programs: Programs, need: DeviceNeed) -> DeviceNeed
 
 def _with_devices(programs: Programs, answers: Sequence[RenderDevices | None]) -> Programs:
     blenders = zip(programs.blenders, answers, strict=True)
-    return structs.replace(
-        programs, blenders=tuple(structs.replace(one, devices=answer) for one, answer in blenders)
-    )
+    probed = (structs.replace(one, devices=answer) for one, answer in blenders)
+    return structs.replace(programs, blenders=tuple(probed))
 
 
 async def _ask(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevices:
@@ -214,10 +199,8 @@ async def _ask(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevic
     status: int | None = None
     try:
         async with asyncio.timeout(_ANSWER_LIMIT_S), idle_timeout(_IDLE_LIMIT_S) as watch:
-            status = await process.run(
-                (*blender.argv, "-b", "--factory-startup", *call),
-                on_line=on_line, on_start=watch,
-            )  # fmt: skip
+            argv = (*blender.argv, "-b", "--factory-startup", *call)
+            status = await process.run(argv, on_line=on_line, on_start=watch)
     except TimeoutError:
         pass
     except (process.CannotStart, msgspec.DecodeError) as error:
@@ -266,9 +249,11 @@ def _with_memory(cards: Sequence[dict[str, str]]) -> tuple[GraphicsCard, ...]:
     )
 
 
-def _remember(blender: BlenderProgram, drivers: GraphicsDrivers, devices: RenderDevices) -> None:
+def _cache_answer(
+    blender: BlenderProgram, drivers: GraphicsDrivers, devices: RenderDevices
+) -> None:
     has_failed = bool(devices.problem or devices.eevee_problem)
-    answer = _RememberedAnswer(devices, psutil.boot_time() if has_failed else 0.0)
+    answer = _CachedAnswer(devices, psutil.boot_time() if has_failed else 0.0)
     with suppress(OSError):
         place = _cache_file(blender, drivers)
         place.parent.mkdir(parents=True, exist_ok=True)
@@ -276,11 +261,7 @@ def _remember(blender: BlenderProgram, drivers: GraphicsDrivers, devices: Render
 
 
 def _cache_file(blender: BlenderProgram, drivers: GraphicsDrivers) -> Path:
-    """Return the file for the answer of a Blender with these drivers.
-
-    A program that asks about other features uses another file. Raises `OSError` if there is no such
-    Blender.
-    """
+    """Versions that probe other features use another file. Raises `OSError` without the Blender."""
     program = program_identity(blender.argv[0])
     identity = repr((program, blender.version, drivers.identity, tuple(FEATURES)))
     return cache_folder() / "devices" / hashlib.sha256(identity.encode()).hexdigest()[:32]

@@ -17,12 +17,8 @@ from typing import Final
 from flamenco_p2p.files.images import ImageState, check_image
 from flamenco_p2p.files.output_folder import move_aside
 from flamenco_p2p.files.output_mark import has_output_mark, set_output_mark
-from flamenco_p2p.rules.frames.blender_arguments import (
-    backup_path,
-    expected_image_paths,
-    is_backup,
-    render_commands,
-)
+from flamenco_p2p.rules.frames import blender_arguments
+from flamenco_p2p.rules.frames.blender_arguments import backup_path, is_backup, render_commands
 from flamenco_p2p.rules.frames.output_files import frame_path
 
 # Formats, by their names in Blender's Python API and on its command line, with the extensions of
@@ -108,10 +104,7 @@ def move_stale_frames_aside(
 
 
 def move_doubtful_frames_aside(paths: Iterable[str]) -> list[str]:
-    """Rename frames that may be wrong; return a log line for each. Blocks.
-
-    Otherwise the next try would skip them, as they exist.
-    """
+    """Rename frames that may be wrong, or a retry would skip them; return log lines. Blocks."""
     lines = []
     for path in dict.fromkeys(paths):
         try:
@@ -171,6 +164,6 @@ def _patterns(options: Mapping[str, str], blendfile: str, frames: Iterable[int])
     if options.get("extension", "1") in ("0", "false"):
         yield from (escape(frame_path(output, frame)) for frame in frames)
         return
-    for stem in expected_image_paths(output, frames).values():
+    for stem in blender_arguments.expected_image_paths(output, frames).values():
         for extension in _EXTENSIONS.get(image_format or "", (".*",)):
             yield f"{escape(stem)}{extension}"

@@ -83,25 +83,16 @@ _DAMAGED_OR_NEWER: Final = (
 class Effect(Enum):
     """What an issue means for the task; see docs/jobs.md, "What Blender reports"."""
 
-    ENDS_RUN = auto()
-    """The run cannot succeed any longer, so end it."""
-    FAILS_TASK = auto()
-    """The task has failed, whatever the exit status, and frames saved from now on may be wrong."""
-    WARNING = auto()
-    """Blender goes on as it does for the artist: people see the sentence with the frame."""
-    EXPLANATION = auto()
-    """This may be the reason if Blender ends with an error."""
+    ENDS_RUN = auto()  # it cannot succeed any longer
+    FAILS_TASK = auto()  # whatever the exit status; frames saved from now on may be wrong
+    WARNING = auto()  # Blender goes on as for the artist; the sentence is shown with the frame
+    EXPLANATION = auto()  # may be the reason if Blender ends with an error
 
 
 class BlenderIssue(Struct, frozen=True):
-    """A problem that Blender reported, as a sentence of ours.
-
-    `feature`: what this Blender lacks; the run cannot succeed if the job's scene uses it.
-    """
-
-    sentence: str
+    sentence: str  # ours, not Blender's
     effect: Effect
-    feature: str = ""
+    feature: str = ""  # that this Blender lacks; the run cannot succeed if the scene uses it
 
 
 class ParsedLine(Struct, frozen=True):
@@ -142,7 +133,6 @@ class BlenderOutput:
         self._last_lines: deque[str] = deque(maxlen=_LINES_KEPT)
 
     def parse_line(self, line: str) -> ParsedLine:
-        """Return the meaning of a line, given all lines before it."""
         if _STATISTICS.search(line):
             return ParsedLine(progress=_parse_progress(line))
         self._last_lines.append(line)
@@ -164,14 +154,13 @@ class BlenderOutput:
             return ParsedLine(step=True, rendering_s=rendering_s, saving_s=saving_s)
         if _APPENDED.search(line):
             self._written += 1
-            return ParsedLine()
-        if _NOTHING_TO_DO.search(line):
+        elif _NOTHING_TO_DO.search(line):
             self._written = sys.maxsize
-            return ParsedLine()
-        if _READ_BLEND.search(line):
+        elif _READ_BLEND.search(line):
             self._file_read = True
-            return ParsedLine()
-        return self._parse_message(line)
+        else:
+            return self._parse_message(line)
+        return ParsedLine()
 
     def _parse_message(self, line: str) -> ParsedLine:
         if line.startswith(_REMOVED):
@@ -186,10 +175,7 @@ class BlenderOutput:
 
     @property
     def frames(self) -> int:
-        """How many frames were rendered, or skipped because their files exist.
-
-        Not every Blender reports both the time and the file of each frame.
-        """
+        """Rendered and skipped ones. Not every Blender reports both the time and the file."""
         return max(self.finished, self._written)
 
     def failure_reason(self) -> str | None:
@@ -239,10 +225,8 @@ class BlenderOutput:
         script in the job's arguments ends Blender, which then says so.
         """
         if _SCRIPT_FAILED.match(line):
-            return BlenderIssue(
-                f"A Python script of the job failed in Blender: {self._exception}",
-                Effect.FAILS_TASK,
-            )
+            sentence = f"A Python script of the job failed in Blender: {self._exception}"
+            return BlenderIssue(sentence, Effect.FAILS_TASK)
         if unreadable := _UNREADABLE_SCRIPT.match(line):
             self._exception = unreadable[1]
         elif _DRIVER_ERROR.match(line):
@@ -260,7 +244,6 @@ class BlenderOutput:
 
 
 def _parse_progress(line: str) -> FrameProgress | None:
-    """Return how far a frame is, by its samples and tiles."""
     samples, tiles = _SAMPLES.search(line), _TILES.search(line)
     if samples is None and tiles is None:
         return None
@@ -335,16 +318,13 @@ def _lacks(feature: str) -> str:
 
 
 def _no_engine(match: re.Match[str]) -> str:
-    engine = match[1]
-    return (
-        _lacks(engine) if engine in FEATURES else f'This Blender has no render engine "{engine}".'
-    )
+    name = match[1]
+    return _lacks(name) if name in FEATURES else f'This Blender has no render engine "{name}".'
 
 
 def _no_format(match: re.Match[str]) -> str:
-    name = match[1]
-    if name in FEATURES:
-        return _lacks(name)
+    if match[1] in FEATURES:
+        return _lacks(match[1])
     return "This Blender does not know the render format of the job."
 
 

@@ -35,13 +35,11 @@ TEST_FRAME: Final = 5
 
 
 class Conversion(NamedTuple):
-    """What to show. `name`: has the file's extension; `view`: the job's `view_settings`."""
-
     path: Path
-    name: str
+    name: str  # has the file's extension
     render_pass: str
     exposure: float
-    view: dict[str, object]
+    view: dict[str, object]  # the job's `view_settings`
 
 
 async def convert(blender: BlenderProgram, wanted: Conversion) -> tuple[bytes, str]:
@@ -90,11 +88,9 @@ def _exr_size(path: Path) -> tuple[int, int] | None:
 
 
 class TestFrame(NamedTuple):
-    """The result. `picture`: a thumbnail."""
-
     blender: str
     seconds: float
-    picture: bytes
+    picture: bytes  # a thumbnail
 
 
 async def render_test_frame(programs: Programs) -> TestFrame:
@@ -119,11 +115,9 @@ async def render_test_frame(programs: Programs) -> TestFrame:
             ) from None
         except process.CannotStart as error:
             raise InternalError(str(error)) from error
-        pictures = await asyncio.to_thread(
-            make_thumbnail_and_preview, Path(folder, f"{TEST_FRAME:04}.png")
-        )
+        frame = folder / f"{TEST_FRAME:04}.png"
+        pictures = await asyncio.to_thread(make_thumbnail_and_preview, frame)
     if pictures is None:
         raise InternalError("Blender rendered no frame.", remedy=quote_error(lines))
-    return TestFrame(
-        format_version(blender.version), clock.steady_s() - began_s, pictures.thumbnail
-    )
+    seconds = clock.steady_s() - began_s
+    return TestFrame(format_version(blender.version), seconds, pictures.thumbnail)

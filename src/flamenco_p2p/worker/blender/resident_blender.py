@@ -1,7 +1,4 @@
-"""Keep the Blender of the last frame open for the next ones, while that is useful.
-
-Starting Blender and loading the file often take longer than the frame itself.
-"""
+"""Keep Blender open between frames: its start and loading often take longer than a frame."""
 
 from __future__ import annotations
 
@@ -17,46 +14,27 @@ from typing import Any, Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.system.process_activity import idle_timeout
-from flamenco_p2p.worker import process
-from flamenco_p2p.worker.capacity import (
-    FrameCost,
-    FrameMemory,
-    IdleCores,
-    free_memory_share,
-    memory_bytes,
-    room_for_more,
-)
+from flamenco_p2p.worker import capacity, process
+from flamenco_p2p.worker.capacity import FrameCost, FrameMemory, IdleCores, free_memory_share
 
-IDLE_LIMIT_S: Final = 180.0
-"""After this time without a frame, Blender is closed: people may need the memory."""
-
-STUCK_S: Final = 60.0
-"""A Blender that has rendered a frame, and now uses neither processor nor disk, is stuck."""
+# Blender is closed after these times, as people may need the memory.
+IDLE_LIMIT_S: Final = 180.0  # without a frame
+UNUSED_LIMIT_S: Final = 180.0  # without a job
+STUCK_S: Final = 60.0  # without use of processor or disk, after the first frame
+SPARE_AFTER_S: Final = 1.0  # a worker without a task for so long has probably finished its job
+ENOUGH_MEMORY: Final = 0.25  # of the machine's memory, as a submission reads the scene meanwhile
 
 OnLine = Callable[[str], Awaitable[None]]
-OnProcess = Callable[[int], None]
-
-UNUSED_LIMIT_S: Final = 180.0
-"""After this time without a job, Blender is closed: people may need the memory."""
-
-SPARE_AFTER_S: Final = 1.0
-"""A worker without a task for so long has probably finished its job."""
-
-ENOUGH_MEMORY: Final = 0.25  # of the machine's memory, as a submission reads the scene meanwhile
+OnProcess = Callable[[int], None]  # takes a process id
 
 
 class Setup(NamedTuple):
-    """What a Blender was started with: with equal setups, Blenders render equal frames.
+    """What a Blender was started with: with equal setups, Blenders render equal frames."""
 
-    `argv` starts a Blender that waits for requests. `file` tells versions of the .blend apart.
-    `without_file`: starts a Blender that opens the file with its first request; empty: none can.
-    `variables`: additional environment variables.
-    """
-
-    argv: tuple[str, ...]
-    file: tuple[int, ...] = ()
-    without_file: tuple[str, ...] = ()
-    variables: tuple[tuple[str, str], ...] = ()
+    argv: tuple[str, ...]  # starts a Blender that waits for requests
+    file: tuple[int, ...] = ()  # tells versions of the .blend apart
+    without_file: tuple[str, ...] = ()  # starts one that opens the file with its first request
+    variables: tuple[tuple[str, str], ...] = ()  # added to the environment
 
 
 class ResidentBlender:
@@ -64,25 +42,19 @@ class ResidentBlender:
 
     Hold `lock` while rendering in it, and while another program runs for a task: so the programs of
     a task wait for those of the one before.
-
-    `pid`: the process id of the newest one. `used_bytes`: its memory, 0 while it is closed. `cost`:
-    of its last frame, if that is known. `room_for_more`: how many more Blenders like it fit into
-    the machine's memory. `idle_cores`: how many cores nothing used lately.
-    `warnings_of_file`: what Blender reported when it opened the file. `early`: the Blender that
-    waits for a job that is being submitted.
     """
 
     def __init__(self, on_start: OnProcess, on_end: OnProcess) -> None:
-        """`on_start` and `on_end` get the id of each Blender's process."""
         self._on_start = on_start
         self._on_end = on_end
         self.lock = asyncio.Lock()
         self.early = EarlyBlender(on_start, on_end)
-        self.pid = 0
-        self.cost: FrameCost | None = None
-        self.used_bytes = self.room_for_more = 0
+        self.pid = 0  # of the newest Blender
+        self.cost: FrameCost | None = None  # of its last frame
+        self.used_bytes = 0  # of memory; 0 while it is closed
+        self.room_for_more = 0  # how many more Blenders like it fit into the memory
         self.idle_cores = math.inf
-        self.warnings_of_file: list[str] = []
+        self.warnings_of_file: list[str] = []  # from when it was opened
         self._idle: OpenBlender | None = None
         self.rendering: OpenBlender | None = None
         self._memory = FrameMemory()
@@ -91,12 +63,10 @@ class ResidentBlender:
         self._housekeeping: asyncio.Task[None] | None = None
 
     def is_open_for(self, setup: Setup) -> bool:
-        """Return whether a Blender with this setup waits for requests."""
         idle = self._idle
         return idle is not None and idle.is_running and idle.setup == setup
 
     def waiting_pids(self) -> set[int]:
-        """Return the process ids of the Blenders that no task uses."""
         return {self.early.pid} if self._idle is None else {self.early.pid, self._idle.pid}
 
     async def render(self, setup: Setup, request: Mapping[str, Any], on_line: OnLine) -> int:
@@ -129,7 +99,7 @@ class ResidentBlender:
         # These outlive the worker's task. The next frame ends the second one, but not the first.
         if self._measuring is None or self._measuring.done():
             self._measuring = asyncio.create_task(self._measure(blender.pid))  # noqa: TID251
-        self._housekeeping = asyncio.create_task(self._look_after(self._measuring))  # noqa: TID251
+        self._housekeeping = asyncio.create_task(self._close_when_due(self._measuring))  # noqa: TID251
         return 0
 
     async def close(self) -> None:
@@ -157,13 +127,12 @@ class ResidentBlender:
         self._on_start(pid)
 
     async def _measure(self, pid: int) -> None:
-        """Measure how much of the machine Blender needs, and how much is free."""
         used_bytes, free_share, room = await asyncio.to_thread(_measure_memory, pid)
         self.idle_cores = await asyncio.to_thread(self._idle_cores.measure)
         self._memory.add(used_bytes, free_share)
         self.used_bytes, self.room_for_more = used_bytes, room
 
-    async def _look_after(self, measuring: asyncio.Task[None]) -> None:
+    async def _close_when_due(self, measuring: asyncio.Task[None]) -> None:
         """Close Blender if it needs too much memory, or when it has been idle for long."""
         await asyncio.wait([measuring])
         if not self._memory.is_too_large:
@@ -174,20 +143,17 @@ class ResidentBlender:
 
 def _measure_memory(pid: int) -> tuple[int, float, int]:
     """Return a program's memory, the free share, and how many more such programs fit. Blocks."""
-    used_bytes = memory_bytes(pid)
-    return used_bytes, free_memory_share(), room_for_more(used_bytes)
+    used_bytes = capacity.memory_bytes(pid)
+    return used_bytes, free_memory_share(), capacity.room_for_more(used_bytes)
 
 
 class OpenBlender:
-    """A Blender that renders on request (`scripts/frame_server`).
-
-    `pid`: 0 before the start. `cost`: of the last frame; None for the first, which takes longer.
-    """
+    """A Blender that renders on request (`scripts/frame_server`)."""
 
     def __init__(self, setup: Setup, on_start: OnProcess, on_end: OnProcess) -> None:
         self.setup = setup
         self.pid = 0
-        self.cost: FrameCost | None = None
+        self.cost: FrameCost | None = None  # of the last frame, except the first: it takes longer
         self._on_start = on_start
         self._on_end = on_end
         self._process: asyncio.Task[int] | None = None
@@ -321,7 +287,6 @@ class OpenBlender:
             self._answer.set_result(result.strip())
 
     async def _keep_line(self, line: str) -> None:
-        """Keep output from before the first request for it."""
         self._first_lines.append(line)
 
 
@@ -410,7 +375,6 @@ class EarlyBlender:
         return blender
 
     async def close(self) -> None:
-        """End Blender, if no task has taken it."""
         self._stop_closing()
         blender, self._blender = self._blender, None
         if blender is not None:

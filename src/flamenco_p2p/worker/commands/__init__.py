@@ -38,7 +38,6 @@ async def execute(values: Mapping[str, Any], context: CommandContext) -> None:
 
 
 async def echo(values: Mapping[str, Any], context: CommandContext) -> None:
-    """Write a message into the task's log."""
     message = Parameters("echo", values).value("message")
     await context.log(f"echo: {quote(format_value(message))}")
 
@@ -67,7 +66,6 @@ COMMANDS: Final[Mapping[str, Callable[[Mapping[str, Any], CommandContext], Await
 
 async def run_command(name: str, parameters: Mapping[str, Any], context: CommandContext) -> None:
     """Run a command of a task. Raises `CommandFailed`, also for an unknown name."""
-    command = COMMANDS.get(name)
-    if command is None:
+    if (command := COMMANDS.get(name)) is None:
         raise CommandFailed(f'unknown command: "{name}"')
     await command(parameters, context)

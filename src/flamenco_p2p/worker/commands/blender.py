@@ -49,40 +49,28 @@ _SCRIPTS_OF_JOBS: Final = frozenset(("-P", "--python", "--python-expr", "--pytho
 _EXIT_CODE: Final = "--python-exit-code"
 _QUIET: Final = frozenset(("-q", "--quiet"))
 
-_SWITCHES: Final = frozenset(
-    (
-        *("-b", "--background", "-y", "--enable-autoexec", "-Y", "--disable-autoexec", "-noaudio"),
-        *("--factory-startup", "--offline-mode", "--online-mode", "--python-use-system-env"),
-        *("--disable-crash-handler", "--disable-abort-handler", "--no-native-pixels"),
-    )
-)
+_SWITCHES: Final = {
+    *("-b", "--background", "-y", "--enable-autoexec", "-Y", "--disable-autoexec", "-noaudio"),
+    *("--factory-startup", "--offline-mode", "--online-mode", "--python-use-system-env"),
+    *("--disable-crash-handler", "--disable-abort-handler", "--no-native-pixels"),
+}
 _SCENE: Final = ("-S", "--scene")
 _FRAMES: Final = ("-f", "--render-frame")
-_WITH_VALUE: Final = frozenset(
-    (
-        *(*_SCENE, *_OUTPUT, "-F", "--render-format", "-x", "--use-extension", "-E", "--engine"),
-        *("-t", "--threads", "-s", "--frame-start", "-e", "--frame-end", "-j", "--frame-jump"),
-        *("--gpu-backend", "--python-exit-code", "--log", "--log-level", "--verbose"),
-    )
-)
+_WITH_VALUE: Final = {
+    *(*_SCENE, *_OUTPUT, *_FORMAT, "-x", "--use-extension", "-E", "--engine"),
+    *("-t", "--threads", "-s", "--frame-start", "-e", "--frame-end", "-j", "--frame-jump"),
+    *("--gpu-backend", "--python-exit-code", "--log", "--log-level", "--verbose"),
+}
 _CYCLES_OPTION: Final = "--cycles-"  # after "--": read by Cycles, not by scripts
 
 # Scripts without functions cannot leave anything behind that runs while frames are rendered. The
 # first names can do so nevertheless, the other ones depend on what is rendered, or render.
-_LASTING_NAMES: Final = frozenset(
-    (
-        *("handlers", "timers", "driver_namespace", "msgbus", "exec", "eval", "__import__"),
-        *("render_init", "filepath", "frame_path", "frame_set", "frame_current", "ops", "argv"),
-        *("exit", "quit", "open", "getattr", "setattr", "globals", "vars", "input"),
-    )
-)
-_DEFINITIONS: Final = (
-    ast.ImportFrom,
-    ast.FunctionDef,
-    ast.AsyncFunctionDef,
-    ast.ClassDef,
-    ast.Lambda,
-)
+_LASTING_NAMES: Final = {
+    *("handlers", "timers", "driver_namespace", "msgbus", "exec", "eval", "__import__"),
+    *("render_init", "filepath", "frame_path", "frame_set", "frame_current", "ops", "argv"),
+    *("exit", "quit", "open", "getattr", "setattr", "globals", "vars", "input"),
+}
+_DEFINITIONS: Final = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef, ast.Lambda)
 
 _HARMLESS_MODULES: Final = frozenset(("bpy", "math"))
 
@@ -91,8 +79,9 @@ async def blender_render(values: Mapping[str, Any], context: CommandContext) -> 
     """Run Blender. Fail if it crashed, reported an error, or did not save all frames."""
     parameters = Parameters("blender-render", values)
     exe, blendfile = parameters.text("exe"), parameters.text_or_empty("blendfile")
-    formats = DeviceNeed(features=_formats(parameters.text_list("args")))
-    need = join_device_needs(context.device_need, formats)
+    formats = (name for word, name in pairwise(parameters.text_list("args")) if word in _FORMAT)
+    features = tuple(name for name in formats if name in FEATURES)  # some Blenders lack these
+    need = join_device_needs(context.device_need, DeviceNeed(features=features))
     run = partial(_render_with_fallback, parameters, image_part(values), context)
     await run_best_blender(exe, blendfile, need, context, run)
 
@@ -146,17 +135,12 @@ async def _render(
     frames = frame_files.count_frames(args)
     file = _file_arguments(device_choice, blendfile, shown_file, context, renders=bool(frames))
     begin = [*own_args, *profile]
-    outputs = _output_arguments(context, node_folders, rules)
+    outputs = _output_arguments(context.folders, node_folders, rules)
     argv = _command_line(program, [*begin, *outputs, *before, *file, *_portable_arguments(args)])
     is_quiet = not _QUIET.isdisjoint(argv)
     context.stopwatch.is_complete &= not is_quiet
-    run = BlenderRun(
-        context,
-        variables,
-        frames=0 if is_quiet or is_range else frames,
-        patterns=patterns,
-        file_names=(blendfile, shown_file),
-    )
+    required = 0 if is_quiet or is_range else frames
+    run = BlenderRun(context, variables, required, patterns, blendfile, shown_file)
     request = split_frame_request([*own_args, *before], args) if blendfile else None
     is_batch = context.frame_finished is not None
     if request is None:
@@ -212,7 +196,6 @@ def _file_arguments(
     *,
     renders: bool,
 ) -> list[str]:
-    """Return the arguments that open a file and prepare it."""
     checkout = "" if context.folders is None else context.folders.checkout
     if not blendfile or not (shown_file or renders or checkout):
         return [blendfile] if blendfile else []
@@ -227,10 +210,7 @@ def _file_arguments(
 def _image_request(
     image: ImagePart | None, setup: Sequence[str], context: CommandContext
 ) -> dict[str, Any]:
-    """Return what an open Blender needs to know about a part of an image.
-
-    Ranges with other overrides get another folder, so they are never merged.
-    """
+    """Ranges with other overrides get another folder, so they are never merged."""
     if image is None:
         return {}
     digest = hashlib.sha256(repr((image.name, setup)).encode()).hexdigest()[:12]
@@ -285,19 +265,13 @@ def early_command_line(
     return _without_file(program, parameters.arguments("exeArgs"))
 
 
-def _output_arguments(context: CommandContext, node_folders: str, rules: str) -> Sequence[str]:
+def _output_arguments(folders: TaskFolders | None, node_folders: str, rules: str) -> Sequence[str]:
     """Return arguments that make Blender save all results of the job in its output folder."""
-    folders = context.folders
     if folders is None and not rules:
         return ()
     outputs, checkout = ("", "") if folders is None else (folders.outputs, folders.checkout)
     values = outputs, node_folders, checkout, rules
     return script_call_arguments(_OUTPUTS_SCRIPT, "follow_outputs", *values)
-
-
-def _formats(args: Sequence[str]) -> tuple[str, ...]:
-    """Return the formats in which the frames are saved, if some Blenders lack them."""
-    return tuple(value for word, value in pairwise(args) if word in _FORMAT and value in FEATURES)
 
 
 def _portable_arguments(args: Sequence[str]) -> list[str]:
@@ -319,9 +293,8 @@ def _portable_arguments(args: Sequence[str]) -> list[str]:
             portable += script_call_arguments(_OVERRIDES_SCRIPT, "hold", value)
         elif word == "--python-expr":
             may_fail = "compute_device_type" in value and _EXIT_CODE not in args
-            portable += (
-                (_EXIT_CODE, "0", word, value, _EXIT_CODE, "1") if may_fail else (word, value)
-            )
+            script = word, value
+            portable += (_EXIT_CODE, "0", *script, _EXIT_CODE, "1") if may_fail else script
         elif word in _FORMAT:
             portable += script_call_arguments(_SCENE_SCRIPT, "set_format", value)
         else:
@@ -349,16 +322,10 @@ async def _move_stale_frames_aside(patterns: Sequence[str], context: CommandCont
 
 
 class FrameRequest(NamedTuple):
-    """Frames that a Blender can render that was set up with `setup`.
-
-    `setup`: the arguments after the file, without output path and frames. `script_args`: from "--"
-    on. `output`: an absolute path.
-    """
-
-    setup: tuple[str, ...]
-    output: str
+    setup: tuple[str, ...]  # the arguments after the file, without output path and frames
+    output: str  # an absolute path
     frames: tuple[int, ...]
-    script_args: tuple[str, ...] = ()
+    script_args: tuple[str, ...] = ()  # from "--" on
 
 
 def split_frame_request(before: Sequence[str], args: Sequence[str]) -> FrameRequest | None:
@@ -425,4 +392,4 @@ def only_sets_up(code: str) -> bool:
                 return False
             case _:
                 pass
-    return not any(isinstance(node, _DEFINITIONS) for node in nodes)
+    return not any(isinstance(node, (ast.ImportFrom, *_DEFINITIONS)) for node in nodes)

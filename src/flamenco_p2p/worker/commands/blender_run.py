@@ -8,6 +8,7 @@ import os
 import signal
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
+from dataclasses import dataclass
 from glob import escape
 from itertools import takewhile
 from pathlib import Path, PurePath
@@ -21,15 +22,8 @@ from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.images import name_artists_file
 from flamenco_p2p.rules.errors import LIKELY_MEMORY
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.blender import frame_files
-from flamenco_p2p.worker.blender.output_parser import (
-    SAVED_ELSEWHERE,
-    BlenderIssue,
-    BlenderOutput,
-    Effect,
-    first_sample_s,
-    lacks_something,
-)
+from flamenco_p2p.worker.blender import frame_files, output_parser
+from flamenco_p2p.worker.blender.output_parser import BlenderOutput, Effect, first_sample_s
 from flamenco_p2p.worker.blender.resident_blender import Setup
 from flamenco_p2p.worker.commands.context import (
     CommandContext,
@@ -65,30 +59,18 @@ class CannotStayOpen(OpenBlenderFailed):
     """Only a Blender that ends after its frames may succeed. It evaluates no earlier ones."""
 
 
+@dataclass(eq=False)
 class BlenderRun:
-    """Runs Blender for one command.
+    _context: CommandContext
+    _variables: Mapping[str, str]  # added to Blender's environment
+    _frames: int  # the run fails if Blender renders fewer
+    _patterns: Sequence[str]  # globs for their files
+    _blendfile: str
+    _shown_file: str  # how the metadata of frames should name it
 
-    `frames`: it fails if Blender renders fewer ones. `patterns`: glob patterns of their files.
-    `variables`: additional environment variables for Blender. `file_names`: the .blend here, and
-    as the metadata of frames should name it.
-    """
-
-    def __init__(
-        self,
-        context: CommandContext,
-        variables: Mapping[str, str],
-        *,
-        frames: int,
-        patterns: Sequence[str],
-        file_names: tuple[str, str],
-    ) -> None:
-        self._context = context
-        self._variables = variables
-        self._frames = frames
+    def __post_init__(self) -> None:
         self._numbers: Sequence[int] = ()  # of the frames, if they are known
-        self._patterns = patterns
-        self._file_names = file_names
-        need = context.device_need
+        need = self._context.device_need
         self._secondary = frozenset(need.secondary) - {*need.features}
         self._output = BlenderOutput(secondary=self._secondary)
         self._remarked: set[str] = set()
@@ -106,7 +88,7 @@ class BlenderRun:
                 argv, self._context, on_output=self._parse_line, on_begin=self._begin_start,
                 variables=self._variables,
             )  # fmt: skip
-            await self._judge(status)
+            await self._check_result(status)
 
     async def in_open_blender(
         self,
@@ -144,12 +126,12 @@ class BlenderRun:
                 again = {**request, "frames_before": True}
                 was_started, status = await self._request(setup, again)
             try:
-                await self._judge(status)
+                await self._check_result(status)
             except CommandFailed as error:
                 await resident.close()  # a later try needs a new one
                 if status == _NO_REQUESTS_STATUS:
                     raise CannotStayOpen(str(error)) from error
-                if was_started and not lacks_something(str(error)):
+                if was_started and not output_parser.lacks_something(str(error)):
                     raise OpenBlenderFailed(str(error)) from error
                 raise
 
@@ -186,10 +168,8 @@ class BlenderRun:
         except (CommandFailed, OpenBlenderFailed):
             output = self._output
             new = set(await asyncio.to_thread(frame_files.matching_files, self._patterns)) - before
-            doubtful = {*output.doubtful, *new} - set(output.saved)
-            for line in await asyncio.to_thread(
-                frame_files.move_doubtful_frames_aside, sorted(doubtful)
-            ):
+            doubtful = sorted({*output.doubtful, *new} - set(output.saved))
+            for line in await asyncio.to_thread(frame_files.move_doubtful_frames_aside, doubtful):
                 await self._context.log(line)
             raise
 
@@ -211,7 +191,7 @@ class BlenderRun:
                 kind = OpenBlenderFailed if self._has_earlier_frames else CannotStayOpen
                 raise kind("it was stuck") from None
             except CommandFailed as error:
-                if was_started and not lacks_something(str(error)):
+                if was_started and not output_parser.lacks_something(str(error)):
                     raise OpenBlenderFailed(str(error)) from error
                 raise
             context.measured(resident.cost)
@@ -275,7 +255,7 @@ class BlenderRun:
                 await asyncio.to_thread(frame_files.mark_as_farms, path)
             await context.saved(path)
             if self._is_lost(path):
-                await self._remark(SAVED_ELSEWHERE.format(PurePath(path).parent))
+                await self._remark(output_parser.SAVED_ELSEWHERE.format(PurePath(path).parent))
         if parsed.kept is not None:
             context.skipped(await _absolute(parsed.kept))
         if parsed.progress is not None:
@@ -286,7 +266,7 @@ class BlenderRun:
         if parsed.issue is not None:
             await self._handle_issue(parsed.issue)
 
-    async def _handle_issue(self, issue: BlenderIssue) -> None:
+    async def _handle_issue(self, issue: output_parser.BlenderIssue) -> None:
         context = self._context
         if issue.effect is Effect.ENDS_RUN or issue.feature in context.device_need.features:
             raise CommandFailed(issue.sentence)
@@ -328,7 +308,7 @@ class BlenderRun:
         where = f" Blender saved {output.saved[-1]}." if output.saved else ""
         return f"The render left no file to deliver.{where} Check the output path, and the scripts."
 
-    async def _judge(self, status: int) -> None:
+    async def _check_result(self, status: int) -> None:
         """Raise `CommandFailed` if Blender crashed, reported an error or did not save frames."""
         output = self._output
         if status != 0:
@@ -339,18 +319,16 @@ class BlenderRun:
             raise CommandFailed(with_frame(why, self._numbers[done]) if is_midway else why)
         if known := output.failure_reason():
             raise CommandFailed(output.with_suspected_card(known))
-        if output.frames < self._frames:
+        if (rendered := output.frames) < self._frames:
             reason = output.with_suspected_card(output.explanation())
-            count = (
-                f"only {output.frames} of {self._frames} frames" if output.frames else "no frame"
-            )
+            count = f"only {rendered} of {self._frames} frames" if rendered else "no frame"
             raise CommandFailed(f"Blender rendered {count}. {reason}")
         if problem := await asyncio.to_thread(self._check_files):
             raise CommandFailed(problem)
         await self._name_artists_file()
 
     async def _name_artists_file(self) -> None:
-        (opened, shown), folders = self._file_names, self._context.folders
+        opened, shown, folders = self._blendfile, self._shown_file, self._context.folders
         if shown and folders is not None and self._output.saved:
             await asyncio.to_thread(
                 name_artists_file, self._output.saved, outputs=folders.outputs, opened=opened,
@@ -368,14 +346,11 @@ async def _absolute(path: str) -> str:
 def _failure_text(status: int, output: BlenderOutput) -> str:
     sentences = []
     if status < 0:
-        number = -status
-        name = (signal.strsignal(number) or "unknown").lower()
-        if number in _KILL_SIGNALS:
-            sentences.append(
-                f"Blender was ended from outside (signal {number}: {name}){LIKELY_MEMORY}."
-            )
+        name = f"signal {-status}: {(signal.strsignal(-status) or 'unknown').lower()}"
+        if -status in _KILL_SIGNALS:
+            sentences.append(f"Blender was ended from outside ({name}){LIKELY_MEMORY}.")
         else:
-            sentences.append(f"Blender crashed (signal {number}: {name}).")
+            sentences.append(f"Blender crashed ({name}).")
     elif status >= _FIRST_CRASH_STATUS:
         sentences.append(f"Blender crashed ({status:#x}).")
     if reason := output.likely_reason():

@@ -117,19 +117,16 @@ class Parameters:
         self._values = values
 
     def text(self, name: str) -> str:
-        """Return a string that must not be missing or empty."""
         value = self._values.get(name)
         if not isinstance(value, str) or not value:
             raise self.missing(name)
         return value
 
     def optional_text(self, name: str) -> str:
-        """Return a string; empty if it is missing or of another type."""
         value = self._values.get(name)
         return value if isinstance(value, str) else ""
 
     def text_or_empty(self, name: str) -> str:
-        """Return a string that may be empty, but not missing."""
         value = self._values.get(name)
         if not isinstance(value, str):
             raise self.invalid(name, "cannot convert to string")
@@ -143,14 +140,12 @@ class Parameters:
         return [format_value(item) for item in value]
 
     def arguments(self, name: str) -> list[str]:
-        """Return a line of arguments as a list."""
         try:
             return shell_words.split(self.optional_text(name))
         except FarmError as error:
             raise self.invalid(name, str(error)) from error
 
     def number(self, name: str) -> int | float:
-        """Return a number that must not be missing."""
         value = self.value(name)
         if isinstance(value, bool) or not isinstance(value, int | float):
             raise self.invalid(name, f"bad type {type(value).__name__}, expecting int or float")
@@ -163,15 +158,13 @@ class Parameters:
         return self._values.get(name) is True
 
     def value(self, name: str) -> Any:
-        """Return a value of any type, also None. Its name must not be missing."""
         if name not in self._values:
             raise self.missing(name)
         return self._values[name]
 
     def missing(self, name: str) -> CommandFailed:
-        return CommandFailed(
-            f'{self.command}: mandatory parameter "{name}" is missing: {format_value(self._values)}'
-        )
+        values = format_value(self._values)
+        return CommandFailed(f'{self.command}: mandatory parameter "{name}" is missing: {values}')
 
     def invalid(self, name: str, reason: str) -> CommandFailed:
         value = format_value(self._values.get(name))
@@ -269,7 +262,6 @@ async def start_arguments(argv: Sequence[str], context: CommandContext) -> Seque
 async def with_task_rights(
     argv: Sequence[str], programs_begin: Sequence[str], oom_score_adjust: int | None
 ) -> Sequence[str]:
-    """Return the arguments that start `argv`; see `TaskFolders` and `CommandContext`."""
     limited = capacity.with_oom_score((*programs_begin, *argv), oom_score_adjust)
     # A program that does not exist is started as it is, for a clear error.
     if len(limited) == len(argv) or await asyncio.to_thread(shutil.which, argv[0]) is None:
@@ -328,7 +320,6 @@ async def run_best_blender(
 def best_blender(
     programs: Programs, requirement: BlenderRequirement | None, need: DeviceNeed
 ) -> BlenderProgram:
-    """Return this machine's best Blender for a job. Raises `CommandFailed` if there is none."""
     blender = programs.choose_blender(requirement, need)
     if isinstance(blender, NoBlender):
         raise CommandFailed(blender.reason)

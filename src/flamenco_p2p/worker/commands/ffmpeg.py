@@ -25,7 +25,6 @@ from flamenco_p2p.rules.files.file_names import split_number
 from flamenco_p2p.rules.frames.blender_arguments import expected_image_paths
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.jobs import worker_commands
-from flamenco_p2p.rules.jobs.worker_commands import SCRIPT_PARAMETER
 from flamenco_p2p.system import disk
 from flamenco_p2p.worker import ffmpeg_arguments
 from flamenco_p2p.worker.blender.frame_files import file_identity, mark_as_farms
@@ -69,17 +68,13 @@ _MIN_RUN_S: Final = 0.5
 
 
 class Frame(NamedTuple):
-    """A file, and the number of the frame that it shows; None: unknown."""
-
     path: str
     number: int | None
 
 
 class VideoFrames(NamedTuple):
-    """The frames of a video, and the missing ones, such as "3,7-9"."""
-
     found: list[Frame]
-    missing: str = ""
+    missing: str = ""  # such as "3,7-9"
 
 
 class RenderSource(NamedTuple):
@@ -92,24 +87,18 @@ class RenderSource(NamedTuple):
 
 
 class VideoRequest(Struct, frozen=True, kw_only=True):
-    """The files that Blender should make. Paths are absolute; an empty one: no such file.
-
-    `pictures`: the folder for pictures made of `frames`, named 00000001.png and so on. `sound`: the
-    file for the sound of `runs`, each with a first frame and a number of frames. `video`: the file
-    for the whole video, or `SCENE_SETTINGS` for a file in `folder`, whose name may contain the
-    numbers in `named_for`. `overrides`: the job's, as a script.
-    """
+    """The files that Blender should make. Paths are absolute; an empty one: no such file."""
 
     scene: str
     frames: list[str]
-    runs: list[tuple[int, int]]
-    named_for: tuple[int, int]
+    runs: list[tuple[int, int]]  # each a first frame and a number of frames
+    named_for: tuple[int, int]  # the frame numbers that the video's name may contain
     per_second: float
-    pictures: str = ""
-    sound: str = ""
-    video: str = ""
+    pictures: str = ""  # the folder for pictures made of `frames`: 00000001.png and so on
+    sound: str = ""  # the file for the sound of `runs`
+    video: str = ""  # its file, or `SCENE_SETTINGS` for one in `folder`
     folder: str = ""
-    overrides: str = ""
+    overrides: str = ""  # the job's, as a script
 
 
 async def frames_to_video(values: Mapping[str, Any], context: CommandContext) -> None:
@@ -134,16 +123,13 @@ class _Video:
         self._output = parameters.text("outputFile")
         self._before, self._args = parameters.text_list("argsBefore"), parameters.text_list("args")
         self._own_args = parameters.arguments("exeArgs")
-        paths, frames = map(
-            parameters.text_list,
-            (worker_commands.PATHS_PARAMETER, worker_commands.FRAMES_PARAMETER),
-        )
+        paths = parameters.text_list(worker_commands.PATHS_PARAMETER)
+        frames = parameters.text_list(worker_commands.FRAMES_PARAMETER)
         self._rendered = list(zip(paths, frames, strict=False))
         self._skipped = [*map(parameters.optional_text, ("skippedPath", "skippedFrames"))]
-        self._source = RenderSource(
-            *parameters.text_list(worker_commands.RENDERED_BY_PARAMETER)[:4]
-        )
-        self._overrides = parameters.optional_text(SCRIPT_PARAMETER)
+        rendered_by = parameters.text_list(worker_commands.RENDERED_BY_PARAMETER)
+        self._source = RenderSource(*rendered_by[:4])
+        self._overrides = parameters.optional_text(worker_commands.SCRIPT_PARAMETER)
         self._wants_sound = parameters.flag("sound")
         self._uses_scene_settings = parameters.flag("asTheScene")
 
@@ -158,9 +144,8 @@ class _Video:
             frames, sound = await self._prepare_inputs(frames, folder)
             names = folder / "frames.txt"
             await asyncio.to_thread(_write_list, names, frames, folder)
-            args = ffmpeg_arguments.add_colour_conversion(
-                args, await asyncio.to_thread(_start_of, frames[0])
-            )
+            header = await asyncio.to_thread(_start_of, frames[0])
+            args = ffmpeg_arguments.add_colour_conversion(args, header)
             # Without a rate before the input, FFmpeg would drop or repeat frames.
             argv = [
                 exe, *self._own_args, *self._before, "-r", str(self._rate),
@@ -228,12 +213,10 @@ class _Video:
         if self._exe not in _DEFAULT_NAMES:
             return self._exe, self._args
         programs = self._context.programs
-        if (
-            ffmpeg := programs.ffmpeg_for_encoder(ffmpeg_arguments.requested_encoder(self._args))
-        ) is not None:
-            return ffmpeg.path, ffmpeg_arguments.replace_missing_encoder(
-                self._args, ffmpeg.encoders
-            )
+        ffmpeg = programs.ffmpeg_for_encoder(ffmpeg_arguments.requested_encoder(self._args))
+        if ffmpeg is not None:
+            args = ffmpeg_arguments.replace_missing_encoder(self._args, ffmpeg.encoders)
+            return ffmpeg.path, args
         if not programs.blenders:
             raise CommandFailed(NO_FFMPEG)
         return None, []
@@ -261,27 +244,24 @@ class _Video:
 
     async def _run(self, argv: Sequence[str]) -> None:
         before = await asyncio.to_thread(file_identity, self._output)
-        last_words = unfinished = ""
+        last_line = unfinished = ""
 
         async def parse_output(line: str) -> None:
-            nonlocal last_words, unfinished
+            nonlocal last_line, unfinished
             if line.startswith(_UNFINISHED):
                 unfinished = line.strip()
-            last_words = line.strip() or last_words
+            last_line = line.strip() or last_line
 
         status = await run_logged(argv, self._context, on_output=parse_output)
         if status != 0 or unfinished:
             await asyncio.to_thread(_delete_partial_video, self._output, before)
-            why = f"Its last words: {(unfinished or last_words)[-_MAX_OUTPUT_CHARACTERS:]}"
+            why = f"Its last words: {(unfinished or last_line)[-_MAX_OUTPUT_CHARACTERS:]}"
             raise CommandFailed(f"FFmpeg made no video. {why} ({exit_status_text(status)})")
 
 
 @asynccontextmanager
 async def _temporary_folder(context: CommandContext) -> AsyncIterator[Path]:
-    """Provide a folder with space for pictures, if possible on the disk with the frames.
-
-    Raises `CommandFailed` if this is not possible.
-    """
+    """Prefer the disk with the frames, which has space for pictures. Raises `CommandFailed`."""
     place = None if context.folders is None else Path(context.folders.outputs).parent
     if place is not None and "%" in str(place):
         place = None  # FFmpeg would not find the files
@@ -306,7 +286,6 @@ def _start_of(frame: Frame) -> bytes:
 
 
 def _delete_partial_video(path: str, before: tuple[int, ...]) -> None:
-    """Delete the unfinished video of a failed FFmpeg, which nobody can play."""
     if file_identity(path) != before and Path(path).is_file():
         with suppress(OSError):  # people need FFmpeg's error, not this one
             disk.delete_file(path)
@@ -337,12 +316,13 @@ def find_frames(pattern: str, rendered: Sequence[tuple[str, str]] = ()) -> Video
     in_folder = [one for one in rendered if _normalized_folder(one[0]) == folder]
     frames = _select_rendered(matching, in_folder or rendered)
     if not frames.found and in_folder:  # saved in another format than the job type expects
-        frames = _select_rendered(_images_beside(pattern), in_folder)
+        files = _matching(str(Path(pattern).with_name("*")))
+        images = [path for path in files if path.suffix.lower() in _PICTURES]
+        frames = _select_rendered(images, in_folder)
     if frames.found:
         return frames
-    return VideoFrames(
-        [Frame(str(path), _number(path.name)) for path in sorted(matching, key=_natural_order)]
-    )
+    matching.sort(key=_natural_order)
+    return VideoFrames([Frame(str(path), _number(path.name)) for path in matching])
 
 
 def with_renamed_frames(
@@ -384,7 +364,6 @@ def with_skipped_frames(frames: VideoFrames, output: str, numbers: str) -> Video
 
 
 def _normalized_folder(path: str) -> str:
-    """Return the folder of a path in a form that is the same for all spellings."""
     return os.path.normcase(os.path.normpath(Path(path).parent))
 
 
@@ -398,11 +377,6 @@ def _matching(pattern: str) -> list[Path]:
     if not matching:
         matching = [one for each in _expand_braces(name) for one in fnmatch.filter(names, each)]
     return [folder / one for one in dict.fromkeys(matching) if (folder / one).is_file()]
-
-
-def _images_beside(pattern: str) -> list[Path]:
-    files = _matching(str(Path(pattern).with_name("*")))
-    return [path for path in files if path.suffix.lower() in _PICTURES]
 
 
 def _expand_braces(pattern: str) -> list[str]:

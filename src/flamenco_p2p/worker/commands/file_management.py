@@ -28,7 +28,6 @@ from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed, 
 
 
 async def make_directory(values: Mapping[str, Any], context: CommandContext) -> None:
-    """Create a folder with its parents. An existing one is fine."""
     path = await _allowed_path(Parameters("make-directory", values), "path", context)
     name = quote(str(path))
     await context.log(f"make-directory: creating directory {name}")
@@ -53,9 +52,14 @@ async def move_directory(values: Mapping[str, Any], context: CommandContext) -> 
 
 
 async def copy_file(values: Mapping[str, Any], context: CommandContext) -> None:
-    """Copy a file to a path that does not exist yet."""
+    parameters = Parameters("copy-file", values)
     try:
-        source, target = await _source_and_free_target(Parameters("copy-file", values), context)
+        source = await _absolute(parameters, "src", context)
+        if not await asyncio.to_thread(_exists, source):
+            raise parameters.invalid("src", "path does not exist")
+        target = await _absolute(parameters, "dest", context)
+        if await asyncio.to_thread(_exists, target):
+            raise parameters.invalid("dest", "path already exists, and files are never overwritten")
     except CommandFailed as error:
         await context.log(str(error))
         raise
@@ -78,8 +82,7 @@ async def _failing_as(problem: str, context: CommandContext) -> AsyncIterator[No
 
 async def _allowed_path(parameters: Parameters, name: str, context: CommandContext) -> Path:
     path = Path(parameters.text(name))
-    folders = context.folders
-    if folders is None:
+    if (folders := context.folders) is None:
         return path
     if not await asyncio.to_thread(_is_inside, path, (folders.checkout, folders.outputs)):
         reason = "the farm copies this job's files, so it may only use {checkout} and {outputs}"
@@ -88,21 +91,8 @@ async def _allowed_path(parameters: Parameters, name: str, context: CommandConte
 
 
 def _is_inside(path: Path, folders: Iterable[str]) -> bool:
-    """Return whether `path` is in one of the folders, with all links resolved."""
     real = real_path(path)
     return any(real.is_relative_to(real_path(folder)) for folder in folders)
-
-
-async def _source_and_free_target(
-    parameters: Parameters, context: CommandContext
-) -> tuple[Path, Path]:
-    source = await _absolute(parameters, "src", context)
-    if not await asyncio.to_thread(_exists, source):
-        raise parameters.invalid("src", "path does not exist")
-    target = await _absolute(parameters, "dest", context)
-    if await asyncio.to_thread(_exists, target):
-        raise parameters.invalid("dest", "path already exists, and files are never overwritten")
-    return source, target
 
 
 def _exists(path: Path) -> bool:

@@ -31,12 +31,10 @@ _OTHER_HANDLERS = (
     *("depsgraph_update_pre", "depsgraph_update_post", "render_init", "render_pre", "render_post"),
     *("render_write", "render_complete"),
 )
-_COLLECTIONS = frozenset(
-    (
-        *("cameras", "collections", "curves", "fonts", "images", "inputs", "lights", "materials"),
-        *("meshes", "modifiers", "node_groups", "nodes", "objects", "scenes", "worlds"),
-    )
-)
+_COLLECTIONS = {
+    *("cameras", "collections", "curves", "fonts", "images", "inputs", "lights", "materials"),
+    *("meshes", "modifiers", "node_groups", "nodes", "objects", "scenes", "worlds"),
+}
 _NOT_ANIMATED = _COLLECTIONS | {
     *("app", "context", "data", "node_tree", "render", "scene", "world", "name", "type"),
     *("frame_start", "frame_end", "frame_step", "fps", "fps_base"),
@@ -44,26 +42,20 @@ _NOT_ANIMATED = _COLLECTIONS | {
 }
 _OF_THE_FRAME = frozenset(("frame_current", "frame_current_final"))
 _COMPONENTS = frozenset("xyzwrgba")  # of a location or a colour
-_FUNCTIONS = frozenset(
-    (
-        *("abs", "bool", "divmod", "enumerate", "float", "format", "int", "len", "list", "max"),
-        *("min", "print", "range", "repr", "round", "sorted", "str", "sum", "tuple", "zip"),
-    )
-)
-_FOR_FILES = frozenset(
-    (
-        *("open", "save", "save_render", "copy", "copy2", "copyfile", "move", "rename", "replace"),
-        *("Popen", "run", "call", "check_call", "check_output", "system", "urlopen", "post"),
-        *("write_text", "write_bytes", "send", "sendmail", "unlink", "remove", "render", "ops"),
-    )
-)
-_METHODS = frozenset(
-    (
-        *("basename", "dirname", "splitext", "endswith", "format", "join", "ljust", "lower"),
-        *("lstrip", "replace", "rjust", "rstrip", "split", "startswith", "strip", "upper"),
-        "zfill",
-    )
-)
+_FUNCTIONS = {
+    *("abs", "bool", "divmod", "enumerate", "float", "format", "int", "len", "list", "max"),
+    *("min", "print", "range", "repr", "round", "sorted", "str", "sum", "tuple", "zip"),
+}
+_FOR_FILES = {
+    *("open", "save", "save_render", "copy", "copy2", "copyfile", "move", "rename", "replace"),
+    *("Popen", "run", "call", "check_call", "check_output", "system", "urlopen", "post"),
+    *("write_text", "write_bytes", "send", "sendmail", "unlink", "remove", "render", "ops"),
+}
+_METHODS = {
+    *("basename", "dirname", "splitext", "endswith", "format", "join", "ljust", "lower"),
+    *("lstrip", "replace", "rjust", "rstrip", "split", "startswith", "strip", "upper"),
+    "zfill",
+}
 
 _TRANSFORMS = ("location", "rotation_euler", "rotation_quaternion", "scale")
 
@@ -75,7 +67,6 @@ class _NoPicture(bpy.types.RenderEngine):  # type: ignore[misc]
     bl_label = "No Picture"
 
     def render(self, depsgraph: Any) -> None:
-        """Evaluate the times that a picture consists of, then stop."""
         _evaluate(self, depsgraph.scene)
         self.report({"ERROR"}, "There is no picture.")  # else Blender would save one
 
@@ -225,11 +216,8 @@ def simulates() -> bool:
     """Return whether anything moves by a simulation that was not baked."""
     if any(_moves_bodies(scene.rigidbody_world) for scene in bpy.data.scenes):
         return True
-    if any(
-        node.bl_idname == "GeometryNodeSimulationInput"
-        for group in bpy.data.node_groups
-        for node in group.nodes
-    ):
+    nodes = (node for group in bpy.data.node_groups for node in group.nodes)
+    if any(node.bl_idname == "GeometryNodeSimulationInput" for node in nodes):
         return True
     return any(not cache for obj in bpy.data.objects for cache in _bakes(obj))
 
@@ -277,16 +265,11 @@ def is_of_addon(function: Any) -> bool:
 
 
 def drivers_remember(expressions: Iterable[str]) -> bool:
-    """Return the same for the drivers with these expressions."""
-    return not all(map(_forgets_frames, _functions_in(expressions)))
-
-
-def _functions_in(expressions: Iterable[str]) -> list[Any]:
-    """Return the Python functions that drivers call."""
+    """Return whether the Python functions that drivers call may depend on earlier frames."""
     space = bpy.app.driver_namespace
     functions = {name: one for name, one in space.items() if isinstance(one, types.FunctionType)}
     text = "\n".join(expressions)
-    return [one for name, one in functions.items() if name in text]
+    return not all(_forgets_frames(one) for name, one in functions.items() if name in text)
 
 
 def run_after_frame(scene: Any) -> None:
@@ -318,7 +301,6 @@ def _forgets_frames(function: Any) -> bool:
 
 
 def _definition(code: types.CodeType) -> ast.FunctionDef | None:
-    """Return the definition of a function; None if it cannot be found."""
     path = Path(code.co_filename)
     text = bpy.data.texts.get(path.name)
     source = text.as_string() if text else path.read_text(encoding="utf-8")

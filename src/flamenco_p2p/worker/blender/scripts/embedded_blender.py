@@ -35,23 +35,22 @@ _IGNORED_WITH_VALUE = {
 
 def print_render_stats(bpy: types.ModuleType) -> None:
     """Print Blender's progress and the time of each frame, which `bpy` does not print."""
-    last_said = 0.0
+    printed_s = 0.0
 
     def on_statistics(text: object, *_rest: object) -> None:
-        nonlocal last_said
+        nonlocal printed_s
         if not isinstance(text, str):
             return
         if text.startswith("Time: "):
             print_lines(f" {text}")
-        elif time.monotonic() - last_said >= _STATISTICS_EVERY_S:
-            last_said = time.monotonic()
+        elif time.monotonic() - printed_s >= _STATISTICS_EVERY_S:
+            printed_s = time.monotonic()
             print_lines(f"Fra:{bpy.context.scene.frame_current} {text}")
 
     bpy.app.handlers.render_stats.append(bpy.app.handlers.persistent(on_statistics))
 
 
 def main(words: list[str]) -> int:
-    """Execute the command line; return the exit status."""
     command_line = CommandLine(words[: words.index("--")] if "--" in words else words)
     app = command_line.bpy.app
     if words[:1] in (["--version"], ["-v"]):
@@ -81,8 +80,6 @@ def print_lines(*lines: str) -> None:
 
 
 class CommandLine:
-    """Executes the arguments one after the other."""
-
     def __init__(self, words: list[str]) -> None:
         import bpy
 
@@ -150,8 +147,6 @@ class CommandLine:
             number += self.scene.frame_end
         return number
 
-    # Settings
-
     def set_output(self) -> None:
         path = self.next_argument("path")
         if not path.startswith("//"):
@@ -191,8 +186,6 @@ class CommandLine:
 
     def set_frame(self, setting: str, what: str) -> None:
         setattr(self.scene, setting, self.frame(self.next_argument(what)))
-
-    # Files and scripts
 
     def open(self, word: str) -> None:
         path = str(Path(word).absolute())
@@ -254,7 +247,6 @@ class CommandLine:
             sys.modules["__main__"] = ours
 
     def end_after_script(self, name: str) -> None:
-        """End after a script has failed, unless the exit code for that is 0."""
         if self.exit_code_of_scripts:
             print_lines(f"Error: script failed, file: '{name}', exiting.")
             raise SystemExit(self.exit_code_of_scripts)
@@ -267,8 +259,6 @@ class CommandLine:
 
         for name in self.next_argument("add-ons").split(","):
             addon_utils.enable(name)
-
-    # Rendering
 
     def render_frames(self) -> None:
         frames: list[int] = []
@@ -296,9 +286,8 @@ class CommandLine:
         scene = self.scene
         step_before, scene.frame_step = scene.frame_step, step
         try:
-            for run in contiguous_runs(
-                [frame for frame in frames if not skips_existing(scene, frame)], step
-            ):
+            missing = [frame for frame in frames if not skips_existing(scene, frame)]
+            for run in contiguous_runs(missing, step):
                 # Do not change the scene's range, as frames may depend on it.
                 with suppress(RuntimeError):  # Blender has printed the reason, and goes on
                     ending = self.bpy.ops.render.render(
@@ -327,7 +316,6 @@ def skips_existing(scene: Any, frame: int) -> bool:
 
 
 def contiguous_runs(frames: list[int], step: int) -> list[list[int]]:
-    """Split `frames` wherever two neighbours are not `step` apart."""
     runs = [frames[:1]] if frames else []
     for before, frame in pairwise(frames):
         if frame - before == step:

@@ -140,7 +140,7 @@ class _Session:
         if self._image is not None and "image" not in request:
             self._image.close()
         files = _files_on_disk() if request["files_may_change"] else {}
-        if self._is_used and (self._files != files or not self._can_go_on(request["frames"][0])):
+        if self._is_used and (self._files != files or not self._can_continue(request["frames"][0])):
             _open_again(request["arguments"])
             self._is_used = False
         scene = bpy.context.scene
@@ -167,7 +167,7 @@ class _Session:
             return self._render_frames(scene, frames, batch, replay=replay)
 
     def _begin(self, scene: Any, *, files_may_change: bool) -> None:
-        """Find out what the frames of a file need that was just opened."""
+        """Find out what the frames of a newly opened file need."""
         _outputs.forget_file()
         drivers = list(_earlier.find_drivers())
         _earlier.keep_driver_values(drivers)
@@ -182,7 +182,6 @@ class _Session:
             _earlier.use_own_fluid_caches()
 
     def _render_image(self, scene: Any, request: dict[str, Any]) -> None:
-        """Render slices of an image, or finish it."""
         self._image = self._image or _load("range_rendering.py").ImageSession()
         frames, replay, image = request["frames"], request["frames_before"], request["image"]
         why_whole = "no slices" if image["is_whole"] else ""
@@ -198,7 +197,7 @@ class _Session:
                 lambda: self._render_frames(scene, frames, None, replay=replay, subframe=moment[1])
             )
 
-    def _can_go_on(self, frame: int) -> bool:
+    def _can_continue(self, frame: int) -> bool:
         """Return whether a frame looks right after the last one, without opening the file again."""
         needs_earlier = self._simulates or self._remembers
         return not needs_earlier or self._last is None or self._last < frame
@@ -238,15 +237,11 @@ class _Session:
         return count - len(left)
 
     def _hair_as_in_an_animation(self, scene: Any) -> AbstractContextManager[None]:
-        """Return the context for a call that renders frames."""
         # Cycles keeps its evaluated scene for all calls, or for none.
         is_drawn = scene.render.engine.startswith("BLENDER_")
         evaluates_once = is_drawn or (scene.render.use_persistent_data and self._last is None)
-        if (
-            evaluates_once
-            and not self._drivers_remember
-            and _calls.hair_depends_on_first_frame(scene)
-        ):
+        may_regrow = evaluates_once and not self._drivers_remember
+        if may_regrow and _calls.hair_depends_on_first_frame(scene):
             return _calls.hair_grown_in_first_frame(scene)  # type: ignore[no-any-return]
         return nullcontext()
 
@@ -254,7 +249,10 @@ class _Session:
         """Evaluate the frames that an animation would have rendered since the last one."""
         is_one = self._simulates and _earlier.goes_on_from_frame_to_frame(scene)
         if is_one and not self._remembers:  # scripts would see some frames twice
-            self._play_at_once(scene, frame)
+            if frame > self._played_to:
+                sys.stdout.write("Evaluating other frames, as this one needs them.\n")
+                with silence():
+                    self._played_to = _earlier.play_at_once(scene, frame, _calls.render_frames)
             return
         animation = range(scene.frame_start, frame, scene.frame_step)
         left_out = [one for one in animation if self._last is None or one > self._last]
@@ -264,14 +262,6 @@ class _Session:
             )
             with silence():
                 _earlier.play(scene, left_out, _calls.render_frames)
-
-    def _play_at_once(self, scene: Any, frame: int) -> None:
-        """Evaluate all frames that simulations need in one animation, unless that is done."""
-        if frame <= self._played_to:
-            return
-        sys.stdout.write("Evaluating other frames, as this one needs them.\n")
-        with silence():
-            self._played_to = _earlier.play_at_once(scene, frame, _calls.render_frames)
 
 
 def _end_if_a_script_fails() -> None:
@@ -326,11 +316,9 @@ def _remove_handlers_of_scripts() -> None:
     """Remove the handlers that scripts in the file add again. Those of add-ons stay."""
     for handlers in (getattr(bpy.app.handlers, name) for name in dir(bpy.app.handlers)):
         if isinstance(handlers, list):
-            handlers[:] = [function for function in handlers if _is_from_a_file(function)]
-
-
-def _is_from_a_file(function: Any) -> bool:
-    return not hasattr(function, "__code__") or _earlier.is_of_addon(function)
+            handlers[:] = [
+                one for one in handlers if not hasattr(one, "__code__") or _earlier.is_of_addon(one)
+            ]
 
 
 def _files_on_disk() -> dict[str, tuple[int, int] | None]:

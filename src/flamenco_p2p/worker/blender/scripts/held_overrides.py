@@ -124,9 +124,8 @@ class _Interception(ast.NodeTransformer):
     is_quality = False
 
     def visit(self, node: Any) -> Any:
-        if isinstance(node, ast.Name) or not isinstance(getattr(node, "ctx", None), ast.Store):
-            return self.generic_visit(node)
-        if isinstance(node, ast.Tuple):
+        is_target = isinstance(getattr(node, "ctx", None), ast.Store)
+        if not is_target or isinstance(node, (ast.Name, ast.Tuple)):
             return self.generic_visit(node)
         self.is_quality |= bool(_QUALITY.match(ast.unparse(node)))
         steps = ""

@@ -48,7 +48,6 @@ class Range(NamedTuple):
 
 
 def read_name(name: str) -> Range | None:
-    """Return the range in a file with this name; None if it is another file."""
     if (found := _NAME.fullmatch(name)) is None:
         return None
     first, end, total, margin = map(int, found.groups()[1:5])
@@ -60,10 +59,7 @@ def ranges_in(folder: Path) -> list[Range]:
 
 
 def denoised_file(folder: Path, scene: Any, layer: str) -> Path:
-    """Return the file of a view layer after denoising: only the values of Combined.
-
-    Not every Blender lets a render engine load a plain OpenEXR file.
-    """
+    """It has the raw values of Combined: not every Blender lets an engine load a plain OpenEXR."""
     return folder / f"denoised-{scene.view_layers.find(layer)}.rgba"
 
 

@@ -177,7 +177,6 @@ class ImageSession:
         return ""
 
     def render_slices(self, first: int, end: int, slices: int) -> None:
-        """Render slices, unless the image is rendered in one piece."""
         if self._ranges is not None:
             self._ranges.render_slices(first, end, slices)
 
@@ -488,7 +487,6 @@ class ImageRanges:
         sys.stdout.write(f"Picture of a range: {json.dumps([str(picture), shown])}\n")
 
     def render(self, one: Any) -> None:
-        """Render a range into its file."""
         # From one view layer to the next, Cycles may fill passes with garbage otherwise.
         can_keep = sum(layer.use for layer in self.scene.view_layers) == 1
         if self.scene.render.use_persistent_data != can_keep:

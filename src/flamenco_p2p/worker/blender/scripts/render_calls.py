@@ -74,7 +74,6 @@ def render_frames(scene: Any, first: int, last: int) -> None:
 
 @contextmanager
 def _handling(handlers: list[Any], function: Any, *, first: bool = False) -> Iterator[None]:
-    """Add one of Blender's handlers for the duration of this context."""
     handlers.insert(0 if first else len(handlers), function)
     try:
         yield

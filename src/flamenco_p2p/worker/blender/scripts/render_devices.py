@@ -10,7 +10,7 @@ import json
 import os
 import sys
 from collections.abc import Iterator
-from typing import Any, NoReturn
+from typing import Any
 
 import bpy
 
@@ -121,7 +121,9 @@ def use_best_device(types: str, names: str, processor_allowed: str, number: str 
                 _say(f"Cycles renders with {kind}: {', '.join(used)}")
                 return
         if not processor_allowed:
-            _end_without_card("OSL" if needs_osl else "Cycles")
+            purpose = "OSL" if needs_osl else "Cycles"
+            _say(f"Error: No graphics card for {purpose}, but the scene is set to GPU Compute")
+            os._exit(1)  # after an exception, Blender would render with the processor
         if (preferences := _cycles_preferences()) is not None:
             preferences.compute_device_type = "NONE"  # they may name a card that is too small
         _say("No graphics card for Cycles: the processor renders, as the job allows")
@@ -133,12 +135,6 @@ def use_best_device(types: str, names: str, processor_allowed: str, number: str 
     choose.forgets_frames = True  # type: ignore[attr-defined] # for frame_server
     # Before that, scripts and arguments may still change the scene and its device.
     handlers.append(bpy.app.handlers.persistent(choose))
-
-
-def _end_without_card(purpose: str) -> NoReturn:
-    """End Blender at once: an exception would not keep it from rendering with the processor."""
-    _say(f"Error: No graphics card for {purpose}, but the scene is set to GPU Compute")
-    os._exit(1)
 
 
 def _wants_card(scene: Any) -> bool:

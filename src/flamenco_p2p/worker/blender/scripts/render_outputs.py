@@ -108,9 +108,8 @@ class _Places:
         """Return a path of which `for_blender` makes this place in the output folder."""
         if "root" in self.rules:
             return _escape(self.rules["root"]) + _slashes(place)[len(_escape(self.outputs)) :]
-        start = (
-            _escape(self.outputs) if _below(_slashes(place), self.frames) is None else self.frames
-        )
+        is_with_frames = _below(_slashes(place), self.frames) is not None
+        start = self.frames if is_with_frames else _escape(self.outputs)
         return "//" + _slashes(place)[len(start) :].lstrip("/")
 
     def shown(self, text: str) -> str:
@@ -174,7 +173,6 @@ class _Renders:
         self._frame = 0
 
     def add_handlers(self) -> None:
-        """Add the handlers that every file needs."""
         _add("render_init", self._begin, at=0)
         _add("render_init", partial(self._after, event="render_init"))
         for event in _ENDS:
@@ -530,7 +528,6 @@ class Nodes:
 
 
 def paths_of_nodes(scene: Any) -> set[str]:
-    """Return the paths that the nodes of all scenes have now."""
     nodes = _file_output_nodes(scene, also_muted=True)
     return {getattr(node, _path_property(node), "") for node in nodes}
 

@@ -178,21 +178,19 @@ class ScriptFiles:
     """Finds the files that scripts write while `is_on`. Python keeps each instance for good.
 
     Python, images and operators report theirs; others are found by scanning the job's copied files.
-    `extended`: opened for appending. `removed`: deleted or renamed. `of_opening`: written while the
-    .blend was opened. `programs`: the names of started ones.
     """
 
     def __init__(self) -> None:
         self.is_on = False
-        self.extended: set[Path] = set()
-        self.removed: set[Path] = set()
         self.checkout = ""
+        self.extended: set[Path] = set()  # opened for appending
+        self.removed: set[Path] = set()  # deleted or renamed
+        self.of_opening: set[Path] = set()  # written while the .blend was opened
+        self.programs: set[str] = set()  # the names of started ones
         self._opened: set[Path] = set()
         self._known: dict[Path, tuple[int, int]] = {}
-        self.of_opening: set[Path] = set()
-        self.programs: set[str] = set()
         self._other_modules: set[str] = set()
-        sys.addaudithook(self._hear)
+        sys.addaudithook(self._on_audit_event)
 
     def before_opening(self, checkout: str) -> None:
         """Watch the scripts that run while a .blend is opened."""
@@ -246,11 +244,11 @@ class ScriptFiles:
         """Forget all that was written so far."""
         self._opened.clear()
         self.removed.clear()
-        self._known = self._look()
+        self._known = self._scan()
 
     def take(self) -> list[Path]:
         """Return the files that were written since the last call."""
-        before, self._known = self._known, self._look()
+        before, self._known = self._known, self._scan()
         opened, self._opened = self._opened, set()
         found = {path for path, state in self._known.items() if before.get(path) != state} - opened
         if found:  # another Blender may render the same copy, and still be writing
@@ -267,14 +265,14 @@ class ScriptFiles:
         """The list of files in the checkout that scripts of any Blender have opened."""
         return Path(f"{self.checkout}-written")
 
-    def _look(self) -> dict[Path, tuple[int, int]]:
+    def _scan(self) -> dict[Path, tuple[int, int]]:
         paths = []
         for folder, folders, names in os.walk(self.checkout) if self.checkout else ():
             folders[:] = [name for name in folders if not _CACHES.fullmatch(name)]
             paths += [Path(folder, name) for name in names]
         return {path: _state(path) for path in paths}
 
-    def _hear(self, event: str, arguments: tuple[Any, ...]) -> None:
+    def _on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
         if self.is_on and event in _STARTS:
             with suppress(IndexError, TypeError):
                 command = os.fsdecode(arguments[0] or arguments[1])

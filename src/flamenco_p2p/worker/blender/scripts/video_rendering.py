@@ -160,7 +160,6 @@ def save_picture(image: Any, path: Path, scene: Any) -> None:
 
 
 def use_png(settings: Any) -> None:
-    """Set the same PNG settings for all pictures."""
     if hasattr(settings, "media_type"):  # since 5.0
         settings.media_type = "IMAGE"
     settings.file_format = "PNG"
@@ -258,11 +257,7 @@ def sound_settings(scene: Any) -> dict[str, Any]:
 
 
 def use_plain_header(path: str) -> None:
-    """Let Python read a sound with more than two channels.
-
-    Before 3.12, its module `wave` refuses the format number that Blender then writes. The rest of
-    the header is the same.
-    """
+    """Before 3.12, `wave` refuses the format number for over two channels; the rest is equal."""
     with Path(path).open("r+b") as file:
         file.seek(WAVE_FORMAT_AT)
         if file.read(2) == WAVE_FORMAT_EXTENSIBLE:
@@ -350,9 +345,8 @@ def encode(edit: Any, scene: Any, request: dict[str, Any]) -> str:
                 Path(path).unlink(missing_ok=True)
             _end_if_format_is_overridden(request["overrides"])
             continue
-        if choice is not None and (
-            kind in MOVIES or (not container and request["video"] == "scene")
-        ):
+        had_format = kind in MOVIES or (not container and request["video"] == "scene")
+        if choice is not None and had_format:
             sys.stdout.write(f"Remark: {FORMAT_CHANGED.format(choice[1])}\n")
         return path
     raise AssertionError
@@ -366,7 +360,6 @@ def _end_if_format_is_overridden(overrides: str) -> None:
 
 
 def use_video_format(render: Any, container: str, codec: str) -> None:
-    """Choose a video format, with good quality."""
     if hasattr(render.image_settings, "media_type"):
         render.image_settings.media_type = "VIDEO"
     render.image_settings.file_format = "FFMPEG"
