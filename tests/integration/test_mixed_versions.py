@@ -22,10 +22,11 @@ from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster import manager_role
 from flamenco_p2p.cluster.replication import consistency_check
+from flamenco_p2p.farm.levels import FIRST_LEVEL
 from flamenco_p2p.features.software.records import UpdateStep
 from flamenco_p2p.features.software.updater import Coordinator, Updater
 from flamenco_p2p.node import RunningNode
-from flamenco_p2p.raft import voter_selection
+from flamenco_p2p.raft import join_server, voter_selection
 from flamenco_p2p.store.rows import level_of
 from tests.integration.api import requests
 from tests.integration.nodes import node
@@ -169,6 +170,42 @@ async def test_the_tables_are_not_migrated_while_a_machine_may_go_back_from_its_
         assert await asyncio.to_thread(level_at, tmp_path, "anna") == NEWEST
         updaters[0].step = UpdateStep.NONE
         await until_level(tmp_path, "anna", NEWEST + 1)
+
+
+async def test_a_merge_that_raises_the_level_waits_while_a_machine_may_roll_back(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    canary_passed = asyncio.Event()
+
+    async def may_raise_level(_: Coordinator) -> bool:
+        return canary_passed.is_set()
+
+    caplog.set_level("INFO")
+    monkeypatch.setattr(join_server, "TRANSFER_EXPIRY_S", 1.0)
+    settings = {"message": "hi", "sleep_duration_seconds": 0, "sleep_repeats": 1}
+    job = {
+        "name": "a",
+        "type": "echo-sleep-test",
+        "submitter_platform": "linux",
+        "settings": settings,
+    }
+    async with AsyncExitStack() as stack:
+        with monkeypatch.context() as patch:  # created first, so the other farm merges into it
+            patch.setattr(Coordinator, "may_raise_level", may_raise_level)
+            canary = await stack.enter_async_context(node(tmp_path, "canary"))
+        await ask(canary, "/api/v3/worker-mgt/tags", {"name": "in use"})
+        async with node(tmp_path, "new") as new:
+            await until_level(tmp_path, "new", NEWEST)
+            job_id = (await ask(new, "/api/v3/jobs", job))["id"]
+            await ask(new, f"/api/p2p/v1/jobs/{job_id}/edit", {"note": "Too dark"}, status=204)
+        new = await stack.enter_async_context(node(tmp_path, "new", join=canary))
+        (farm,) = (await until(new, lambda c: c["manager"] and c["strangers"]))["strangers"]
+        await ask(new, "/api/p2p/v1/cluster/accept", {"farm": farm["farm"]}, status=204)
+        await eventually(lambda: "wait for the end of the update" in caplog.text)
+        assert await asyncio.to_thread(level_at, tmp_path, "canary") == FIRST_LEVEL
+        canary_passed.set()
+        await until(canary, two_vote)
+        assert (await ask(canary, f"/api/v3/jobs/{job_id}"))["note"] == "Too dark"
 
 
 async def test_an_older_member_rejoins_after_a_restart(

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Protocol
 
@@ -48,7 +47,6 @@ class LeaderDuties:
         self._status_changed = asyncio.Event()
         self._founding = asyncio.Lock()
         self.maintenance_due = asyncio.Event()
-        self.may_raise_level: Callable[[], Awaitable[bool]] | None = None
 
     def notify_status(self) -> None:
         self.maintenance_due.set()
@@ -135,9 +133,7 @@ class LeaderDuties:
             and now_s - self._membership.last_seen_s.get(node, now_s) < IGNORE_ABSENT_AFTER_S
         }
         level = min(levels.values())
-        if level > known and voters <= levels.keys():
-            if self.may_raise_level is not None and not await self.may_raise_level():
-                return
+        if level > known and voters <= levels.keys() and await self._replica.may_raise_level():
             await self._replica.propose(RaiseLevel(level=level))
             log.info("the farm is at level %d now", level)
 

@@ -115,6 +115,11 @@ def _is_known(section: Section) -> bool:
     )
 
 
+def raises_level(payload: bytes, level: int) -> bool:
+    """Return whether a payload needs columns that tables of this level lack."""
+    return any(section.level > max(level, EARLY_LEVEL) for section in unpack(payload))
+
+
 def collect_changes(
     db: sqlite3.Connection, known: int, most_bytes: int = MAX_BYTES
 ) -> Iterator[bytes]:

@@ -93,6 +93,18 @@ def test_a_new_member_that_applies_the_raise_among_other_entries_has_the_same_ro
         assert state_hash(other.db) == state_hash(old.state.db)
 
 
+def test_a_raise_that_is_not_committed_leaves_no_trace_and_is_replayed(old):
+    job, _ = fill(old)
+    before = state_hash(old.state.db)
+    entry = old.append_entry(d.RaiseLevel(level=11), jd.EditJob(job=job, edit=JobEdit(note="x")))
+    with old.state.with_uncommitted([entry]) as db:
+        after = state_hash(db)
+    assert (level_of(old.state.db), state_hash(old.state.db)) == (9, before)
+    with closing(FarmState(old.path)) as restarted:
+        restarted.apply(old.log)
+        assert state_hash(restarted.db) == after != before
+
+
 def test_below_level_10_the_released_version_can_take_over_the_files(old, tmp_path):
     def shape(db):
         return db.execute(

@@ -31,7 +31,7 @@ from flamenco_p2p.raft.core import Core
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import GenerationId, MemberId, SnapshotMetadata, node_id_of
 from flamenco_p2p.store import released
-from flamenco_p2p.store.payloads import clamp_timestamps, latest_hlc
+from flamenco_p2p.store.payloads import clamp_timestamps, latest_hlc, raises_level
 from flamenco_p2p.store.reads.farm import FarmReads, ReaderLock
 from flamenco_p2p.wire.cluster.decisions import encode_batch
 
@@ -88,6 +88,7 @@ class Replica:
         self._core: Core
         self._messages: pending.PendingMessages
         self._listener: ReplicaListener
+        self.may_raise_level: Callable[[], Awaitable[bool]] = _always
         self.disk_full = False
         self._began_s = self._offline_s = 0.0  # start time, and the age of the data then
         self._rebuilding: asyncio.Future[bool] | None = None
@@ -300,10 +301,8 @@ class Replica:
                 if self._fetch_task is not None:
                     self._fetch_task.cancel()
                 self._fetch_task = self._spawn(self._fetch_snapshot(effect))
-            case e.PrepareRows(from_newcomer=True) if effect.payload:
-                self._spawn(self._prepare_newcomer_rows(effect))
             case e.PrepareRows():
-                self._loop.call_soon(self._prepare_rows, effect)
+                self._spawn(self._prepare_rows(effect))
             case e.StatusChanged(status=status):
                 self._on_status(status)
             case e.Halt(reason=reason):
@@ -325,28 +324,27 @@ class Replica:
         else:
             self.step(e.SnapshotFetched(metadata, str(path)))
 
-    def _prepare_rows(self, request: e.PrepareRows) -> None:
-        """Turn rows of another generation into a decision of this node, with clamped timestamps."""
-        latest = (clock.now_ms() + MAX_CLOCK_AHEAD_MS) << 16
-        decisions: list[Envelope] = []
+    async def _prepare_rows(self, request: e.PrepareRows) -> None:
+        """Turn rows of another generation into a decision. Unanswered ones are sent again."""
+        rows, decisions = request.payload, []
         try:
-            if request.payload:
-                merge = MergeRows(payload=clamp_timestamps(request.payload, latest))
-                self._clock.observe(latest_hlc(merge.payload))
+            if rows and request.from_newcomer:
+                if not await self.wait_caught_up():
+                    return
+                rows = await self.reads.own_jobs_only(rows, request.source)
+            if rows and raises_level(rows, self._writer.level) and not await self.may_raise_level():
+                log.info("the rows of another generation wait for the end of the update")
+                return
+            if rows:
+                rows = clamp_timestamps(rows, (clock.now_ms() + MAX_CLOCK_AHEAD_MS) << 16)
+                self._clock.observe(latest_hlc(rows))
+                merge = MergeRows(payload=rows)
                 decisions.append(Envelope(self.stamp(), merge, ahead_ms=self._clock.ahead_ms()))
-        except FarmError as error:
+        except (FarmError, TypeError, ValueError) as error:  # invalid values must not end the node
             log.warning("cannot merge the rows of another generation: %s", error)
             return
         payload = encode_batch(self.node, decisions)
         self.step(e.RowsPrepared(request.source, request.transfer, request.number, payload))
-
-    async def _prepare_newcomer_rows(self, request: e.PrepareRows) -> None:
-        try:
-            if await self.wait_caught_up():
-                payload = await self.reads.own_jobs_only(request.payload, request.source)
-                self._prepare_rows(replace(request, payload=payload))
-        except FarmError as error:  # it sends them again
-            log.warning("cannot merge the rows of a new machine: %s", error)
 
     def _spawn(self, work: Coroutine[None, None, None]) -> asyncio.Task[None] | None:
         if self._group is None:
@@ -422,6 +420,10 @@ class Replica:
         self.too_old = error
         self.ticker.stop()
         self._start_core(InitialState(may_found_farm=False))
+
+
+async def _always() -> bool:
+    return True
 
 
 class ReplicaListener(Protocol):

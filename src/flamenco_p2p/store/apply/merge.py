@@ -38,7 +38,8 @@ def merge_rows(work: UnitOfWork, decision: d.MergeRows) -> None:
     """Refused, without any change, if an earlier payload is missing: the transfer starts over.
 
     Rows that need columns which do not exist yet raise the level, so that nothing is lost. Members
-    that are too old for it cannot read these rows anyway.
+    that are too old for it cannot read these rows anyway. The leader does not propose them while a
+    machine may still roll back its update.
     """
     if latest_hlc_in(sections := unpack(decision.payload)) > work.hlc:
         # Later changes here would have an earlier stamp, and be lost in the next merge.
@@ -232,7 +233,6 @@ class _Merge:
             self._work.write_task(task)
 
     def update_derived(self) -> None:
-        """Update everything that follows from the merged rows, and emit events."""
         affected = self._affected
         self._db.executemany(MERGE["recount_failures"], sorted(affected["failures"]))
         self._update_leases()
