@@ -183,7 +183,9 @@ def parse_sign_on(body: bytes) -> WorkerSignOn:
     if worker.node and worker.node_id is None:
         raise BadBody("The sign-on's `node` should be a UUID.")
     parse_installed(worker.blenders)
-    types = tuple(text.strip().lower() for text in worker.supported_task_types)
+    # As the store reads them back: otherwise a member that restarts would save another row.
+    listed = ",".join(worker.supported_task_types).lower().split(",")
+    types = tuple(filter(None, map(str.strip, listed)))
     name = normalize_name(worker.name)
     return structs.replace(worker, name=name, supported_task_types=types)
 

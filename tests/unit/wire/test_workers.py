@@ -67,6 +67,8 @@ def test_flamencos_worker_signs_on_with_three_keys() -> None:
 def test_task_types_are_trimmed_and_converted_to_lower_case() -> None:
     worker = parse_sign_on(json.encode(STOCK | {"supported_task_types": [" Blender ", "MISC"]}))
     assert worker.supported_task_types == ("blender", "misc")
+    odd = parse_sign_on(json.encode(STOCK | {"supported_task_types": ["", "blender, misc,", " "]}))
+    assert odd.supported_task_types == ("blender", "misc")
 
 
 def test_our_own_worker_signs_on_with_its_blenders_and_node() -> None:
