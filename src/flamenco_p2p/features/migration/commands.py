@@ -12,13 +12,14 @@ from pathlib import Path
 from typing import Any, Final
 
 import click
+from msgspec import structs
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.cli import output
 from flamenco_p2p.cli.farm_requests import worker_details
 from flamenco_p2p.cli.options import farm_options, yes_option
 from flamenco_p2p.cli.target import target_node
-from flamenco_p2p.client.base_client import AnyJson
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import InternalError, Refused, Unknown, single_error
@@ -31,6 +32,8 @@ from flamenco_p2p.library.members import Members
 from flamenco_p2p.rules.settings.farm_settings import SETTINGS, VARIABLES_PREFIX
 from flamenco_p2p.store.flamenco_database import FlamencoDatabase, created, opened_copy
 from flamenco_p2p.system.disk import rename_durably, write_atomically
+from flamenco_p2p.wire.jobs import Job
+from flamenco_p2p.wire.workers import Worker, WorkerTag
 
 PATIENCE_S: Final = 60.0
 _JOBS_AT_ONCE: Final = 8
@@ -247,36 +250,36 @@ class _Export:
 
     async def run(self, configuration: AnyJson) -> None:
         """Read the farm. Raises `FarmError`."""
-        settings = await self._call(FarmClient.settings)
-        own = [one["key"] for one in settings if one["is_set"] and (one["ours"] or one["secret"])]
+        settings = (await self._call(lambda farm: farm.call(routes.FETCH_SETTINGS))).settings
+        own = [one.key for one in settings if one.is_set and (one.ours or one.secret)]
         if own:
             self.left.append(f"Secrets, and settings that Flamenco lacks: {', '.join(own)}.")
         if not configuration["shared_storage_path"]:
             self.left.append("Work without a shared storage: Flamenco's manager will ask for one.")
-        for tag in await self._call(FarmClient.tags):
-            await asyncio.to_thread(
-                self._add_tag, tag["id"], tag["name"], tag.get("description", "")
-            )
-        for worker in await self._call(worker_details):
+        for tag in as_record(await self._call(FarmClient.tags), list[WorkerTag]):
+            await asyncio.to_thread(self._add_tag, tag.id or "", tag.name, tag.description or "")
+        for worker in as_record(await self._call(worker_details), list[Worker]):
             await asyncio.to_thread(self._add_worker, worker)
         if self.counts["worker"]:
             self.left.append(
                 "The passwords of workers. They register anew, and need their tags and schedules "
                 "again; the old entries show them."
             )
-        jobs = {job["id"]: job for job in await self._call(FarmClient.jobs)}
+        jobs = {job.id: job for job in as_record(await self._call(FarmClient.jobs), list[Job])}
         for job in jobs.values():
             if not rules.can_leave(job):
                 self.left.append(
-                    f"The unfinished job “{job['name']}” ({job['id']}): the farm copies its files."
+                    f"The unfinished job “{job.name}” ({job.id}): the farm copies its files."
                 )
-            elif "delete_requested_at" not in job:
-                tasks = await self._call(partial(_tasks, job["id"]))
+            elif not job.delete_requested_at:
+                tasks = await self._call(partial(_tasks, job.id))
                 if awaited := ", ".join(rules.awaited_by(job, jobs, clock.local_now())):
                     why = f"Flamenco cannot wait for {awaited}. Queue it there when it is due."
-                    job = job | {"status": "paused", "activity": f"Paused, as {why}"}
+                    job = structs.replace(
+                        job, status=JobStatus.PAUSED, activity=f"Paused, as {why}"
+                    )
                     tasks = rules.paused(tasks)
-                    self.left.append(f"“{job['name']}” ({job['id']}) is exported paused, as {why}")
+                    self.left.append(f"“{job.name}” ({job.id}) is exported paused, as {why}")
                 await asyncio.to_thread(self._add_job, job, tasks)
 
     def _add_tag(self, id_: str, name: str, description: str) -> None:
@@ -284,26 +287,26 @@ class _Export:
         self._tags[id_] = self._insert("worker_tags", row)
         self.counts["tag"] += 1
 
-    def _add_worker(self, worker: AnyJson) -> None:
+    def _add_worker(self, worker: Worker) -> None:
         row = self._insert("workers", rules.worker_row(worker, self._now))
-        for tag in worker.get("tags", ()):
-            if tag["id"] in self._tags:
-                membership = {"worker_tag_id": self._tags[tag["id"]], "worker_id": row}
+        for tag in worker.tags or ():
+            if tag.id and tag.id in self._tags:
+                membership = {"worker_tag_id": self._tags[tag.id], "worker_id": row}
                 self._insert("worker_tag_membership", membership)
-        if schedule := worker.get("sleep_schedule"):
+        if schedule := worker.sleep_schedule:
             self._insert("sleep_schedules", rules.schedule_row(schedule, row, self._now))
-            if schedule.get("time_zone") or schedule.get("is_lazy"):
+            if schedule.time_zone or schedule.is_lazy:
                 self.left.append(
-                    f"The time zone of the schedule of {worker['name']}, and that it finishes its "
+                    f"The time zone of the schedule of {worker.name}, and that it finishes its "
                     "task first."
                 )
         self.counts["worker"] += 1
 
-    def _add_job(self, job: AnyJson, tasks: Sequence[MovedTask]) -> None:
-        tag = job.get("worker_tag")
+    def _add_job(self, job: Job, tasks: Sequence[MovedTask]) -> None:
+        tag = job.worker_tag or ""
         if tag and tag not in self._tags:  # else the job would run on all machines
             self._add_tag(tag, f"deleted-{tag}", "")
-        row = self._insert("jobs", rules.job_row(job, tasks, self._tags.get(tag or "")))
+        row = self._insert("jobs", rules.job_row(job, tasks, self._tags.get(tag)))
         by_number = {task.number: task for task in tasks}
         # A task that is added while the others are read may be missing.
         waits_for = {
@@ -316,9 +319,7 @@ class _Export:
             task_rows[number] = own
             for before in sorted(task_rows[one] for one in waits_for[number]):
                 self._insert("task_dependencies", {"task_id": own, "dependency_id": before})
-        self.left += (
-            f"“{job['name']}” ({job['id']}) {loss}." for loss in rules.job_losses(job, tasks)
-        )
+        self.left += (f"“{job.name}” ({job.id}) {loss}." for loss in rules.job_losses(job, tasks))
         self.counts.update(job=1, task=len(tasks))
 
 
@@ -328,6 +329,6 @@ async def _tasks(job: str, farm: FarmClient) -> list[MovedTask]:
     except FarmSaid as error:
         if error.answered != Unknown.status:
             raise
-        if any(one["id"] == job for one in await farm.jobs()):
+        if any(one.id == job for one in (await farm.call(routes.FETCH_JOBS)).jobs):
             raise
         raise Refused("A job was deleted meanwhile.", remedy="Try again.") from None

@@ -15,6 +15,7 @@ from urllib.parse import unquote
 
 import yaml
 
+from flamenco_p2p import routes
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.compiler.job_compiler import JobCompiler, ScriptFailed
 from flamenco_p2p.compiler.job_types import find_scripts
@@ -103,17 +104,18 @@ class Planner:
         """Return the plan; change nothing. Raises `FarmError`."""
         self._plan = plan = Plan()
         self._known = await farm.known_ids([*self._ids()])
-        is_set = {one["key"] for one in await farm.settings() if one["is_set"]}
+        settings = (await farm.call(routes.FETCH_SETTINGS)).settings
         changes = rules.setting_changes(
             self._configuration, await farm.configuration_file(),
-            has_password=MQTT_PASSWORD in is_set,
+            has_password=any(one.key == MQTT_PASSWORD and one.is_set for one in settings),
         )  # fmt: skip
         plan.settings, plan.present["setting"] = changes.values, changes.unchanged
         plan.damaged += (f"{CONFIGURATION}: {text}" for text in changes.invalid)
         plan.warnings += changes.warnings
         if changes.unknown:
             plan.left.append(f"Settings that the farm does not have: {', '.join(changes.unknown)}.")
-        self._add_tags({tag["name"]: tag["id"] for tag in await farm.tags()})
+        tags = (await farm.call(routes.FETCH_TAGS)).tags
+        self._add_tags({tag.name: tag.id for tag in tags if tag.id})
         for step in (self._add_workers, self._add_jobs, self._add_scripts, self._add_the_rest):
             await asyncio.to_thread(step)
         if plan.scripts:
@@ -325,7 +327,6 @@ def database_path(folder: Path, configuration: dict[str, Any]) -> Path | None:
 
 
 def configuration_text(configuration: dict[str, Any]) -> str:
-    """Return the farm's configuration as the file of a manager."""
     own = {"listen": ":8080", "database": DATABASE, "local_manager_storage_path": STORAGE}
     return str(yaml.safe_dump(configuration | own, sort_keys=False, allow_unicode=True))
 

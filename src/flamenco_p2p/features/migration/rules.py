@@ -20,6 +20,7 @@ from flamenco_p2p.farm.ids import format_id, new_job_id, parse_id
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.features.migration import wire
+from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.settings.farm_settings import (
     MQTT_BROKER,
     MQTT_PASSWORD,
@@ -30,8 +31,9 @@ from flamenco_p2p.rules.settings.farm_settings import (
 from flamenco_p2p.rules.settings.flamenco_configuration import PLATFORMS
 from flamenco_p2p.rules.settings.validation import SettingKind
 from flamenco_p2p.rules.settings.variables import ALL, JOBS_VARIABLE, parse_variable
+from flamenco_p2p.wire.jobs import Job, JobConditions
 from flamenco_p2p.wire.json import BadBody
-from flamenco_p2p.wire.workers import WorkerSleepSchedule, parse_sleep_schedule
+from flamenco_p2p.wire.workers import Worker, WorkerSleepSchedule, parse_sleep_schedule
 
 MAX_STEP_BYTES: Final = 250 * 1024  # the API takes 256 KiB
 _MAX_ACTIVITY: Final = 1000
@@ -41,7 +43,6 @@ _TIME: Final = re.compile(
 )
 _AT_REST: Final = {"active": "queued", "pause-requested": "paused"}
 
-AnyJson = Mapping[str, Any]
 ExportedRow = dict[str, object]
 
 _FLAGS: Final = dict.fromkeys(("true", "yes", "on", "y"), True) | dict.fromkeys(
@@ -244,40 +245,38 @@ def go_time(instant: datetime) -> str:
     return f"{utc:%Y-%m-%d %H:%M:%S}{f'.{utc.microsecond:06}'.rstrip('0').rstrip('.')} +0000 UTC"
 
 
-def can_leave(job: AnyJson) -> bool:
+def can_leave(job: Job) -> bool:
     """Return whether a job is of use in Flamenco: it is history, or its paths are real ones."""
-    return job["status"] in _ENDED or "files" not in job.get("storage", {})
+    return job.status in ENDED_STATUSES or not (job.storage and job.storage.files)
 
 
-def job_losses(job: AnyJson, tasks: Sequence[wire.MovedTask]) -> list[str]:
+def job_losses(job: Job, tasks: Sequence[wire.MovedTask]) -> list[str]:
     """Return what Flamenco would do differently with the rest of a job, as ends of sentences."""
-    if job["status"] in _ENDED:
+    if job.status in ENDED_STATUSES:
         return []
-    losses = ["will render without its overrides"] if job.get("overrides") else []
+    losses = ["will render without its overrides"] if job.overrides else []
     if any(task.type == "pause" and task.status is not TaskStatus.COMPLETED for task in tasks):
         losses.append("waits after its test frames until you mark its pause task as completed")
-    conditions = job.get("conditions", {})
-    if conditions.get("max_machines") or conditions.get("limits"):
+    if job.conditions and (job.conditions.max_machines or job.conditions.limits):
         losses.append("will use any number of machines")
     return losses
 
 
-def awaited_by(job: AnyJson, jobs: Mapping[str, AnyJson], now: datetime) -> list[str]:
+def awaited_by(job: Job, jobs: Mapping[str, Job], now: datetime) -> list[str]:
     """Return the jobs and the time that a job still waits for. `jobs`: all of them, by id."""
-    if job["status"] in _ENDED:
+    if job.status in ENDED_STATUSES:
         return []
-    conditions = job.get("conditions", {})
-    earlier = [jobs.get(link["job_id"]) for link in conditions.get("after", ())]
-    awaited = [f"“{one['name']}”" for one in earlier if one and one["status"] != "completed"]
-    if None in earlier and job.get("summary", {}).get("is_held_up"):
+    conditions = job.conditions or JobConditions()
+    earlier = [jobs.get(one.job_id) for one in conditions.after or ()]
+    awaited = [f"“{one.name}”" for one in earlier if one and one.status != JobStatus.COMPLETED]
+    if None in earlier and job.summary.is_held_up:
         awaited.append("a deleted job")
-    if (text := conditions.get("not_before")) and (start := datetime.fromisoformat(text)) > now:
+    if (text := conditions.not_before) and (start := datetime.fromisoformat(text)) > now:
         awaited.append(f"{start.astimezone(now.tzinfo):%Y-%m-%d %H:%M %Z}")
     return awaited
 
 
 def paused(tasks: Sequence[wire.MovedTask]) -> list[wire.MovedTask]:
-    """Return tasks as a paused job has them."""
     return [
         structs.replace(task, status=TaskStatus.PAUSED)
         if task.status is TaskStatus.QUEUED
@@ -286,48 +285,48 @@ def paused(tasks: Sequence[wire.MovedTask]) -> list[wire.MovedTask]:
     ]
 
 
-def job_row(job: AnyJson, tasks: Sequence[wire.MovedTask], tag: int | None) -> ExportedRow:
+def job_row(job: Job, tasks: Sequence[wire.MovedTask], tag: int | None) -> ExportedRow:
     """Return the row of a job. `tag`: the row of its tag."""
     return _times(job) | {
-        "uuid": job["id"], "name": job["name"], "job_type": job["type"],
-        "priority": job["priority"], "status": _AT_REST.get(job["status"], job["status"]),
-        "activity": job["activity"], "settings": msgspec.json.encode(job["settings"]),
-        "metadata": msgspec.json.encode(job["metadata"]), "worker_tag_id": tag,
-        "storage_shaman_checkout_id": job.get("storage", {}).get("shaman_checkout_id", ""),
+        "uuid": job.id, "name": job.name, "job_type": job.type,
+        "priority": job.priority, "status": _AT_REST.get(job.status, str(job.status)),
+        "activity": job.activity, "settings": bytes(job.settings),
+        "metadata": msgspec.json.encode(job.metadata), "worker_tag_id": tag,
+        "storage_shaman_checkout_id": job.storage.shaman_checkout_id if job.storage else "",
         "steps_completed": sum(map(_steps_done, tasks)),
         "steps_total": sum(task.steps for task in tasks),
     }  # fmt: skip
 
 
-def task_row(job: AnyJson, row: int, task: wire.MovedTask, index: int) -> ExportedRow:
+def task_row(job: Job, row: int, task: wire.MovedTask, index: int) -> ExportedRow:
     """Return the row of a task. `row`: that of its job. `index`: its place in the job, from 1."""
     return _times(job) | {
-        "uuid": f"{job['id'][:-6]}{task.number:06x}", "name": task.name, "type": task.type,
+        "uuid": f"{job.id[:-6]}{task.number:06x}", "name": task.name, "type": task.type,
         "job_id": row, "index_in_job": index, "priority": task.priority,
         "status": task.status.value, "commands": msgspec.json.encode(task.commands),
         "activity": task.activity, "steps_completed": _steps_done(task), "steps_total": task.steps,
     }  # fmt: skip
 
 
-def worker_row(worker: AnyJson, now: str) -> ExportedRow:
+def worker_row(worker: Worker, now: str) -> ExportedRow:
     """Return the row of a worker, without a password: it has to register anew."""
     return {
-        "created_at": now, "uuid": worker["id"], "name": worker["name"], "status": "offline",
-        "address": worker["ip_address"], "platform": worker["platform"],
-        "supported_task_types": ",".join(worker["supported_task_types"]),
+        "created_at": now, "uuid": worker.id, "name": worker.name, "status": "offline",
+        "address": worker.ip_address, "platform": worker.platform,
+        "supported_task_types": ",".join(worker.supported_task_types),
     }  # fmt: skip
 
 
-def schedule_row(schedule: AnyJson, worker: int, now: str) -> ExportedRow:
+def schedule_row(schedule: WorkerSleepSchedule, worker: int, now: str) -> ExportedRow:
     """Return the row of a sleep schedule. `worker`: the row of its worker."""
     columns = ("is_active", "days_of_week", "start_time", "end_time")
-    return {"created_at": now, "worker_id": worker} | {name: schedule[name] for name in columns}
+    values = {name: getattr(schedule, name) for name in columns}
+    return {"created_at": now, "worker_id": worker, **values}
 
 
-def _times(job: AnyJson) -> ExportedRow:
-    return {
-        f"{name}_at": go_time(datetime.fromisoformat(job[name])) for name in ("created", "updated")
-    }
+def _times(job: Job) -> ExportedRow:
+    created, updated = map(datetime.fromisoformat, (job.created, job.updated))
+    return {"created_at": go_time(created), "updated_at": go_time(updated)}
 
 
 def _steps_done(task: wire.MovedTask) -> int:
