@@ -21,8 +21,6 @@ class NetworkCard(Struct, frozen=True, array_like=True):
 
 
 class Contact(StrEnum):
-    """What one node hears of another."""
-
     RESPONDS = "responds"
     UNKNOWN = "unknown"  # it has not tried, or only for a moment
     SILENT = "silent"

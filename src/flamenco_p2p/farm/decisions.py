@@ -116,8 +116,6 @@ class SetWorkerTags(Decision, frozen=True, kw_only=True):
 
 
 class SetSleepSchedule(Decision, frozen=True, kw_only=True):
-    """Set a worker's sleep schedule; None: it has none."""
-
     worker: WorkerId
     schedule: SleepSchedule | None
 

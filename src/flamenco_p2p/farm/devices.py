@@ -81,7 +81,6 @@ class RenderDevices(Struct, frozen=True, kw_only=True, omit_defaults=True):
     missing_features: tuple[str, ...] = ()
 
     def lacking_for(self, need: DeviceNeed) -> tuple[str, ...]:
-        """Return the features that a job needs and this Blender lacks."""
         return tuple(one for one in need.features if one in self.missing_features)
 
     def capable_cards(self, need: DeviceNeed) -> tuple[GraphicsCard, ...]:

@@ -55,8 +55,6 @@ class Locked(NotAllowed):
 
 
 class Unknown(Refused):
-    """The requested thing does not exist."""
-
     status = 404
 
 
@@ -79,8 +77,6 @@ class Outdated(Refused):
 
 
 class TooLarge(Refused):
-    """The request is larger than the farm accepts."""
-
     status = 413
 
 

@@ -15,10 +15,7 @@ from flamenco_p2p.farm.workers import Tag, Worker
 
 
 class JobChanged(Struct, frozen=True, kw_only=True):
-    """A job is new or has changed.
-
-    `refresh_tasks`: many of its tasks changed without events of their own.
-    """
+    """A job is new or has changed. `refresh_tasks`: many tasks have changed without events."""
 
     job: Job
     previous: JobStatus | None = None
@@ -94,10 +91,7 @@ class FileLocationChanged(Struct, frozen=True, kw_only=True):
 
 
 class ResultsUndelivered(Struct, frozen=True, kw_only=True):
-    """A finished task has results that are not delivered yet.
-
-    For the node with the output folder, and for those that keep replicas.
-    """
+    """For the node with a finished task's output folder, and for those that keep replicas."""
 
     task: TaskKey
     checkout: Checkout
@@ -143,8 +137,6 @@ class AttemptsMerged(Struct, frozen=True, kw_only=True):
 
 
 class LevelRaised(Struct, frozen=True, kw_only=True):
-    """The farm's tables have a newer level, which older versions of the program do not support."""
-
     level: int
 
 

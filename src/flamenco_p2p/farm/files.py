@@ -36,17 +36,13 @@ FETCH_REMEDY: Final = "They arrive when it is back. To get them here: `flamenco-
 
 
 class Blob(NamedTuple):
-    """The content of a file.
-
-    `sha`: its SHA-256 as 64 lower-case hexadecimal digits; `size` in bytes.
-    """
+    """The content of a file. `sha`: its SHA-256 in lower-case hexadecimal; `size` in bytes."""
 
     sha: str
     size: int
 
 
 def parse_blob(sha: str, size: int | str) -> Blob | None:
-    """Return the blob with this hash and size; None if one of them is invalid."""
     if isinstance(size, str):
         if not (size.isascii() and size.isdecimal() and len(size) < 20):
             return None
@@ -92,10 +88,7 @@ class ReplicaState(IntEnum):
 
 
 class FileLocation(Struct, frozen=True):
-    """Whether a node has the results of a task in an epoch.
-
-    `task` 0 (`JOB_INPUTS`): the job's input files.
-    """
+    """Whether a node has a task's results in an epoch. `task` 0 (`JOB_INPUTS`): the inputs."""
 
     job: JobId
     task: int

@@ -47,7 +47,6 @@ def uuid7(milliseconds: int, random_bytes: bytes) -> bytes:
 
 
 def id_time_ms(some_id: bytes) -> int:
-    """Return when a version 7 UUID was created, in milliseconds."""
     return int.from_bytes(some_id[:6], "big")
 
 

@@ -111,9 +111,7 @@ class SetJobTag(Decision, frozen=True, kw_only=True):
 
 
 class SetOverrides(Decision, frozen=True, kw_only=True):
-    """Render what is left of a job with these overrides instead of the earlier ones.
-    From `OVERRIDES` on.
-    """
+    """Replace the overrides for what is left of a job. From `OVERRIDES` on."""
 
     job: JobId
     overrides: Overrides
@@ -311,10 +309,7 @@ class UseSecondAttempt(Decision, frozen=True, kw_only=True):
 
 
 class RecordResults(Decision, frozen=True, kw_only=True):
-    """Record files that an attempt produced, at most 500.
-
-    They are valid once the attempt completes its task.
-    """
+    """Record up to 500 files of an attempt; they are valid once it completes its task."""
 
     job: JobId
     task: int

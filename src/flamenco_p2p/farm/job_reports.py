@@ -137,10 +137,7 @@ class Code(StrEnum):
 
 
 class WorkerCode(StrEnum):
-    """What stops a worker from running a task, in the order of the checks.
-
-    Permanent obstacles come first.
-    """
+    """What stops a worker from running a task, in the order of the checks: permanent first."""
 
     TYPE = "type"
     TAG = "tag"

@@ -34,7 +34,6 @@ class Conditions(Struct, frozen=True, kw_only=True):
 
     @property
     def is_limited(self) -> bool:
-        """Whether only some machines may work on the job at a time."""
         return bool(self.max_machines or self.limits)
 
 
@@ -181,14 +180,12 @@ class Job(Struct, frozen=True, kw_only=True):
 
     @property
     def is_deleted(self) -> bool:
-        """Whether it was deleted, permanently or not."""
         return self.deleted_ms is not None or self.delete_requested_ms is not None
 
     def with_device(self, device: DeviceNeed) -> Job:
         return structs.replace(self, spec=structs.replace(self.spec, device=device))
 
     def with_choice(self, chosen: ChosenBlender | None) -> Job:
-        """Return the job as it is once this Blender is chosen for its frames, or none."""
         if (need := self.spec.blender) is None:
             return self
         spec = structs.replace(self.spec, blender=structs.replace(need, chosen=chosen))

@@ -43,10 +43,7 @@ def is_encoding_guessed(content: bytes) -> bool:
 
 
 def strip_byte_order_mark(body: bytes) -> bytes:
-    """Return a body as UTF-8 without a byte-order mark.
-
-    Raises `UndecodableText` if its mark is wrong.
-    """
+    """Return a body as UTF-8. Raises `UndecodableText` if its mark is wrong."""
     marked = body[:1] in (b"\xef", b"\xff", b"\xfe", b"\0") and body.startswith(
         tuple(mark for mark, _ in _BYTE_ORDER_MARKS)
     )
@@ -84,10 +81,7 @@ def _normalize_line_ends(text: str) -> str:
 
 
 def normalize_name(text: str) -> str:
-    """Return a name in which control characters and runs of spaces are single spaces.
-
-    "" if nothing is left.
-    """
+    """Replace control characters and runs of spaces by one space; the result may be empty."""
     return " ".join(_CONTROL.sub(" ", text).split())
 
 

@@ -128,8 +128,6 @@ class SleepSchedule(Struct, frozen=True, kw_only=True):
 
 
 class Tag(Struct, frozen=True, kw_only=True):
-    """A tag that workers can have and jobs can require."""
-
     id: TagId
     name: str
     description: str = ""

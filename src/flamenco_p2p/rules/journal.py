@@ -27,8 +27,6 @@ MAX_ENTRIES: Final = 20_000
 
 
 class Topic(StrEnum):
-    """The subject of an entry."""
-
     JOBS = "jobs"
     MACHINES = "machines"
     SETTINGS = "settings"

@@ -91,10 +91,7 @@ def migrate(db: sqlite3.Connection, script: str, version: int) -> None:
 
 
 def open_reader(path: Path) -> sqlite3.Connection:
-    """Open an existing database for reading; any one thread may use the connection.
-
-    It never writes or checkpoints.
-    """
+    """Open an existing database for any one thread; it never writes or checkpoints."""
     where = f"{path.absolute().as_uri()}?mode=ro"
     return sqlite3.connect(
         where, uri=True, isolation_level=None, check_same_thread=False, timeout=20

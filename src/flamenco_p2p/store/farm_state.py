@@ -147,10 +147,7 @@ class FarmState:
 
     @contextmanager
     def with_uncommitted(self, entries: Sequence[Entry]) -> Iterator[sqlite3.Connection]:
-        """Show the rows with entries applied that are not committed; undo them in the end.
-
-        Nothing can be applied meanwhile.
-        """
+        """Show the rows with these entries applied, then undo them. Apply nothing meanwhile."""
         self.db.execute("BEGIN IMMEDIATE")
         try:
             self._apply_entries(entries, to_check=False)
@@ -234,9 +231,7 @@ class FarmState:
 
     def identity(self) -> tuple[list[tuple[bytes, str]], list[tuple[NodeId, str, bytes]]]:
         """Return the farm's ids with names, and its nodes (id, name, public key)."""
-        farms = self.db.execute(FARM["farms"]).fetchall()
-        nodes = self.db.execute(FARM["nodes"]).fetchall()
-        return farms, nodes
+        return self.db.execute(FARM["farms"]).fetchall(), self.db.execute(FARM["nodes"]).fetchall()
 
     def checkpoint(self) -> int:
         """Write what was applied into the main file; return the index that is durable from now on.
@@ -249,7 +244,6 @@ class FarmState:
         return self.applied_index if not busy and pages == done else 0
 
     def close(self) -> None:
-        """Close the file; it stays intact without this, too."""
         self.db.close()
 
 
@@ -304,7 +298,6 @@ def _with_index(base: SnapshotMetadata, index: int) -> SnapshotMetadata:
 
 
 def meta_value(db: sqlite3.Connection, key: str) -> Any:
-    """Return a value of the table `meta`; None if it has none."""
     row = db.execute(FARM["get_meta"], (key,)).fetchone()
     return row[0] if row else None
 

@@ -109,7 +109,6 @@ class Field:
 
     @property
     def definition(self) -> str:
-        """The column as SQL defines it."""
         if self.kind.default is None:
             return f"{self.column} {self.kind.sql}"
         return f"{self.column} {self.kind.sql} NOT NULL DEFAULT {self.default_sql}"
@@ -201,7 +200,7 @@ class Layout:
 
     `stored`: the columns that exist. `sent`: those of a row in a merge, in their order. `hashed`:
     those that members compare. `level`: the last one that has added columns to this table.
-    `defaults`: of the columns that are not sent yet; `absent`: of the fields without a column yet.
+    `defaults`: of the columns that are not sent yet; `blank`: of all fields, by name.
     """
 
     def __init__(self, table: type[Table], level: int) -> None:
@@ -215,7 +214,7 @@ class Layout:
         self.hashed = {one.column for one in used if one.role is not Role.DERIVED}
         self.defaults = {one.column: one.kind.default for one in fields if one.level > level}
         self.names = [one.name for one in self.stored.values()]
-        self.absent = {one.name: one.kind.default for one in fields if one.name not in self.names}
+        self.blank: Row = {one.name: one.kind.default for one in fields}
         self.decoders = [(one.name, one.kind.decode) for one in fields if one.kind.decode]
         self.by_key = " AND ".join(f"{column} = ?" for column in self.key)
         self.select = f"SELECT {', '.join(self.stored)} FROM {self.table} WHERE {self.by_key}"
@@ -282,7 +281,5 @@ def statement(table: str, level: int, names: tuple[str, ...], on_conflict: str =
 
 
 @cache
-def shared_fields(table: str, names: tuple[str, ...]) -> tuple[list[str], Pick]:
-    """Return those of a record's fields that a table has, and how to pick their values."""
-    shared = [name for name in names if name in TABLES[table].FIELDS]
-    return shared, itemgetter(*shared)
+def shared_fields(table: str, names: tuple[str, ...]) -> list[str]:
+    return [name for name in names if name in TABLES[table].FIELDS]

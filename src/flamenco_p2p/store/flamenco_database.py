@@ -82,7 +82,6 @@ class FlamencoDatabase:
             raise ValueError(f"its tasks cannot be read ({error})") from None
 
     def tasks_without_job(self) -> list[int]:
-        """Return the rows of tasks whose job is missing."""
         with suppress(sqlite3.DatabaseError):  # named with the jobs
             return [number for (number,) in self._db.execute(SQL["tasks_without_job"])]
         return []
@@ -107,10 +106,7 @@ class FlamencoDatabase:
 
 @contextmanager
 def opened_copy(path: Path | None) -> Iterator[FlamencoDatabase]:
-    """Yield a copy of a database, or an empty one: even reading changes a folder.
-
-    Raises `Refused`.
-    """
+    """Yield a copy, or an empty database: even reading changes a folder. Raises `Refused`."""
     if path is None:
         with closing(sqlite3.connect(":memory:", check_same_thread=False)) as db:
             yield FlamencoDatabase(db)

@@ -98,13 +98,11 @@ class LocalDatabase:
         self.run(act_quickly)
 
     def close(self) -> None:
-        """Close the file; it stays intact without this, too."""
         with self._lock:
             if self._db is not None:
                 self._db.close()
 
     def _open_or_replace(self) -> sqlite3.Connection:
-        """Open the file, or a new one in its place if it is damaged."""
         try:
             return self._open()
         except sqlite3.DatabaseError as error:
@@ -186,7 +184,6 @@ class DigestCache:
         self._database = LocalDatabase(path, "digests", durable=False, prepare=prepare)
 
     def lookup(self, contents: Sequence[FileVersion]) -> list[Blob | None]:
-        """Return the content of each file, or None if it is unknown."""
         rows = self._database.run(
             lambda db: [db.execute(DIGESTS["known"], content).fetchone() for content in contents]
         )
@@ -242,7 +239,6 @@ class OutputFolders:
         return self._database.run(add)
 
     def folder(self, folder_id: str) -> Path | None:
-        """Return the folder with an id, if it is on this machine."""
         rows = self._database.rows(FOLDERS["folder_of"], folder_id)
         return Path(rows[0][0]) if rows else None
 
@@ -456,7 +452,6 @@ class OutboxStore:
 
     @classmethod
     async def open(cls, path: Path) -> Self:
-        """Open the file; create it if it does not exist."""
         store = cls(path)
         store._db = await store._open_or_replace()
         return store
@@ -492,11 +487,9 @@ class OutboxStore:
         return int(number)
 
     async def remove(self, update_id: int) -> None:
-        """Remove an update that has arrived, or never will."""
         await self._execute("forget", update_id, durable=False)
 
     async def move_to_end(self, update_id: int) -> None:
-        """Deliver an update after all others."""
         await self._execute("put_last", update_id, durable=True)
 
     async def add_finished_file(self, run: str, path: str) -> None:
@@ -514,7 +507,6 @@ class OutboxStore:
         return [path for (path,) in await self._execute("finished_files", run)], int(times)
 
     async def close(self) -> None:
-        """Close the file; it stays intact without this, too."""
         if self._db is None:
             return
         with suppress(sqlite3.Error):  # the next start does it again

@@ -37,20 +37,14 @@ class DamagedLog(Exception):
 
 
 class DatabaseSwap(msgspec.Struct, frozen=True, array_like=True):
-    """A swap of the farm's database that was begun.
-
-    `keep_as`: the name of the old one in the quarantine; empty if it is deleted.
-    """
+    """A swap that has begun. `keep_as`: the old database's name in the quarantine; "": delete."""
 
     index: int
     keep_as: str
 
 
 class LoadedLog(Struct, frozen=True):
-    """What a node loads when it starts, as `raft.boot.InitialState` needs it.
-
-    `last`: index of the newest entry; `first` - 1 if the log is empty.
-    """
+    """What a node starts with. `last`: the newest index; `first` - 1 if the log is empty."""
 
     hard: HardState | None
     first: int
@@ -232,7 +226,6 @@ class RaftLog:
             pass
 
     def close(self) -> None:
-        """Close the file; the log stays intact without this, too."""
         with suppress(sqlite3.Error):  # the next start does it again
             self.db.execute("PRAGMA wal_checkpoint(TRUNCATE)")
         self.db.close()

@@ -43,7 +43,8 @@ FARM, JOBS, TASKS = queries("farm"), queries("jobs"), queries("tasks")
 MAX_CACHED = 500
 
 _job_values: Final = itemgetter(*schema.Jobs.FIELDS)
-_IN_CACHES: Final = {*JobSpec.__struct_fields__, *Conditions.__struct_fields__, "chosen_blender"}
+_conditions: Final = itemgetter(*Conditions.__struct_fields__)
+_IN_SPEC: Final = {*JobSpec.__struct_fields__, "chosen_blender"}
 TASK_DEFINITION: Final = ("name", "type", "priority", "steps")  # only a merge changes these
 _TASK_CHANGES: Final = tuple(sorted(schema.Tasks.FIELDS.keys() - {*TASK_DEFINITION, "away"}))
 
@@ -61,7 +62,8 @@ class LoadedRow(Table):
 
     def __init__(self, level: int, stored: Sequence[Any]) -> None:
         shape = layout(type(self), level)
-        values = dict(zip(shape.names, stored, strict=True), **shape.absent)
+        values = shape.blank.copy()  # quicker than a dict that grows
+        values.update(zip(shape.names, stored, strict=True))
         if level < TYPED_FIELDS:
             values |= released.read_row(self.TABLE, values)
         for name, decode in shape.decoders:
@@ -98,8 +100,11 @@ class LoadedRow(Table):
 
     def _record(self, kind: type[RecordT], **others: object) -> RecordT:
         """Return a record with the row's fields of the same names, and with these values."""
-        names, pick = shared_fields(self.TABLE, kind.__struct_fields__)
-        return kind(**dict(zip(names, pick(vars(self)), strict=True), **others))
+        values = vars(self)
+        for name in shared_fields(self.TABLE, kind.__struct_fields__):
+            if name not in others:
+                others[name] = values[name]
+        return kind(**others)
 
 
 def _execute(db: sqlite3.Connection, how: Statement, values: Mapping[str, Any]) -> sqlite3.Cursor:
@@ -128,10 +133,9 @@ class JobRow(schema.Jobs, LoadedRow):
         need = structs.replace(self.blender, chosen=self.chosen_blender)
         return self._record(JobSpec, blender=need)
 
-    @cached_property
+    @property
     def conditions(self) -> Conditions:
-        conditions = self._record(Conditions)
-        return NO_CONDITIONS if conditions == NO_CONDITIONS else conditions
+        return self._record(Conditions) if any(_conditions(vars(self))) else NO_CONDITIONS
 
     @property
     def tally(self) -> Tally:
@@ -166,9 +170,8 @@ class JobRow(schema.Jobs, LoadedRow):
         before, self._saved = self._saved, _job_values(vars(self))
         changed = tuple(compress(self.FIELDS, map(is_not, before, self._saved)))
         self.write(db, changed if "mod" in changed else ("mod", *changed))
-        if not _IN_CACHES.isdisjoint(changed):
+        if not _IN_SPEC.isdisjoint(changed):
             vars(self).pop("spec", None)
-            vars(self).pop("conditions", None)
         if self.level < TYPED_FIELDS and ("device" in changed or "chosen_blender" in changed):
             released.save_needs(db, self.id, self.spec)
 
@@ -323,7 +326,6 @@ class UnitOfWork:
         self.hash_requested = False  # the hash of the rows after this entry
 
     def read_level(self) -> None:
-        """Bring the level and its features up to date."""
         if not self._knows_level:
             self.level, self._knows_level = level_of(self.db), True
             self.last_write_wins = self.level >= LAST_WRITE_WINS
@@ -396,7 +398,6 @@ class UnitOfWork:
         return row
 
     def mark_changed(self, job: JobRow, *, refresh_tasks: bool = False) -> None:
-        """Note that this decision changes the job."""
         job.updated_ms = self.now_ms
         self.mark_dirty(job, refresh_tasks=refresh_tasks)
 
@@ -408,10 +409,7 @@ class UnitOfWork:
             self._refresh.add(job.id)
 
     def record_unchanged(self, row: JobRow | WorkerRow) -> None:
-        """Save a decision that changes nothing here, but may do so in another branch of history.
-
-        It has no event and no journal entry.
-        """
+        """Save, without event or journal entry, what only another branch may see as a change."""
         self.has_effect = False
         row.mod = self.mod
         self._unsaved[row.id] = row
@@ -521,8 +519,7 @@ class UnitOfWork:
         self._unsaved[worker.id] = worker
         if previous is worker.status:
             previous = None
-        record = worker.record()
-        self.emit(events.WorkerChanged(worker=record, previous=previous))
+        self.emit(events.WorkerChanged(worker=worker.record(), previous=previous))
 
     def end_lease(self, task: TaskRow, outcome: AttemptOutcome, message: str = "") -> None:
         """Take a task from the worker that has it; the caller saves the task."""
@@ -638,7 +635,6 @@ class UnitOfWork:
             self.forget_rows()
 
     def forget_rows(self) -> None:
-        """Load all rows and the level again when they are next needed."""
         self._knows_level = False
         self._jobs.clear()
         self._workers.clear()
@@ -649,5 +645,4 @@ class UnitOfWork:
 
 
 def _waiting_task_status(job: JobStatus) -> TaskStatus:
-    """Return the status of waiting tasks in a job with this status."""
     return task_status(state=TaskState.WAITING, leased=False, failed_workers=0, job=job)

@@ -28,7 +28,6 @@ _FIELD_LEVELS: Final = {one.level for table in TABLES.values() for one in table.
 
 
 def newest_level() -> int:
-    """Return the newest level that this program knows."""
     return max(*_FIELD_LEVELS, *SCRIPTS)
 
 

@@ -115,10 +115,7 @@ class JobControl(ManagerPart):
         await self._proposer.propose(decision, request=request)
 
     async def requeue(self, job_id: JobId, activity: str, request: RequestId) -> None:
-        """Run the tasks again that did not succeed; all, if the job was completed.
-
-        Raises `Unknown`.
-        """
+        """Requeue the tasks that did not succeed; all of a completed job. Raises `Unknown`."""
         epoch = (await self.job(job_id)).epoch + 1
         decision = jd.RequeueJob(job=job_id, epoch=epoch, activity=activity)
         await self._proposer.propose(decision, request=request)

@@ -173,7 +173,6 @@ class JobReports(ManagerPart):
         return await self._history.attempts(key)
 
     async def task_groups(self, job_id: JobId) -> list[reports.JobGroup]:
-        """Return a job's tasks, summarized as a few groups."""
         await self._job(job_id)
         return await self._history.groups(job_id)
 

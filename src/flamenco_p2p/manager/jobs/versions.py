@@ -43,7 +43,6 @@ class JobVersions:
         return {job for at_ms, job, _ in self._renumbered if from_ms <= at_ms <= until_ms}
 
     def renumbered_by(self, others: Set[JobId]) -> set[JobId]:
-        """Return the jobs whose number one of these has changed."""
         return {job for _, job, other in self._renumbered if other in others}
 
     def add(self, job: JobId, name: str, project: str, created_ms: int) -> None:

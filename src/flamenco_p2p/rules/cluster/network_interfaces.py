@@ -155,10 +155,7 @@ def _url(host: str, port: int) -> str:
 
 
 def why_unreachable(host: str) -> str:
-    """Return why no other machine reaches a node that listens on `host`, and which setting helps.
-
-    "" if others may reach it.
-    """
+    """Return why no other machine reaches a node on `host`, and which setting helps; or ""."""
     if host != "localhost" and not host.startswith("127.") and host != "::1":
         return ""
     return (

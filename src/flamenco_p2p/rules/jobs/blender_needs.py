@@ -88,7 +88,6 @@ def any_fits(
 
 
 def _need_with_overrides(spec: JobSpec) -> DeviceNeed:
-    """Return what the job needs whatever its overrides turn off."""
     need = spec.device_of_frames
     if not spec.overrides:
         return need

@@ -84,10 +84,7 @@ def can_go_on(
 def next_choice(
     job: Job, workers: Collection[Worker], in_use: Collection[WorkerId] = frozenset()
 ) -> ChooseBlender | None:
-    """Return the choice of the job's Blender if a new one is necessary and possible.
-
-    `in_use`: see `can_go_on`.
-    """
+    """Return a new choice if one is necessary and possible. `in_use`: see `can_go_on`."""
     need = job.spec.blender
     if need is None or (best := _most_common(job, need, workers, in_use)) is None:
         return None

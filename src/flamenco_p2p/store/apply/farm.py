@@ -240,10 +240,7 @@ def save_tag(work: UnitOfWork, decision: d.SaveTag) -> None:
 
 
 def remove_tag(work: UnitOfWork, decision: d.RemoveTag) -> None:
-    """Delete a tag; its row stays as a tombstone.
-
-    Jobs that require it still run only on the workers that had it.
-    """
+    """Leave a tombstone. Jobs that require the tag still run only on the workers that had it."""
     stored = _TagRow.load(work.db, decision.tag)
     if stored is None or stored.deleted_ms is not None:
         raise Unknown("There is no such tag.", remedy="Look at the list of tags.")

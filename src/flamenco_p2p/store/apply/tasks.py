@@ -287,7 +287,6 @@ def hand_back_tasks(work: UnitOfWork, decision: jd.HandBackTasks) -> None:
 def return_tasks(
     work: UnitOfWork, worker: WorkerId, activity: str, attempt: AttemptId | None = None
 ) -> None:
-    """Take its tasks from a worker, or only the one that it has in this attempt."""
     for job_id, no in work.db.execute(TASKS["held_by_worker"], (worker,)).fetchall():
         task = work.task(TaskKey(job_id, no))
         if attempt not in (None, task.attempt):
@@ -376,7 +375,6 @@ def _locate(work: UnitOfWork, task: TaskKey, epoch: int, node: NodeId, how: Repl
 
 
 def _update_undelivered(work: UnitOfWork, task: TaskRow) -> None:
-    """Update whether a task has undelivered results; if so, emit an event."""
     work.db.execute(FILES["derive_away"], task.key)
     (is_undelivered,) = work.db.execute(FILES["is_away"], task.key).fetchone()
     checkout = task.job.checkout

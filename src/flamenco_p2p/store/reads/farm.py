@@ -52,7 +52,6 @@ class ReaderLock:
 
     @contextmanager
     def reading(self) -> Iterator[None]:
-        """Use the database as a reader; first wait while it is being replaced."""
         with self._changed:
             self._changed.wait_for(lambda: not self._closed)
             self._inside += 1
@@ -158,8 +157,6 @@ class Reader:
 
 
 class Reads:
-    """The base of the questions about one subject."""
-
     def __init__(self, reader: Reader) -> None:
         self.ask = reader.ask
 
@@ -192,8 +189,6 @@ def _is_invalid_data(error: Exception) -> bool:
 
 
 class RejectionReason(Enum):
-    """Why a task was not given to a worker."""
-
     TASK = auto()  # no worker can have it now: it waits, runs or has ended, or its job has
     FAILED = auto()  # the worker has failed it
     BLOCKED = auto()  # the worker gets no more tasks of its type in this job
@@ -212,9 +207,8 @@ class FarmReads(Reader):
 
     @query
     def job(self, db: sqlite3.Connection, job_id: JobId) -> Job | None:
-        """Return a job whose tasks have all arrived, or None."""
-        row = JobRow.load(db, job_id)
-        return row.record(db) if row is not None and row.complete else None
+        row = JobRow.load_complete(db, job_id)
+        return None if row is None else row.record(db)
 
     @query
     def jobs(
@@ -242,7 +236,6 @@ class FarmReads(Reader):
 
     @query
     def removed_jobs(self, db: sqlite3.Connection, jobs: Sequence[JobId]) -> list[JobId]:
-        """Return those of these jobs that were permanently deleted."""
         return [job for job in jobs if db.execute(JOBS["is_removed"], (job,)).fetchone()]
 
     @query
@@ -319,7 +312,6 @@ class FarmReads(Reader):
 
     @query
     def knows_request(self, db: sqlite3.Connection, request: RequestId) -> bool:
-        """Return whether the farm has answered a request."""
         return db.execute(FARM["get_request"], (request,)).fetchone() is not None
 
     @query
@@ -386,10 +378,7 @@ class FarmReads(Reader):
         after: tuple[int, int] | None,
         limit: int,
     ) -> list[tuple[int, int]]:
-        """Return (priority, number) of ready tasks, in the order in which they are assigned.
-
-        `after`: the last one of the previous page.
-        """
+        """Return a page of (priority, number) in assignment order, following `after`."""
         tasks: list[tuple[int, int]] = []
         priority, no = after if after is not None else (1 << 62, 0)
         while len(tasks) < limit:
@@ -419,7 +408,6 @@ class FarmReads(Reader):
     def rejection_reason(
         self, db: sqlite3.Connection, key: TaskKey, worker: WorkerId
     ) -> RejectionReason:
-        """Return why a task could not be assigned to a worker."""
         job = JobRow.load(db, key.job)
         row = None if job is None else job.task(db, key.no)
         if (
@@ -437,7 +425,6 @@ class FarmReads(Reader):
 
     @query
     def blocked_workers(self, db: sqlite3.Connection, job_id: JobId) -> list[tuple[WorkerId, str]]:
-        """Return which workers are blocked from which task types in a job."""
         job = JobRow.load(db, job_id)
         rows = db.execute(READS["blocks_of_job"], (job_id, job.requeued)) if job else ()
         return [(WorkerId(worker), type_) for worker, type_ in rows]
@@ -452,7 +439,6 @@ class FarmReads(Reader):
 
     @query
     def last_task(self, db: sqlite3.Connection, worker: WorkerId) -> tuple[Task, Job] | None:
-        """Return the task that a worker had last, or None."""
         key = db.execute(READS["last_task_of_worker"], (worker,)).fetchone()
         if key is None or (job := JobRow.load(db, JobId(key[0]))) is None:
             return None

@@ -114,7 +114,6 @@ class FileReads(Reads):
         return [OutputFile(*row) for row in rows]
 
     async def output_pages(self, task: TaskKey) -> AsyncIterator[list[OutputFile]]:
-        """Yield all files that a finished task has made, page by page."""
         after = ""
         while page := await self.outputs(task, after):
             yield page
@@ -184,7 +183,6 @@ class FileReads(Reads):
 
     @query
     def first_paths(self, db: sqlite3.Connection, job: JobId) -> list[str]:
-        """Return the paths of a page of a job's results."""
         return [path for (path,) in db.execute(FILES["first_paths"], (job, PAGE))]
 
     @query
@@ -258,7 +256,6 @@ class FileReads(Reads):
     def undelivered_of(
         self, db: sqlite3.Connection, tasks: Iterable[TaskKey]
     ) -> list[UndeliveredResults]:
-        """Return those of these tasks that have undelivered results."""
         successors = _successors(db)
         return [
             _undelivered_results(db, row, successors)
@@ -270,7 +267,6 @@ class FileReads(Reads):
     async def undelivered_pages(
         self, *, submitting_node: NodeId | None = None
     ) -> AsyncIterator[list[UndeliveredResults]]:
-        """Yield all tasks with undelivered results, page by page; see `undelivered`."""
         after: TaskKey | None = None
         while page := await self.undelivered(after, submitting_node=submitting_node):
             yield page
@@ -347,7 +343,6 @@ class FileReads(Reads):
 
     @query
     def input_locations(self, db: sqlite3.Connection) -> list[tuple[JobId, NodeId, ReplicaState]]:
-        """Return what nodes have reported about the input files of jobs."""
         rows = db.execute(FILES["holders_of_inputs"])
         return [(JobId(job), NodeId(node), ReplicaState(how)) for job, node, how in rows]
 
@@ -448,10 +443,7 @@ def _needed_by(db: sqlite3.Connection, job: JobId, numbers: Iterable[int]) -> se
 
 
 def _superseded_paths(db: sqlite3.Connection, task: TaskKey) -> frozenset[str]:
-    """Return the paths of a task for which its job has newer results.
-
-    That happens when some of the frames that the task rendered are rendered again.
-    """
+    """Return the paths of a task whose frames another task has rendered again."""
     (has_more,) = db.execute(FILES["has_more_frames"], (task.job, FIRST_ADDED_TASK)).fetchone()
     if not has_more:
         return frozenset()

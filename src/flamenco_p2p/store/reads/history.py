@@ -94,10 +94,7 @@ class TaskHistory(Reads):
     def task_durations(
         self, db: sqlite3.Connection, job: Job, task_type: str | None = None
     ) -> list[TaskDuration]:
-        """Return how long some finished tasks took, from all sections of a job.
-
-        `task_type`: only tasks of this type.
-        """
+        """Return how long a sample of finished tasks took, from all sections of a job."""
         section = -(-job.tally.total // SAMPLED_SECTIONS) or 1
         most = TASKS_PER_SECTION if task_type is None else TASKS_OF_TYPE_PER_SECTION
         return [
@@ -124,7 +121,6 @@ class TaskHistory(Reads):
     def previous_job_duration(
         self, db: sqlite3.Connection, job: Job, now_ms: int
     ) -> list[TaskDuration]:
-        """Return how long the previous job from the same file took, if there is one."""
         if (before := db.execute(HISTORY["job_before"], (job.id,)).fetchone()) is None:
             return []
         id_, name, steps = before
@@ -285,7 +281,6 @@ class TimelineData(NamedTuple):
 class Timeline(Reads):
     @query
     def since(self, db: sqlite3.Connection, since_ms: int, now_ms: int) -> TimelineData:
-        """Return what workers have done since then."""
         part_ms = max(1, (now_ms - since_ms) // timeline.TIMELINE_SLOTS)
         rows = db.execute(HISTORY["timeline"], (since_ms, now_ms, part_ms))
         groups = [timeline.AttemptGroup(WorkerId(w), JobId(j), *rest) for w, j, *rest in rows]

@@ -138,7 +138,6 @@ def ended_attempt(db: sqlite3.Connection, event: StoredEvent) -> EndedAttempt | 
 
 
 def has_undelivered(db: sqlite3.Connection, job: bytes) -> bool:
-    """Return whether results of a job are on their way to its output folder."""
     return db.execute(HOOKS["any_undelivered"], (job,)).fetchone() is not None
 
 

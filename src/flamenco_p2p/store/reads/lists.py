@@ -89,10 +89,7 @@ class ListedTask(Struct, frozen=True, gc=False):
 class Lists(Reads):
     @query
     def job_ids(self, db: sqlite3.Connection, query: JobQuery) -> tuple[list[JobId], int]:
-        """Return a page of matching jobs, and how many match in all.
-
-        Raises `Refused` if the job before the page no longer exists.
-        """
+        """Return a page and the total. Raises `Refused` if the job before the page is gone."""
         statuses = msgspec.json.encode(query.statuses).decode() if query.statuses else None
         parameters = {
             "deleted": query.deleted, "statuses": statuses, "type": query.type, "tag": query.tag,
@@ -160,7 +157,6 @@ class Lists(Reads):
 
     @query
     def count_tasks(self, db: sqlite3.Connection, job_id: JobId, query: TaskQuery) -> int:
-        """Return how many tasks match, on all pages."""
         if (job := JobRow.load_complete(db, job_id)) is None:
             return 0
         if not (query.statuses or query.type or query.worker or query.search):
@@ -177,7 +173,6 @@ class Lists(Reads):
     def tasks_by_name(
         self, db: sqlite3.Connection, job: JobId, names: Collection[str]
     ) -> dict[str, list[ExistingTask]]:
-        """Return the tasks of a job that have one of these names."""
         by_name: dict[str, list[ExistingTask]] = {}
         names_json = msgspec.json.encode(list(names)).decode()
         for name, no, state in db.execute(LISTS["by_name"], (job, names_json)).fetchall():
@@ -248,7 +243,6 @@ class TaskSummaries(Reads):
 
     @query
     def by_number(self, db: sqlite3.Connection, job: JobId, numbers: list[int]) -> list[TaskCell]:
-        """Return those of the tasks with these numbers that exist."""
         if (row := JobRow.load(db, job)) is None:
             return []
         return [cell for no in numbers for cell in _cells(db, row, no - 1, 1, -1) if cell.no == no]
