@@ -32,7 +32,7 @@ async def tasks_per_second(farm: SmallFarm, decisions: int) -> float:
     await farm.job(*[Task()] * TASKS, checkout=CHECKOUT)
     worker, began_s = await farm.worker(node=HOME), time.perf_counter()
     handle = farm.manager.dispatch.report
-    while (given := await farm.manager.dispatch.next_task(worker)) is not None:
+    while (given := await farm.manager.dispatch.long_poll(worker)) is not None:
         if decisions == 2:
             await handle(
                 worker, given.task, TaskUpdate(attempt=format_id(given.attempt), files=FILES)

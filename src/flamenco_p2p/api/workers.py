@@ -131,7 +131,7 @@ async def report_availability(farm: Farm, worker: WorkerId, body: wire.Availabil
 async def schedule_task(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
     wait_s = requested_wait_s(request)
     running = {*filter(None, map(parse_task_id, request.query.get("running", "").split(",")))}
-    answer = await farm.manager.dispatch.next_task(
+    answer = await farm.manager.dispatch.long_poll(
         worker, wait_s, lambda: not client_disconnected(request), running
     )
     match answer:

@@ -113,7 +113,7 @@ class WorkerClient(BaseClient):
     async def next_task(
         self, task: str, batch: int = 1, *, is_early: bool = False
     ) -> AssignedTask | None:
-        """Ask for the task that this worker will get after its present one.
+        """Reserve the task that this worker will get after its present one.
 
         `batch`: how many frames of the same job it wants to render in one go. `is_early`: it still
         renders the present task.

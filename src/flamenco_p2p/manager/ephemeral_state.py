@@ -100,7 +100,6 @@ class EphemeralState(ManagerPart):
                 pass
 
     def next_message(self) -> bytes | None:
-        """Return what changed since the last message; None if nothing did."""
         if self._round % FULL_MESSAGE_EVERY == 0:
             self.resend_all()
         self._round += 1

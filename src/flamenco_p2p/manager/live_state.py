@@ -16,7 +16,6 @@ from typing import Final
 from msgspec import structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.clock import wait_for
 from flamenco_p2p.farm import events
 from flamenco_p2p.farm.errors import NotAllowed, NotManager
 from flamenco_p2p.farm.ids import JobId, TagId, WorkerId
@@ -121,7 +120,6 @@ class LiveState:
         return set(filter(self.is_awake, self.workers))
 
     def free_workers(self) -> set[WorkerId]:
-        """Return the awake workers that have no lease."""
         return {one for one in self.awake_workers() if not self.holds.leases_of(one)}
 
     def availability_of(self, worker: WorkerId) -> Availability:
@@ -243,7 +241,6 @@ class LiveState:
             lease.last_report_ms = lease.last_progress_ms = now_ms
 
     def restart_all_timers(self, now_ms: int) -> None:
-        """Restart the timeouts, and the run times of all leases."""
         self.reset_timeouts(now_ms)
         for lease in self.holds.leases.values():
             lease.started_ms = now_ms
@@ -298,9 +295,7 @@ class LiveState:
                     self._wake_ups.wake(WORK_AVAILABLE)
             case events.JobRemoved(job=job_id):
                 self._remove_job(job_id)
-            case (
-                events.TasksReady() | events.SettingsChanged()
-            ):  # the farm may have been paused before
+            case events.TasksReady() | events.SettingsChanged():  # which may end a pause
                 self._wake_ups.wake(WORK_AVAILABLE)
 
     def _update_lease(self, event: events.TaskLeaseChanged) -> None:
@@ -418,7 +413,7 @@ class Waiter:
         False at once when the node stops. Raises `NotManager` when another node manages.
         """
         if not self._wake_ups.is_shut_down and not self._wake_ups.is_suspended:
-            if not await wait_for(self._event, seconds):
+            if not await clock.wait_for(self._event, seconds):
                 return False
             self._event.clear()
         if self._wake_ups.is_shut_down:

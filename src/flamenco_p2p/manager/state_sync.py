@@ -67,7 +67,6 @@ class StateSync(ManagerPart):
         )
 
     async def render_changes(self, changes: ChangeSet) -> News:
-        """Return the present state of what is in a change set."""
         followed: FollowedJob | UnsetType = UNSET
         if changes.job is not None and (
             changes.tasks or changes.logged or changes.thumbnails or changes.tasks_reset
@@ -275,8 +274,6 @@ class ChangeSet:
 
 
 def event_payloads(event: events.Event, live_state: LiveState) -> tuple[Message, ...]:
-    """Return the messages that tell clients of an event."""
-
     def name(worker: WorkerId) -> str | None:
         known = live_state.workers.get(worker)
         return None if known is None else known.name

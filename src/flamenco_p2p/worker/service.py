@@ -74,7 +74,6 @@ class WorkerService:
         self.node_exit_status: asyncio.Future[int] = loop.create_future()
 
     async def run(self) -> None:
-        """Run the worker, from the search for programs to the sign-off."""
         if self.config.oom_score_adjust >= 0 and not capacity.IS_SUPPORTED:
             log.warning("oom_score_adjust has no effect here: it is a setting for Linux")
         try:

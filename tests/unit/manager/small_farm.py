@@ -142,7 +142,7 @@ class SmallFarm:
 
     async def gets(self, worker: WorkerId) -> TaskKey | None:
         """Let a worker ask for a task; return it."""
-        answer = await self.manager.dispatch.next_task(worker)
+        answer = await self.manager.dispatch.long_poll(worker)
         assert answer is None or isinstance(answer, Assignment)
         return None if answer is None else answer.task
 

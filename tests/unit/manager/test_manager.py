@@ -47,7 +47,7 @@ async def test_waiting_workers_are_sent_to_the_next_manager(
 
     async def waits_for_a_task() -> None:
         with pytest.raises(NotManager):
-            await manager.dispatch.next_task(anna, LONG_S)
+            await manager.dispatch.long_poll(anna, LONG_S)
 
     async def waits_for_a_no() -> None:
         with pytest.raises(NotManager):

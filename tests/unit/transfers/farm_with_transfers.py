@@ -157,7 +157,7 @@ class Member:
         """Make the worker ask for a task of a job with its own files."""
         if self._worker is None:
             self._worker = await self.farm.worker(self.name, node=self.id)
-        assignment = await self.farm.manager.dispatch.next_task(self._worker)
+        assignment = await self.farm.manager.dispatch.long_poll(self._worker)
         assert isinstance(assignment, Assignment)
         task_and_job = await self.farm.reads.task(assignment.task)
         assert task_and_job is not None

@@ -146,7 +146,6 @@ class FairQueue(ManagerPart):
             self._leave((worker, task), worker)
 
     def give_up_all(self) -> None:
-        """Free the seats of all tasks that are not assigned."""
         for task in list(self._chosen):
             self.give_up(task)
 

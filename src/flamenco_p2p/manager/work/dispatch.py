@@ -68,16 +68,41 @@ class Dispatch(ManagerPart):
     _wishes: dict[WorkerId, tuple[JobId, int]] = field(default_factory=dict)
 
     async def next_task(
+        self, worker: Worker, running: Collection[TaskKey]
+    ) -> Assignment | StatusRequest | None:
+        """Give a worker the first of these that applies now. Raises `_WorkerRefused`."""
+        leases = self._holds.leases_of(worker.id)
+        if worker.requested is not None:
+            self._holds.withdraw_reserved(worker.id)
+            return worker.requested
+        if missed := [one for one in leases if one.task not in running]:
+            return await self._assign_again(missed[0])
+        if self._settings.now.is_paused or self._is_absent(worker):
+            self._holds.withdraw_reserved(worker.id)
+            return None
+        if reserved := await self._assign_reserved(worker):
+            return reserved
+        if leases:  # a comparison waits for their end, as they would distort its times
+            return None if self._comparisons.is_due(worker) else await self._assign_ready(worker)
+        return (
+            await self._comparisons.begin(worker, is_idle=False)  # one that is worth a delay
+            or await self._second_attempts.begin(worker, is_idle=False)  # a doubtful frame
+            or await self._assign_ready(worker)  # the usual case; without it, the worker is idle
+            or await self._second_attempts.begin(worker, is_idle=True)  # also a slow frame
+            or await self._comparisons.begin(worker, is_idle=True)
+        )
+
+    async def long_poll(
         self,
         worker_id: WorkerId,
         wait_s: float = 0,
         is_connected: Callable[[], bool] = lambda: True,
         running: Collection[TaskKey] = (),
     ) -> Assignment | StatusRequest | None:
-        """Return the worker's task or requested status; None if there is none after `wait_s`.
+        """Answer a request for work: try `next_task` after each change, for up to `wait_s`.
 
         `running`: tasks that the worker runs already, and beside which it wants another one.
-        Also None if the worker has disconnected: a task given to nobody would wait for its timeout.
+        A worker that has disconnected gets nothing: its task would wait for a timeout.
         Raises `Conflict` if the worker is not awake.
         """
         holds, deadline = self._holds, clock.steady_s() + wait_s
@@ -90,7 +115,7 @@ class Dispatch(ManagerPart):
                 worker = await self._require_awake(worker_id)
                 reserved = holds.reserved_for(worker_id)
                 with suppress(_WorkerRefused):
-                    if (work := await self._first_priority(worker, running)) is not None:
+                    if (work := await self.next_task(worker, running)) is not None:
                         return work
                 if reserved is not None and holds.reserved_for(worker_id) is None:
                     break  # the worker must end that task now
@@ -99,30 +124,6 @@ class Dispatch(ManagerPart):
                 if worker_id not in self._live_state.absent:
                     self._live_state.mark_seen(worker_id, clock.now_ms())
         return None
-
-    async def _first_priority(
-        self, worker: Worker, running: Collection[TaskKey]
-    ) -> Assignment | StatusRequest | None:
-        leases = self._holds.leases_of(worker.id)
-        missed = next((one for one in leases if one.task not in running), None)
-        # A request stays open when its machine's cable is pulled.
-        is_absent = worker.node is not None and worker.id in self._live_state.absent
-        if missed is not None and worker.requested is None:
-            return await self._assign_again(missed)
-        if worker.requested is not None or self._settings.now.is_paused or is_absent:
-            self._holds.withdraw(self._holds.reserved_for(worker.id))
-            return worker.requested
-        if reserved := await self._assign_reserved(worker):
-            return reserved
-        if leases:  # a comparison waits for their end, as they would distort its times
-            return None if self._comparisons.is_due(worker) else await self._assign_ready(worker)
-        return (
-            await self._comparisons.begin(worker, is_idle=False)
-            or await self._second_attempts.begin(worker, is_idle=False)
-            or await self._assign_ready(worker)
-            or await self._second_attempts.begin(worker, is_idle=True)
-            or await self._comparisons.begin(worker, is_idle=True)
-        )
 
     async def task_beside(
         self, worker_id: WorkerId, present: TaskKey, batch: int = 1
@@ -211,6 +212,10 @@ class Dispatch(ManagerPart):
         name = "" if job is None else job.spec.name
         return commands_for_worker(commands, assignment.overrides, variables, platform, name)
 
+    def _is_absent(self, worker: Worker) -> bool:
+        """A request stays open when its machine's cable is pulled."""
+        return worker.node is not None and worker.id in self._live_state.absent
+
     async def _require_awake(self, worker_id: WorkerId) -> Worker:
         worker = self._live_state.worker(worker_id)
         if worker.requested is None and worker.status is WorkerStatus.ERROR:
@@ -230,22 +235,22 @@ class Dispatch(ManagerPart):
 
     async def _assign_again(self, lease: Hold) -> Assignment | None:
         """Assign a worker's present task again: it may have restarted, or missed the answer."""
-        try:
+        lease.note_only_first_task()
+        with suppress(Refused):
             return await self._assign(lease)
-        except Refused:
-            return None
+        return None
 
     async def _assign_reserved(self, worker: Worker) -> Assignment | None:
         if self._holds.reserved_for(worker.id) is None:
             return None
         async with self._choosing:  # a renewal may be waiting
             hold = self._holds.claim_reserved(worker.id)
-        return None if hold is None else await self._confirm(worker, hold)
+        return None if hold is None else await self._assign_chosen(worker, hold)
 
     async def _assign_ready(self, worker: Worker, job: JobId | None = None) -> Assignment | None:
         """Assign the next task of the queue. `job`: only if it is of this job."""
         while (hold := await self._choose(worker, job)) is not None:
-            if assignment := await self._confirm(worker, hold):
+            if assignment := await self._assign_chosen(worker, hold):
                 return assignment
         return None
 
@@ -262,8 +267,8 @@ class Dispatch(ManagerPart):
                 raise
         return hold
 
-    async def _confirm(self, worker: Worker, hold: Hold) -> Assignment | None:
-        """Assign a chosen task, or else withdraw it. Raises `_WorkerRefused`."""
+    async def _assign_chosen(self, worker: Worker, hold: Hold) -> Assignment | None:
+        """Withdraws the hold if it cannot be assigned. Raises `_WorkerRefused`."""
         chosen, offer = hold.chosen, hold.offer
         assert chosen is not None  # noqa: S101 -- it is from the index
         try:
@@ -273,7 +278,7 @@ class Dispatch(ManagerPart):
                 return None
             job = self._live_state.jobs.get(chosen.job)
             if offer and not (job and scheduling.is_outdated(offer, worker.id, job)):
-                hold.attempt = offer.attempt  # else the worker starts over
+                hold.attempt = offer.attempt  # with another id, the worker discards its frames
             assignment = await self._assign(hold, again=chosen.again)
         except (Conflict, Unknown):
             self._holds.withdraw(hold, put_back=False)
@@ -284,6 +289,7 @@ class Dispatch(ManagerPart):
             self._holds.withdraw(hold)  # unless the decision's event has confirmed it
         if offer is None or offer.attempt != hold.attempt:
             self._holds.release_batch(hold)
+            hold.note_only_first_task()
         elif isinstance(hold, Range):  # the worker knows a reserved batch already
             return structs.replace(assignment, batch=offer.batch)
         return assignment

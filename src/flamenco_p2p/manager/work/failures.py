@@ -127,7 +127,7 @@ class Failures(ManagerPart):
     def _doubtful(
         self, tries: tuple[policy.FailedTry, ...], others: set[WorkerId], job: Job, task_type: str
     ) -> frozenset[WorkerId]:
-        """Return those who fail everything, if somebody does better or may do so."""
+        """Return the workers that fail everything, if another one does better or may do so."""
         workers = {*others, *(one.worker for one in tries)}
         bad = {one for one in workers if self._workers.probation.streak_of(one).is_long}
         if bad != workers:
@@ -166,7 +166,7 @@ class Failures(ManagerPart):
                 if not self._is_met_somewhere(job, confirmed):
                     return False
                 await self._proposer.propose(AddDeviceNeed(job=job.id, device=confirmed))
-            elif others or needs.unfit:  # others may be the second witness, or able to render it
+            elif others or needs.unfit:  # others may confirm it, or be able to render it
                 self._workers.files.record_decline(job, worker_id, activity)
             else:
                 return False

@@ -4,10 +4,16 @@
       ▲ ▼
     RESERVED
 
-A hold can be lost in any stage. It ends at once then, unless its worker may still report a batch.
+Its tasks are taken out of the *index* of `ready_tasks`. There are three ways to give it up:
+
+- `withdraw`, before it is confirmed, puts its first task back there.
+- `end_lease`, however the attempt has ended; an event tells the index if the task is ready again.
+- `end` is for extra work, which has taken nothing out.
+
+It stays `LOST` while its worker may still report a batch. Then the rest of that is put back, too.
 
 The farm's data knows only the first task of a confirmed hold: its *lease*. Every node follows the
-leases by events. All the rest exists only in the manager's memory, until results are reported.
+leases by events, in `live_state`. All the rest exists only in the manager's memory.
 """
 
 from __future__ import annotations
@@ -83,11 +89,14 @@ class Hold(Struct, eq=False):
     activity: str = ""
     frame: FrameProgress | None = None
 
-    def keep_for_report(self) -> bool:
-        """Prepare for the stage `LOST`; return False if there is no report to wait for."""
-        if self.batch and self.chosen is not None:
-            self.batch[self.task] = self.chosen  # the first frame is probably finished
-        return bool(self.batch)
+    def awaited_tasks(self) -> dict[TaskKey, Candidate] | None:
+        """Return the batch for the stage `LOST`; None if there is no report to wait for."""
+        if not self.batch or self.chosen is None:
+            return self.batch or None
+        return self.batch | {self.task: self.chosen}  # the first frame is probably finished
+
+    def note_only_first_task(self) -> None:
+        """Note that the worker gets an assignment without the batch."""
 
     def note_report(self, update: TaskUpdate) -> None:
         """Restart the timeouts. Workers also report while their programs do nothing."""
@@ -101,8 +110,11 @@ class Range(Hold, eq=False):
 
     slices: int = 0  # 0: not timed
 
-    def keep_for_report(self) -> bool:
-        return self.stage is Stage.CONFIRMED  # workers never begin a range in advance
+    def note_only_first_task(self) -> None:
+        self.slices = 0  # else its machine would seem many times as fast
+
+    def awaited_tasks(self) -> dict[TaskKey, Candidate] | None:
+        return self.batch if self.stage is Stage.CONFIRMED else None  # never begun in advance
 
 
 class Extra(Hold, eq=False):
@@ -197,7 +209,7 @@ class Holds:
         return hold
 
     def begin_lease(self, worker: WorkerId, task: TaskKey, attempt: AttemptId) -> Hold:
-        """Confirm an attempt that the farm has assigned, be it another manager's choice."""
+        """Confirm an attempt that the farm has assigned; another manager may have chosen it."""
         hold = next((one for one in self.at(task) if one.attempt == attempt), None)
         if hold is None:
             self.add(hold := Hold(worker, task, attempt))
@@ -221,14 +233,17 @@ class Holds:
             if put_back and hold.chosen is not None:
                 self.put_back(hold.chosen)
 
+    def withdraw_reserved(self, worker: WorkerId) -> None:
+        self.withdraw(self.reserved_for(worker))
+
     def end_lease(self, task: TaskKey) -> Hold | None:
-        """Note that a lease has ended. An event follows if its task is ready again."""
         if (lease := self.leases.pop(task, None)) is not None:
             self._lose(lease)
         return lease
 
     def _lose(self, hold: Hold) -> None:
-        if hold.keep_for_report():
+        if (awaited := hold.awaited_tasks()) is not None:
+            hold.batch = awaited
             _set_stage(hold, Stage.LOST)
             self._in_batch |= dict.fromkeys(hold.batch, hold)
             hold.expiry = asyncio.get_running_loop().call_later(REPORT_S, self.end, hold)
@@ -296,7 +311,7 @@ class Holds:
             self.end(hold)
 
     def _after_leaving(self, worker: WorkerId) -> None:
-        self.withdraw(self.reserved_for(worker))
+        self.withdraw_reserved(worker)
         self.end_lost(worker)
 
 

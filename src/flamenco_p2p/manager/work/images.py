@@ -46,7 +46,6 @@ class Images(ManagerPart):
     _measured_s: float = -math.inf
 
     def size_of(self, new: Range) -> int:
-        """Return how many slices a new range should have."""
         if (job := self._live_state.jobs.get(new.task.job)) is None:
             return 1
         paces = self._images.setdefault(job.id, _Image()).paces

@@ -357,7 +357,6 @@ class Queue:
                 tasks.pop(no, None)
 
     def failed_by(self, worker: WorkerId, types: Collection[str]) -> list[Candidate]:
-        """Return the first ready tasks that a worker has failed."""
         tasks = (one for one in self._failed.get(worker, {}).values() if one.type in types)
         return heapq.nsmallest(MOST_REPEATED, tasks, key=lambda one: one.position)
 
@@ -480,11 +479,11 @@ class FrameGates(ManagerPart):
 
     async def gates(self, job: Job) -> list[FrameGate] | None:
         """Return the gates that a job's tasks must pass; None: ask again. One call at a time."""
-        links = self._live_state.waiting_jobs.unmet_dependencies(job)
-        for link in links:
-            if job.id not in self._gates.get(link.job, ()):
-                await self._read(job.id, link.job)
-        gates = [self._gates.get(link.job, {}).get(job.id) for link in links]
+        awaited = [one.job for one in self._live_state.waiting_jobs.unmet_dependencies(job)]
+        for other in awaited:
+            if job.id not in self._gates.get(other, ()):
+                await self._read(job.id, other)
+        gates = [self._gates.get(other, {}).get(job.id) for other in awaited]
         return None if None in gates else [gate for gate in gates if gate is not None]
 
     async def _read(self, job: JobId, awaited: JobId) -> None:

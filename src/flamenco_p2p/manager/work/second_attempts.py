@@ -396,7 +396,6 @@ class _JobFrames:
         return self.order[max(0, at - _FAR_REACH) : at + _FAR_REACH + 1]
 
     def check(self, frame: int) -> None:
-        """Update what is wrong with a frame."""
         if frame in self.accepted:
             return
         seen = self.frames[frame]
@@ -440,9 +439,8 @@ class _JobFrames:
         order = self.order
         at = bisect_left(order, frame)
         after = at + 1 if order[at : at + 1] == [frame] else at
-        return (order[n] for n in range(at - 1, -1, -1)), (
-            order[n] for n in range(after, len(order))
-        )
+        earlier = (order[n] for n in range(at - 1, -1, -1))
+        return earlier, (order[n] for n in range(after, len(order)))
 
     def _nearest(self, frame: int) -> rules.Neighbours:
         """Return the neighbours; those of a black frame come before and after all black ones."""
@@ -503,7 +501,6 @@ class FrameChecks:
         return dict(sorted((await self._load(job_id)).faults.items()))
 
     def doubtful(self) -> Iterator[tuple[TaskKey, int, SeenFrame]]:
-        """Yield the doubtful frames of all jobs in memory."""
         for job_id, job in list(self._jobs.items()):
             for frame in sorted(job.faults.keys() - job.accepted):
                 seen = job.frames[frame]
@@ -528,7 +525,6 @@ class FrameChecks:
                     job.check(frame)
 
     def frame(self, job_id: JobId, frame: int) -> SeenFrame | None:
-        """Return a frame that is in memory."""
         job = self._jobs.get(job_id)
         return None if job is None else job.frames.get(frame)
 
@@ -542,10 +538,7 @@ class FrameChecks:
 
         def neighbours(side: Iterator[int]) -> Sequence[rules.FrameLook]:
             seen = (job.frames[one] for one in side)
-            return [one.look for one in islice(filter(fits, seen), 2)]
-
-        def fits(seen: SeenFrame) -> bool:
-            return (seen.worker in by) is not others
+            return list(islice((one.look for one in seen if (one.worker in by) is not others), 2))
 
         return rules.Neighbours(*map(neighbours, job.sides(frame)))
 

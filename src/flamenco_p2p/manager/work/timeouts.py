@@ -163,10 +163,9 @@ class TaskTimeouts(ManagerPart):
         if worker is None or self._settings.now.is_paused:
             return False
         for job in list(state.jobs.values()):
-            may_grow = self._fair_queue.may_grow(job) and not state.waiting_jobs.unmet_dependencies(
-                job
-            )
-            if job.id != lease.task.job and may_grow and capable.takes(worker, job):
+            if job.id == lease.task.job or state.waiting_jobs.unmet_dependencies(job):
+                continue
+            if self._fair_queue.may_grow(job) and capable.takes(worker, job):
                 for task_type in await self._history.ready_types(job.id):
                     able = await capable.available(job, task_type)
                     if worker.id in able and not able & self._live_state.free_workers():

@@ -274,7 +274,6 @@ class TaskLogNotes(ManagerPart):
             self._left_out.remove(job)
 
     def on_event(self, event: TaskLeaseChanged | TaskChanged) -> None:
-        """Write a line if the event belongs into a task's log."""
         if not self.is_managing:
             return  # only the manager writes logs
         match event:

@@ -9,13 +9,7 @@ from typing import Final, NamedTuple
 from msgspec import structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.events import (
-    AvailabilityChanged,
-    FileLocationChanged,
-    JobChanged,
-    JobRemoved,
-    WorkerChanged,
-)
+from flamenco_p2p.farm import events
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job, Task
@@ -64,8 +58,7 @@ class CapableWorkers(ManagerPart):
 
     def takes(self, worker: Worker, job: Job) -> bool:
         """Return whether a worker renders for a job's owner now, and can get its files."""
-        renders = self.use.renders(worker.id, job)
-        return renders and self.files.can_access_files(job, worker)
+        return self.use.renders(worker.id, job) and self.files.can_access_files(job, worker)
 
     def is_at_fault(self, worker: WorkerId, job: Job, task_type: str) -> bool:
         """Return whether a worker fails everything because of itself.
@@ -89,9 +82,8 @@ class CapableWorkers(ManagerPart):
 
     async def must_leave(self, worker: WorkerId, job: Job, task_type: str) -> bool:
         """Return whether a worker that failed everything leaves tasks to others for now."""
-        return self.probation.is_pausing(worker) and worker not in await self.available(
-            job, task_type
-        )
+        is_pausing = self.probation.is_pausing(worker)
+        return is_pausing and worker not in await self.available(job, task_type)
 
     def failed_jobs(self, worker: WorkerId) -> Collection[JobId]:
         """Return the jobs that a worker tries last, as it fails everything."""
@@ -138,29 +130,24 @@ class WorkerAvailability(ManagerPart):
         """Load who has submitted jobs. No events may arrive meanwhile."""
         self._submitters = set(map(submitter_name, await self._reads.submitters()))
 
-    def on_event(self, event: JobChanged | WorkerChanged) -> None:
-        if isinstance(event, JobChanged):
+    def on_event(self, event: events.JobChanged | events.WorkerChanged) -> None:
+        if isinstance(event, events.JobChanged):
             self._submitters.add(submitter_name(event.job.spec.submitter))
         else:
             self._forget_old_trouble(event.worker)
 
     def _forget_old_trouble(self, worker: Worker) -> None:
-        """Forget a worker's failures at once if a person has just woken it.
-
-        Everybody gets its present state after this event.
-        """
+        """Forget the failures of a worker that a person has just woken, before it is shown."""
         known = self._live_state.workers.get(worker.id)
         present = self._live_state.availability.get(worker.id)
         if known and present and present.trouble and worker.requested_ms > known.requested_ms:
             self._live_state.availability[worker.id] = structs.replace(present, trouble="")
 
     def set_reason(self, worker: WorkerId, reason: str) -> None:
-        """Replace the reason that a worker has reported."""
         before = self._live_state.availability_of(worker)
         self._update(worker, structs.replace(before, reason=reason), clock.now_ms())
 
     def report(self, worker: WorkerId, present: Availability) -> None:
-        """Record for whom a worker renders from now on."""
         now_ms = clock.now_ms()
         self._live_state.mark_seen(worker, now_ms)
         before = self._live_state.availability_of(worker)
@@ -180,11 +167,11 @@ class WorkerAvailability(ManagerPart):
         before = self._live_state.availability_of(worker)
         if (present := structs.replace(before, **fields)) != before:
             self._live_state.availability[worker] = present
-            self._bus.publish([AvailabilityChanged(worker=worker)])
+            self._bus.publish([events.AvailabilityChanged(worker=worker)])
 
     def _update(self, worker: WorkerId, present: Availability, now_ms: int) -> None:
         if self._live_state.update_availability(worker, present, now_ms):
-            self._bus.publish([AvailabilityChanged(worker=worker)])
+            self._bus.publish([events.AvailabilityChanged(worker=worker)])
             self._wake_ups.wake(worker)  # it may wait for a task
             self._wake_ups.wake(WORK_AVAILABLE)
 
@@ -199,7 +186,6 @@ class WorkerAvailability(ManagerPart):
         return is_own_job(submitter, person, self._submitters | {submitter_name(submitter)})
 
     def renders(self, worker: WorkerId, job: Job) -> bool:
-        """Return whether a worker renders this job at the moment."""
         takes = self._live_state.availability_of(worker).takes
         return takes is Takes.EVERYTHING or (takes is Takes.OWN and self.is_own(worker, job))
 
@@ -222,14 +208,14 @@ class Probation(ManagerPart):
         self._streaks.clear()
         self._checked_ms = 0
 
-    def on_event(self, event: JobChanged | WorkerChanged) -> None:
+    def on_event(self, event: events.JobChanged | events.WorkerChanged) -> None:
         match event:
-            case JobChanged(refresh_tasks=True):
+            case events.JobChanged(refresh_tasks=True):
                 self._streaks.clear()  # a person may have requeued its tasks, or unblocked workers
-            case WorkerChanged(worker=worker) if worker.deleted_ms is not None:
+            case events.WorkerChanged(worker=worker) if worker.deleted_ms is not None:
                 self._streaks.pop(worker.id, None)
                 self._restarted.discard(worker.id)
-            case WorkerChanged(worker=worker, previous=previous):
+            case events.WorkerChanged(worker=worker, previous=previous):
                 self._streaks.pop(worker.id, None)  # a person may have woken it
                 if previous is not None and worker.status is WorkerStatus.STARTING:
                     self._restarted.add(worker.id)  # its machine may have been repaired
@@ -265,7 +251,6 @@ class Probation(ManagerPart):
             self._availability.show(worker, trouble="")
 
     def streak_of(self, worker: WorkerId) -> LosingStreak:
-        """Return what a worker has failed since its last success."""
         return self._streaks.get(worker, NO_STREAK)
 
     def is_pausing(self, worker: WorkerId) -> bool:
@@ -305,14 +290,14 @@ class FileAvailability(ManagerPart):
         for job, node, how in await self._files.input_locations():
             self._locations.setdefault(job, set()).update({node} if how else ())
 
-    def on_event(self, event: FileLocationChanged | JobRemoved) -> None:
+    def on_event(self, event: events.FileLocationChanged | events.JobRemoved) -> None:
         match event:
-            case FileLocationChanged(job=job, node=node, how=ReplicaState.GONE):
+            case events.FileLocationChanged(job=job, node=node, how=ReplicaState.GONE):
                 self._locations.setdefault(job, set()).discard(node)
-            case FileLocationChanged(job=job, node=node):
+            case events.FileLocationChanged(job=job, node=node):
                 self._locations.setdefault(job, set()).add(node)
                 self._wake_ups.wake(WORK_AVAILABLE)
-            case JobRemoved(job=job):
+            case events.JobRemoved(job=job):
                 self._locations.pop(job, None)
                 self.forget_declines(job)
 
@@ -355,10 +340,7 @@ class FileAvailability(ManagerPart):
     def record_decline(
         self, job: Job, worker: WorkerId, why: str, *, is_growing: bool = True
     ) -> None:
-        """Give a worker no tasks of a job for a while, since it returned one.
-
-        `is_growing`: longer each time.
-        """
+        """Keep a worker from a job whose task it returned. `is_growing`: for longer each time."""
         before = self._declined.get((job.id, worker)) if is_growing else None
         pause_s = FIRST_BACKOFF_S if before is None else min(2 * before.backoff_s, MAX_BACKOFF_S)
         self._declined[job.id, worker] = _Declined(clock.steady_s() + pause_s, pause_s, why)

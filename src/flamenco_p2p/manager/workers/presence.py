@@ -47,7 +47,6 @@ class PresenceWatch(ManagerPart):
                 log.exception("checking which machines respond failed")
 
     def look(self, now_ms: int) -> None:
-        """Update which workers are absent."""
         state, nodes = self._live_state, self._nodes()
         has_manager = any(one.role == "leader" and one.responds for one in nodes)
         if self._is_told and has_manager and not self.is_managing:

@@ -17,10 +17,7 @@ from flamenco_p2p.farm.workers import SleepSchedule, StatusRequest, Tag, Worker
 from flamenco_p2p.features.migration.manager import ImportedWorkers
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.request_ids import derive_request_id
-from flamenco_p2p.manager.workers.sleep_scheduler import (
-    SleepScheduler,
-    is_shutting_down,
-)
+from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler, is_shutting_down
 from flamenco_p2p.rules.workers.worker_status import can_be_requested, status_at_sign_on
 
 log = logging.getLogger(__name__)
@@ -38,8 +35,6 @@ def secret_digest(worker: WorkerId, secret: str) -> bytes:
 
 
 class WorkerSessions(ManagerPart):
-    """Handles what workers report of themselves."""
-
     def __init__(self, context: ManagerContext, sleep_scheduler: SleepScheduler) -> None:
         super().__init__(context)
         self._sleep_scheduler = sleep_scheduler
@@ -149,10 +144,7 @@ class WorkerSessions(ManagerPart):
     async def wait_for_requested_status(
         self, worker: WorkerId, wait_s: float
     ) -> StatusRequest | None:
-        """Return the status that is requested of a worker; None after `wait_s`.
-
-        Only sleeping workers ask for it; the others get it when they ask for a task.
-        """
+        """Only sleeping workers ask for it; the others get it when they ask for a task."""
         self._live_state.mark_seen(worker, clock.now_ms())
         deadline = clock.steady_s() + wait_s
         with self._wake_ups.subscribe((worker,)) as waiter:
@@ -171,8 +163,6 @@ class WorkerSessions(ManagerPart):
 
 @dataclass(eq=False)
 class WorkerAdministration(ManagerPart):
-    """Handles people's requests about workers and tags."""
-
     _sleep_scheduler: SleepScheduler
 
     def worker(self, worker_id: WorkerId) -> Worker:
@@ -184,10 +174,7 @@ class WorkerAdministration(ManagerPart):
     async def request_status(
         self, worker_id: WorkerId, wanted: StatusRequest, request: RequestId
     ) -> None:
-        """Request a status of a worker.
-
-        Raises `Unknown`, `Outdated` if it cannot restart, and `Unfitting` if no worker can be that.
-        """
+        """Raises `Unknown`, `Outdated` if it cannot restart, `Unfitting` for an invalid status."""
         worker = self.worker(worker_id)
         if not can_be_requested(worker.status, wanted.status):
             raise Unfitting(
@@ -251,10 +238,7 @@ class WorkerAdministration(ManagerPart):
     async def update_tag(
         self, tag_id: TagId, name: str, description: str | None, request: RequestId
     ) -> None:
-        """Rename a tag; with None it keeps its description.
-
-        Raises `Unknown`, and `Conflict` if another tag has the name.
-        """
+        """None keeps the description. Raises `Unknown`, and `Conflict` if the name is taken."""
         known = self.tag(tag_id)
         new_description = known.description if description is None else description
         await self._save_tag(Tag(id=tag_id, name=name, description=new_description), request)

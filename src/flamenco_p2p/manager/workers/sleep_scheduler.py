@@ -87,7 +87,6 @@ class SleepScheduler(ManagerPart):
                 log.info("a worker could not be asked to sleep or to wake: %s", error)
 
     async def apply_schedule(self, worker_id: WorkerId, now_ms: int) -> None:
-        """Request what the schedule of a worker wants now."""
         worker = self._live_state.workers.get(worker_id)
         if worker is None or worker.status is WorkerStatus.ERROR or is_shutting_down(worker):
             return  # it gets the request when it is back
@@ -131,7 +130,6 @@ class SleepScheduler(ManagerPart):
     async def planned_sleep(
         self, workers: Iterable[Worker], now_ms: int, until_ms: int
     ) -> list[InactivePeriod]:
-        """Return when workers will sleep by their schedules."""
         nights: list[InactivePeriod] = []
         for worker in workers:
             period, begin_ms = await self._current_period(worker, now_ms), now_ms
@@ -183,7 +181,6 @@ class SleepScheduler(ManagerPart):
 
 
 def is_shutting_down(worker: Worker) -> bool:
-    """Return whether the worker is asked to go offline or to restart."""
     return worker.requested is not None and worker.requested.status in SHUTDOWN_STATUSES
 
 
@@ -225,7 +222,6 @@ class MachineWaker(ManagerPart):
             self._were_asleep.add(worker.id)
 
     async def check(self, now_s: float) -> None:
-        """Call the machines that are needed, if it is time for it."""
         for worker_id, calls in list(self._calls.items()):
             if self._holds.leases_of(worker_id) or calls.have_expired(now_s):
                 del self._calls[worker_id]

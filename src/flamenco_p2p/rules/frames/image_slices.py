@@ -66,7 +66,6 @@ class Pace(NamedTuple):
 
 
 def add_range(pace: Pace | None, slices: int, seconds: float) -> Pace:
-    """Return a machine's pace after another range."""
     if pace is None:
         return Pace(seconds, slices, seconds, slices)
     before = pace if pace.ranges > 1 else pace._replace(slices=0, seconds=0.0)

@@ -140,5 +140,4 @@ class TaskStopwatch:
         self._seconds["saving"] += saving_s
 
     def result(self) -> TaskTimes | None:
-        """Return the times of all phases; None if they are not known completely."""
         return TaskTimes(**self._seconds) if self.is_complete else None

@@ -458,7 +458,6 @@ class TaskCommands(CommandContext):
 
 
 def required_blender(needed: BlenderNeed | None) -> BlenderRequirement | None:
-    """Return the Blender that the farm has named for a task; None: unknown."""
     match = None if needed is None else _SERIES.match(needed.version)
     if needed is None or match is None:
         return None

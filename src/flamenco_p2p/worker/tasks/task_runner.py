@@ -142,7 +142,6 @@ class TaskRunner:
         self._spare = self._group.create_task(self.slot.resident_blender.early.start_spare())
 
     def cancel_spare_blender(self) -> None:
-        """Do not start that Blender after all."""
         if self._spare is not None:
             self._spare.cancel()
 

@@ -66,7 +66,7 @@ async def job_with_files(farm: SmallFarm, *tasks: Task, **spec: Any) -> JobId:
 
 async def renders(farm: SmallFarm, worker: WorkerId, *files: OutputFile) -> TaskKey:
     """Let a worker complete its next task with these result files."""
-    given = await farm.manager.dispatch.next_task(worker)
+    given = await farm.manager.dispatch.long_poll(worker)
     assert isinstance(given, Assignment)
     made = TaskUpdate(attempt=format_id(given.attempt), files=files)
     await farm.manager.dispatch.report(worker, given.task, made)

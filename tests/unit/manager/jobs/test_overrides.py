@@ -20,7 +20,7 @@ CHECKOUT = Checkout(
 
 
 async def given(farm: SmallFarm, worker: bytes) -> Assignment:
-    answer = await farm.manager.dispatch.next_task(worker)
+    answer = await farm.manager.dispatch.long_poll(worker)
     assert isinstance(answer, Assignment)
     return answer
 

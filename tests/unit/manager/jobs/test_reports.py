@@ -37,13 +37,13 @@ async def test_a_waiting_worker_gets_a_job_that_is_no_longer_held_back(
     await farm.manager.start_managing(inherited_wait_s=3600 if others_return else 0.05)
     if others_return:
         asyncio.get_running_loop().call_later(0.05, farm.manager.release_inherited_jobs)
-    assert await farm.manager.dispatch.next_task(anna, wait_s=30) is not None
+    assert await farm.manager.dispatch.long_poll(anna, wait_s=30) is not None
 
 
 async def test_a_worker_with_tasks_of_two_jobs_is_named_for_both(farm: SmallFarm) -> None:
     jobs = [await farm.job(Task()), await farm.job(Task())]
     anna = await farm.worker("anna")
-    await farm.manager.dispatch.next_task(anna, running={await farm.gets(anna)})
+    await farm.manager.dispatch.long_poll(anna, running={await farm.gets(anna)})
     for job in jobs:
         _, (reason,) = await farm.manager.job_reports.why_job(job)
         assert reason.sentence == "It runs on anna."

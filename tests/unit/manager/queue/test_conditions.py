@@ -60,7 +60,7 @@ async def test_an_idle_worker_starts_as_soon_as_the_awaited_job_is_completed(
     await farm.gets(anna)
     assert await farm.gets(ben) is None
     assignment, _ = await all_at_once(
-        farm.manager.dispatch.next_task(ben, wait_s=20), farm.completes(anna, TaskKey(first, 1))
+        farm.manager.dispatch.long_poll(ben, wait_s=20), farm.completes(anna, TaskKey(first, 1))
     )
     assert isinstance(assignment, Assignment)
     assert assignment.task.job == second

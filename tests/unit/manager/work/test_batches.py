@@ -88,10 +88,10 @@ async def test_a_batch_counts_as_one_machine_of_a_limit_until_its_end(
     batch = await begin_batch(farm, anna)
     own = await farm.gets(berta)
     carl = await farm.worker("carl", node=HOME)
-    assert await farm.manager.dispatch.next_task(carl) is None
+    assert await farm.manager.dispatch.long_poll(carl) is None
     await farm.set(limits="nuke 1")
     await farm.completes(berta, own)
-    assert await farm.manager.dispatch.next_task(berta) is None
+    assert await farm.manager.dispatch.long_poll(berta) is None
     await report(farm, anna, batch)
     assert len(await results(farm, batch)) == 4
 
@@ -104,7 +104,7 @@ async def test_the_tasks_of_a_finished_batch_keep_no_place_in_a_limit(
     (job,) = farm.manager.live_state.jobs
     await change(farm, job, max_machines=1)
     batch = await begin_batch(farm, anna)
-    assert await farm.manager.dispatch.next_task(berta) is None
+    assert await farm.manager.dispatch.long_poll(berta) is None
     await report(farm, anna, batch, others=1)
     await farm.manager.fair_queue.check()
     assert (await farm.gets(berta)).no == 4
@@ -144,7 +144,7 @@ async def test_the_batch_of_a_lost_worker_goes_to_others(
     await begin_batch(farm, anna)
     assert [task.no for task in await farm.does_all(berta)] == [*range(6, FRAMES + 1)]
     await farm.replica.propose(jd.HandBackTasks(worker=anna, activity="silent"))
-    given = [(await farm.manager.dispatch.next_task(berta, LONG_S)).task]
+    given = [(await farm.manager.dispatch.long_poll(berta, LONG_S)).task]
     await farm.completes(berta, given[0])
     assert [task.no for task in (*given, *await farm.does_all(berta))] == [2, 3, 4, 5]
 
@@ -271,7 +271,7 @@ async def test_a_node_that_manages_again_still_knows_its_batches(farm: SmallFarm
     await farm.manager.start_managing()
     assert [task.no for task in await farm.does_all(berta)] == [*range(10, FRAMES + 1)]
     await report(farm, anna, batch)
-    assert (await farm.manager.dispatch.next_task(anna)).attempt == following.attempt
+    assert (await farm.manager.dispatch.long_poll(anna)).attempt == following.attempt
 
 
 async def test_a_batch_is_no_slow_frame_until_it_must_be_stuck(farm: SmallFarm, workers) -> None:

@@ -159,7 +159,7 @@ async def test_the_same_machine_continues_with_its_processor_if_that_is_allowed(
     assert task is not None
     too_small = DeviceNeed(gpu=True, larger_than_mib=8000)
     assert await lacks(farm, small, task, too_small) is TaskStatus.QUEUED
-    again = await farm.manager.dispatch.next_task(small)
+    again = await farm.manager.dispatch.long_poll(small)
     assert isinstance(again, Assignment)
     assert SMALL.cards_for(again.device) == ()
 

@@ -52,7 +52,7 @@ async def test_a_task_that_could_not_be_assigned_goes_to_a_waiting_worker(
 
     async def anna_asks() -> None:
         with pytest.raises(TemporarilyUnavailable):
-            await farm.manager.dispatch.next_task(anna)
+            await farm.manager.dispatch.long_poll(anna)
 
     async def then_anna_fails() -> None:
         await proposer.was_called.wait()
@@ -61,7 +61,7 @@ async def test_a_task_that_could_not_be_assigned_goes_to_a_waiting_worker(
 
     async def berta_waits() -> object:
         await proposer.was_called.wait()
-        return await farm.manager.dispatch.next_task(berta, LONG_S)
+        return await farm.manager.dispatch.long_poll(berta, LONG_S)
 
     _, _, given = await all_at_once(anna_asks(), then_anna_fails(), berta_waits())
     assert isinstance(given, Assignment)
@@ -78,7 +78,7 @@ async def test_a_worker_that_has_disconnected_gets_no_task(farm: SmallFarm) -> N
         await farm.job(Task())
 
     given, _ = await all_at_once(
-        farm.manager.dispatch.next_task(anna, LONG_S, is_connected=lambda: not gone.is_set()),
+        farm.manager.dispatch.long_poll(anna, LONG_S, is_connected=lambda: not gone.is_set()),
         a_job_comes(),
     )
     assert given is None
@@ -102,7 +102,7 @@ async def test_a_video_task_comes_with_the_frames_that_were_rendered_for_it(
         task = await farm.gets(anna)
         assert task is not None
         await farm.completes(anna, task)
-    given = await farm.manager.dispatch.next_task(anna)
+    given = await farm.manager.dispatch.long_poll(anna)
     assert isinstance(given, Assignment)
     (video,) = msgspec.json.decode(await farm.manager.dispatch.commands_of(given, anna))
     assert video["parameters"]["renderedFrames"] == ["1-3,9"]
@@ -117,7 +117,7 @@ async def test_a_worker_gets_another_task_of_the_same_job_beside_its_own(farm: S
     assert beside is not None
     assert beside.task == TaskKey(job, 2)
     await farm.completes(anna, first)
-    answer = await farm.manager.dispatch.next_task(anna, running={beside.task})
+    answer = await farm.manager.dispatch.long_poll(anna, running={beside.task})
     assert isinstance(answer, Assignment)
     assert answer.task == TaskKey(job, 3)
 
@@ -157,7 +157,7 @@ async def test_a_paused_farm_finishes_tasks_and_starts_no_others(farm: SmallFarm
     _, (reason,) = await farm.manager.job_reports.why_job(job)
     assert reason.code is Code.FARM_PAUSED
     async with asyncio.TaskGroup() as group:
-        waiting = group.create_task(farm.manager.dispatch.next_task(anna, LONG_S))
+        waiting = group.create_task(farm.manager.dispatch.long_poll(anna, LONG_S))
         await until_a_worker_waits(farm)
         await farm.set(farm_paused=False)
     answer = waiting.result()

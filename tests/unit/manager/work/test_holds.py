@@ -35,7 +35,7 @@ async def work_erratically(farm: SmallFarm, worker: WorkerId, random: Random) ->
     dispatch = farm.manager.dispatch
     offers: dict[AttemptId, Assignment] = {}
     for _ in range(8):
-        if (given := await dispatch.next_task(worker)) is None:
+        if (given := await dispatch.long_poll(worker)) is None:
             continue
         ask = random.choice([dispatch.reserve_next, dispatch.reserve_next, dispatch.task_beside])
         if offer := await ask(worker, given.task, random.randint(1, 5)):
@@ -52,9 +52,39 @@ async def work_erratically(farm: SmallFarm, worker: WorkerId, random: Random) ->
     await farm.manager.worker_sessions.sign_off(worker, clock.fresh_request_id())
 
 
+async def work_with_interruptions(farm: SmallFarm, worker: WorkerId, random: Random) -> None:
+    """Requests are cancelled halfway, reservations expire, and the manager is elected again."""
+    manager, table = farm.manager, farm.manager.live_state.holds
+    for _ in range(10):
+        request = manager.dispatch.long_poll(worker)
+        if (given := await maybe_cancelled(farm, request, random)) is None:
+            continue
+        ask = random.choice([manager.dispatch.reserve_next, manager.dispatch.task_beside])
+        await maybe_cancelled(farm, ask(worker, given.task, random.randint(1, 5)), random)
+        if random.random() < 0.2:
+            table.withdraw_reserved(worker)
+        if random.random() < 0.1:
+            await manager.stop_managing()
+            await manager.start_managing()
+        with suppress(Conflict):
+            await report(farm, worker, given)
+    await manager.worker_sessions.sign_off(worker, clock.fresh_request_id())
+
+
+async def maybe_cancelled(farm: SmallFarm, request, random: Random) -> Assignment | None:
+    async with asyncio.TaskGroup() as group:
+        running = group.create_task(request)
+        if random.random() < 0.5:
+            for _ in range(random.randint(1, 8)):
+                await farm.reads.workers()  # about as long as a step of the request
+            running.cancel()
+    return None if running.cancelled() else running.result()
+
+
+@pytest.mark.parametrize("work", [work_erratically, work_with_interruptions])
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_no_task_is_held_twice_or_left_behind(
-    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch, seed: int
+    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch, seed: int, work
 ) -> None:
     monkeypatch.setattr(holds, "REPORT_S", 3600)
     monkeypatch.setattr(holds, "RESERVED_S", 3600)
@@ -63,7 +93,7 @@ async def test_no_task_is_held_twice_or_left_behind(
     workers = {name: await farm.worker(name, node=HOME) for name in ("anna", "berta", "carl")}
     async with asyncio.TaskGroup() as group:
         for name, worker in workers.items():
-            group.create_task(work_erratically(farm, worker, Random(f"{name} {seed}")))
+            group.create_task(work(farm, worker, Random(f"{name} {seed}")))
     await farm.does_all(await farm.worker("dora", node=HOME))
     assert (await farm.shown(job)).tally.done == FRAMES
     assert not list(farm.manager.live_state.holds)

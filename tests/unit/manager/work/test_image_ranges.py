@@ -28,7 +28,7 @@ async def anna(farm: SmallFarm):
 
 async def render(farm: SmallFarm, worker) -> list[int]:
     """Let a worker complete a range, which makes no file; return its tasks."""
-    task = await farm.manager.dispatch.next_task(worker)
+    task = await farm.manager.dispatch.long_poll(worker)
     others = tuple(
         BatchResult(
             task=one.task, attempt=format_id(one.attempt), epoch=one.epoch, activity="", files=()
@@ -55,11 +55,22 @@ async def test_a_returned_range_goes_to_another_machine(farm: SmallFarm, anna, m
     monkeypatch.setattr(images, "PATIENCE_S", 0.01)
     berta = await farm.worker("berta", node=HOME)
     await render(farm, anna)
-    lost = await farm.manager.dispatch.next_task(anna)
+    lost = await farm.manager.dispatch.long_poll(anna)
     assert lost.batch
     await farm.manager.dispatch.report(anna, lost.task, TaskUpdate(task_status=TaskStatus.QUEUED))
     done = []
     while SLICES + 1 not in done:
-        assert await farm.manager.dispatch.next_task(berta, LONG_S) is not None
+        assert await farm.manager.dispatch.long_poll(berta, LONG_S) is not None
         done += await render(farm, berta)
     assert sorted(done) == [*range(2, SLICES + 2)]
+
+
+async def test_a_range_whose_answer_was_lost_is_not_timed_by_its_first_slice(
+    farm: SmallFarm, anna, monkeypatch
+) -> None:
+    await render(farm, anna)
+    assert (await farm.manager.dispatch.long_poll(anna)).batch
+    timed = []
+    monkeypatch.setattr(images.rules, "add_range", lambda _, slices, __: timed.append(slices))
+    assert await render(farm, anna) == [2]
+    assert not timed

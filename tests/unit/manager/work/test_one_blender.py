@@ -41,7 +41,7 @@ async def machine(farm: SmallFarm, name: str, *series: str, node: NodeId | None 
 
 async def renders_with(farm: SmallFarm, worker: WorkerId) -> str | None:
     """Let a worker ask for a task; return which Blender must render it, as the worker is told."""
-    given = await farm.manager.dispatch.next_task(worker)
+    given = await farm.manager.dispatch.long_poll(worker)
     if given is None:
         return None
     assert isinstance(given, Assignment)
@@ -120,7 +120,7 @@ async def test_a_worker_prepares_its_next_task_with_the_blender_that_renders_it(
     await farm.completes(worker, present)
     assert reserved is not None
     assert reserved.blender == BlenderNeed(major=5, minor=0, newer_allowed=False)
-    assert await farm.manager.dispatch.next_task(worker) == reserved
+    assert await farm.manager.dispatch.long_poll(worker) == reserved
 
 
 async def test_a_second_attempt_uses_the_same_blender(farm: SmallFarm) -> None:
@@ -134,7 +134,7 @@ async def test_a_second_attempt_uses_the_same_blender(farm: SmallFarm) -> None:
     new = await machine(farm, "new", "5.0", node=node)
     await farm.manager.second_attempts.check(clock.now_ms() + 5000)
     assert await renders_with(farm, new) is None
-    again = await farm.manager.dispatch.next_task(quick)
+    again = await farm.manager.dispatch.long_poll(quick)
     assert isinstance(again, Assignment)
     assert again.task == stuck
     assert again.blender == BlenderNeed(major=4, minor=5, newer_allowed=False)

@@ -45,7 +45,7 @@ async def next_comparison(
     farm: SmallFarm, worker: WorkerId, preparation: Preparation | None = HEAVY
 ) -> Assignment | None:
     """Render frames until the worker gets a comparison; None if it gets none."""
-    while isinstance(given := await farm.manager.dispatch.next_task(worker), Assignment):
+    while isinstance(given := await farm.manager.dispatch.long_poll(worker), Assignment):
         if given.compared_frames:
             return given
         await report(
@@ -113,9 +113,9 @@ async def test_a_worker_that_asked_beside_its_last_frame_compares_when_that_has_
 ) -> None:
     await job_of(farm, 10)
     for _ in range(10):
-        last = await farm.manager.dispatch.next_task(anna)
+        last = await farm.manager.dispatch.long_poll(anna)
         await report(farm, anna, last, task_status=TaskStatus.COMPLETED, preparation=HEAVY)
-    given = await farm.manager.dispatch.next_task(anna, running=[last.task])
+    given = await farm.manager.dispatch.long_poll(anna, running=[last.task])
     assert given is not None
     assert given.compared_frames
 

@@ -196,7 +196,7 @@ async def test_a_task_is_not_lost_when_its_worker_is_asked_to_sleep_at_the_last_
     job = await farm.job(Task())
     anna, berta = await farm.worker("anna"), await farm.worker("berta")
     request = d.RequestWorkerStatus(worker=anna, status=WorkerStatus.ASLEEP, is_lazy=False)
-    given = await all_at_once(farm.replica.propose(request), farm.manager.dispatch.next_task(anna))
+    given = await all_at_once(farm.replica.propose(request), farm.manager.dispatch.long_poll(anna))
     if given[1] is None:
         assert await farm.gets(berta) == TaskKey(job, 1)
 

@@ -39,7 +39,7 @@ async def test_a_reserved_task_is_given_to_its_worker_only(farm: SmallFarm) -> N
     assert reserved.task == TaskKey(job, 2)
     assert await farm.gets(berta) == TaskKey(job, 3)
     await farm.completes(anna, first)
-    assert await dispatch.next_task(anna) == reserved
+    assert await dispatch.long_poll(anna) == reserved
 
 
 @pytest.mark.parametrize(
@@ -93,7 +93,7 @@ async def test_a_reservation_ends_when_the_worker_does_not_come(
     first = await farm.gets(anna)
     assert first is not None
     assert await farm.manager.dispatch.reserve_next(anna, first) is not None
-    given = await farm.manager.dispatch.next_task(berta, LONG_S)
+    given = await farm.manager.dispatch.long_poll(berta, LONG_S)
     assert isinstance(given, Assignment)
     assert given.task == TaskKey(job, 2)
 
@@ -121,7 +121,7 @@ async def test_a_reservation_lasts_while_the_worker_renews_it(
     first = await farm.gets(anna)
     assert first is not None
     async with asyncio.TaskGroup() as group:
-        waiting = group.create_task(dispatch.next_task(berta, 1.0))
+        waiting = group.create_task(dispatch.long_poll(berta, 1.0))
         while not waiting.done():
             reserved = await dispatch.reserve_next(anna, first)
             assert reserved is not None
@@ -145,7 +145,7 @@ async def test_a_frame_of_a_reserved_task_counts_after_a_pause_unless_the_job_wa
     if is_changed:
         await farm.manager.job_control.set_overrides(job, {"samples": 1}, clock.fresh_request_id())
     async with asyncio.timeout(LONG_S):
-        assert await dispatch.next_task(anna, 3600) is None, "so that the worker ends that task"
+        assert await dispatch.long_poll(anna, 3600) is None, "so that the worker ends that task"
     epoch = await farm.manager.task_updates._reserved_epoch(anna, reserved.task, reserved.attempt)
     assert epoch == (0 if is_changed else reserved.epoch)
     assert not await farm.manager.task_updates._reserved_epoch(

@@ -52,7 +52,7 @@ class Machine:
         self.rendered: list[int] = []
 
     async def begins(self) -> Assignment | None:
-        answer = await self.farm.manager.dispatch.next_task(self.worker)
+        answer = await self.farm.manager.dispatch.long_poll(self.worker)
         assert answer is None or isinstance(answer, Assignment)
         return answer
 

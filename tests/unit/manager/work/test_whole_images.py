@@ -50,7 +50,7 @@ async def test_it_does_not_wait_long_for_a_machine_that_never_asks(
 ) -> None:
     monkeypatch.setattr(images, "PATIENCE_S", 0.01)
     await farm.job(Task(), type="render-image")
-    assert await farm.manager.dispatch.next_task(workers[0], LONG_S) is not None
+    assert await farm.manager.dispatch.long_poll(workers[0], LONG_S) is not None
 
 
 @pytest.mark.parametrize("has_ranges", [False, True])
@@ -61,7 +61,7 @@ async def test_the_machine_that_has_rendered_ranges_finishes_the_image_itself(
     await farm.job(
         Task(commands=commands(0)), Task(after=[1]), checkout=CHECKOUT, type="render-image"
     )
-    first = await farm.manager.dispatch.next_task(slow)
+    first = await farm.manager.dispatch.long_poll(slow)
     files = (OutputFile(".ranges/rows.exr", "ab" * 32, 1),) * has_ranges
     update = TaskUpdate(
         task_status=TaskStatus.COMPLETED, attempt=format_id(first.attempt), files=files

@@ -66,7 +66,7 @@ async def test_a_waiting_worker_gets_its_task_when_it_gets_the_tag(farm: SmallFa
         await give(farm, anna, GPU)
 
     given, _ = await all_at_once(
-        farm.manager.dispatch.next_task(anna, LONG_S), then_it_gets_the_tag()
+        farm.manager.dispatch.long_poll(anna, LONG_S), then_it_gets_the_tag()
     )
     assert isinstance(given, Assignment)
     assert given.task == TaskKey(job, 1)
@@ -84,7 +84,7 @@ async def test_a_waiting_worker_gets_its_task_when_the_job_loses_its_tag(
         await farm.replica.propose(jd.SetJobTag(job=job, tag=None))
 
     given, _ = await all_at_once(
-        farm.manager.dispatch.next_task(anna, LONG_S), then_everybody_may()
+        farm.manager.dispatch.long_poll(anna, LONG_S), then_everybody_may()
     )
     assert isinstance(given, Assignment)
 
@@ -238,7 +238,7 @@ async def test_a_deleted_worker_that_waits_for_work_is_rejected(
 
     async def waits() -> None:
         with pytest.raises(NotAllowed):
-            await farm.manager.dispatch.next_task(anna, LONG_S)
+            await farm.manager.dispatch.long_poll(anna, LONG_S)
 
     async def then_it_is_deleted() -> None:
         await until_a_worker_waits(farm)

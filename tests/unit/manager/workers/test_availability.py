@@ -60,7 +60,7 @@ async def test_a_waiting_worker_gets_a_task_as_soon_as_its_person_has_left(
         await asyncio.sleep(0)
         reports(farm, worker, Availability(person=ANNA))
 
-    answer, _ = await all_at_once(farm.manager.dispatch.next_task(worker, 30), person_leaves())
+    answer, _ = await all_at_once(farm.manager.dispatch.long_poll(worker, 30), person_leaves())
     assert answer.task == TaskKey(job, 1)
 
 

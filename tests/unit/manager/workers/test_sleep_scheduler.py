@@ -311,7 +311,7 @@ async def test_a_request_to_a_worker_that_becomes_silent_is_repeated_when_it_is_
     assert (worker.status, worker.requested) == (
         W.ERROR, StatusRequest(status=W.ASLEEP, is_lazy=True),
     )  # fmt: skip
-    assert await farm.manager.dispatch.next_task(anna) == worker.requested
+    assert await farm.manager.dispatch.long_poll(anna) == worker.requested
 
 
 async def test_a_worker_that_was_asked_to_go_offline_and_became_silent_may_come_back(
