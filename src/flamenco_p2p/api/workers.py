@@ -7,7 +7,6 @@ from contextlib import suppress
 from itertools import chain
 from pathlib import Path
 
-import msgspec
 from aiohttp import web
 from msgspec import UNSET, structs
 
@@ -144,11 +143,9 @@ async def schedule_task(request: web.Request, farm: Farm, worker: WorkerId) -> w
 
 
 async def reserve_next_task(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
+    task, is_early = task_in_path(request), request.query.get("early") == "true"
     assignment = await farm.manager.dispatch.reserve_next(
-        worker,
-        task_in_path(request),
-        _batch_size(request),
-        is_early=request.query.get("early") == "true",
+        worker, task, _batch_size(request), is_early=is_early
     )
     return await _assignment_response(farm, worker, assignment)
 
@@ -186,7 +183,7 @@ async def task_update(request: web.Request, farm: Farm, worker: WorkerId) -> Non
     for file in chain(update.files, *(one.files for one in update.batch)):
         validate_file_path(file.path)
     if context_of(request).resent:
-        update = msgspec.structs.replace(update, redelivered=True)
+        update = structs.replace(update, redelivered=True)
     await farm.manager.dispatch.report(worker, task, update, request_id(request))
 
 
@@ -319,11 +316,8 @@ async def fetch_tags(farm: Farm) -> wire.WorkerTagList:
 async def create_tag(request: web.Request, farm: Farm) -> wire.WorkerTag:
     """A retried request does not create a second tag."""
     body = wire.parse_tag(await read_json(request))
-    tag = Tag(
-        id=body.chosen_id or TagId(request_id(request)),
-        name=body.name,
-        description=body.description or "",
-    )
+    tag_id = body.chosen_id or TagId(request_id(request))
+    tag = Tag(id=tag_id, name=body.name, description=body.description or "")
     await farm.manager.worker_administration.create_tag(tag, request_id(request))
     return wire.render_tag(tag)
 
@@ -334,11 +328,9 @@ async def fetch_tag(request: web.Request, farm: Farm) -> wire.WorkerTag:
 
 async def update_tag(request: web.Request, farm: Farm) -> None:
     body = wire.parse_tag(await read_json(request))
+    description = None if body.description is UNSET else body.description
     await farm.manager.worker_administration.update_tag(
-        _tag_in_path(request),
-        body.name,
-        None if body.description is UNSET else body.description,
-        request_id(request),
+        _tag_in_path(request), body.name, description, request_id(request)
     )
 
 

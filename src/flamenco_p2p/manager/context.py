@@ -65,7 +65,6 @@ class ManagerPart:
 
 
 async def find_job(reads: FarmReads, job_id: JobId) -> Job:
-    """Return a job. Raises `Unknown`."""
     if (job := await reads.job(job_id)) is None:
         raise Unknown(
             "There is no such job.", remedy="It may have been deleted; look at the list of jobs."

@@ -110,11 +110,9 @@ class LiveState:
         return job if steps == job.steps_done else structs.replace(job, steps_done=steps)
 
     def is_awake(self, worker: WorkerId) -> bool:
-        """Return whether a worker exists, is awake, and responds."""
         known = self.workers.get(worker)
-        return (
-            known is not None and known.status is WorkerStatus.AWAKE and worker not in self.absent
-        )
+        is_there = worker not in self.absent
+        return is_there and known is not None and known.status is WorkerStatus.AWAKE
 
     def awake_workers(self) -> set[WorkerId]:
         return set(filter(self.is_awake, self.workers))
@@ -130,7 +128,6 @@ class LiveState:
         return [one for one in self.workers.values() if one.id not in self.absent]
 
     def presence(self, worker: Worker) -> MachinePresence:
-        """Return whether a worker's machine is there, as everybody is told."""
         leases, absence = self.holds.leases_of(worker.id), self.absent.get(worker.id)
         job = self.jobs.get(leases[0].task.job) if leases and absence else None
         others = (one for one in self.workers.values() if self.is_awake(one.id))
@@ -172,7 +169,6 @@ class LiveState:
         }
 
     def with_summaries(self, jobs: Iterable[Job]) -> Iterator[tuple[Job, JobSummary]]:
-        """Yield jobs as they are now, each with its summary."""
         at_work = self.at_work(clock.now_ms())
         for job in jobs:
             current = self.without_deleted_tag(self.with_current_steps(job))

@@ -23,6 +23,7 @@ from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
 from flamenco_p2p.rules.secrets import Secrets, secrets_in, secrets_of_hook
 from flamenco_p2p.rules.settings import farm_settings
+from flamenco_p2p.rules.settings.farm_settings import VARIABLES_PREFIX
 from flamenco_p2p.rules.settings.variables import (
     JOBS_VARIABLE,
     Variable,
@@ -86,11 +87,8 @@ class Settings:
             listener()
 
     def _known_secrets(self) -> Iterator[str]:
-        values = (
-            str(farm_settings.setting_value(self.now, key))
-            for key, one in farm_settings.SETTINGS.items()
-            if one.secret
-        )
+        keys = (key for key, one in farm_settings.SETTINGS.items() if one.secret)
+        values = (str(farm_settings.setting_value(self.now, key)) for key in keys)
         for value in (*self._own_secrets, *values):
             yield from secrets_in(value)
         for text in self.stored_below(HOOK_PREFIX).values():
@@ -147,7 +145,7 @@ class Settings:
         }
 
     def set_variables(self) -> frozenset[str]:
-        return frozenset(self.stored_below(farm_settings.VARIABLES_PREFIX))
+        return frozenset(self.stored_below(VARIABLES_PREFIX))
 
     def allows_caller(self, address: str) -> bool:
         ip = parse_ip(address)
@@ -161,9 +159,7 @@ class Settings:
     async def change(
         self, values: Mapping[str, object], request: RequestId, reaffirmed: Collection[str] = ()
     ) -> None:
-        """Change settings; None resets one to its default.
-
-        Raises `InvalidSetting`; then nothing is changed.
+        """Change settings; None resets one. Raises `InvalidSetting`; then nothing is changed.
 
         `reaffirmed`: keys of settings to be saved again as they are. A new MQTT broker does not get
         the password for the previous one.
@@ -189,18 +185,15 @@ class Settings:
 
     def _key(self, key: str) -> str:
         """Return a key with its variable's name normalized, unless it is stored otherwise."""
-        if not key.startswith(farm_settings.VARIABLES_PREFIX) or key in self._stored:
+        if not key.startswith(VARIABLES_PREFIX) or key in self._stored:
             return key
-        return farm_settings.VARIABLES_PREFIX + normalize_name(
-            key.removeprefix(farm_settings.VARIABLES_PREFIX)
-        )
+        return VARIABLES_PREFIX + normalize_name(key.removeprefix(VARIABLES_PREFIX))
 
     def _text(self, key: str, value: object) -> str | None:
         if value is not None:
             return farm_settings.encode_value(key, value)
+        # What a newer version has set can be reset.
         can_reset = key in self._stored and not key.startswith(ACCESS_PREFIX)
-        if not key.startswith(farm_settings.VARIABLES_PREFIX) and not can_reset:
-            farm_settings.setting_of(
-                key
-            )  # raises `InvalidSetting`; what a newer version has set can be reset
+        if not key.startswith(VARIABLES_PREFIX) and not can_reset:
+            farm_settings.setting_of(key)  # raises `InvalidSetting`
         return None

@@ -12,7 +12,7 @@ from msgspec import UNSET, UnsetType, structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import events
-from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId, format_id, format_task_id
+from flamenco_p2p.farm.ids import JobId, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.manager.context import ManagerPart
@@ -86,7 +86,7 @@ class StateSync(ManagerPart):
             headline=self.overview()[0],
             jobs=self._jobs(jobs),
             workers=self._workers(changes.workers | changes.leases),
-            work=self._work(changes.assignments),
+            work=[self._work_of(id_) for id_ in changes.assignments],
             gone=[format_id(id_) for id_ in changes.removed],
             tags=wire_workers.render_tags(self._live_state.tags.values())
             if changes.tags
@@ -109,15 +109,13 @@ class StateSync(ManagerPart):
             now=rfc3339(clock.now_ms()),
             headline=self.overview()[0],
             workers=self._workers(self._live_state.workers),
-            work=self._work(self._live_state.workers),
+            work=[self._work_of(id_) for id_ in self._live_state.workers],
             tags=wire_workers.render_tags(self._live_state.tags.values()),
         )
 
     def _changed_jobs(self, changes: ChangeSet) -> Iterable[Job]:
         """Return the changed jobs, those that wait for them, and those with other workers now."""
-        waiting = {
-            lease.task.job for id_ in changes.workers for lease in self._holds.leases_of(id_)
-        }
+        waiting = {one.task.job for id_ in changes.workers for one in self._holds.leases_of(id_)}
         followers = self._live_state.waiting_jobs.followers
         for id_ in (*changes.jobs, *changes.removed):
             waiting.update(followers(JobId(id_)))
@@ -129,10 +127,8 @@ class StateSync(ManagerPart):
         return (at_work | changes.jobs).values()
 
     def _jobs(self, jobs: Iterable[Job]) -> list[wire_jobs.Job]:
-        return [
-            wire_jobs.render_job(job, summary)
-            for job, summary in self._live_state.with_summaries(jobs)
-        ]
+        summarized = self._live_state.with_summaries(jobs)
+        return [wire_jobs.render_job(job, summary) for job, summary in summarized]
 
     def _workers(self, wanted: Iterable[WorkerId]) -> list[wire_workers.Worker]:
         live_state = self._live_state
@@ -147,9 +143,6 @@ class StateSync(ManagerPart):
             for id_ in wanted
             if (worker := live_state.workers.get(id_)) is not None
         ]
-
-    def _work(self, workers: Iterable[WorkerId]) -> list[Work]:
-        return [self._work_of(id_) for id_ in workers]
 
     def _work_of(self, worker: WorkerId) -> Work:
         if leases := self._holds.leases_of(worker):
@@ -239,11 +232,12 @@ class ChangeSet:
                 self.jobs.pop(id_, None)
                 self.removed.add(id_)
             case events.TaskChanged(key=key, worker=worker):
-                self._add_task(key, self.tasks)
+                if key.job == self.job:
+                    self.tasks.add(key.no)
                 if worker is not None:
                     self.assignments.add(worker)
-            case events.TaskLogged(key=key):
-                self._add_task(key, self.logged)
+            case events.TaskLogged(key=key) if key.job == self.job:
+                self.logged.add(key.no)
             case events.TaskLeaseChanged(worker=id_, task=key):
                 self.leases.add(id_)
                 self.assignments.add(id_)
@@ -267,10 +261,6 @@ class ChangeSet:
                     self.thumbnails.append(event)
             case _:
                 pass
-
-    def _add_task(self, task: TaskKey, numbers: set[int]) -> None:
-        if task.job == self.job:
-            numbers.add(task.no)
 
 
 def event_payloads(event: events.Event, live_state: LiveState) -> tuple[Message, ...]:

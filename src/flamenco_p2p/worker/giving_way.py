@@ -342,7 +342,6 @@ async def _end(child: asyncio.subprocess.Process) -> None:
 
 
 def _set_windows_state(state: int) -> None:
-    """Tell Windows whether this thread needs the machine; do nothing on other systems."""
     if sys.platform == "win32":
         import ctypes
 

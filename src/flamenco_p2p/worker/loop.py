@@ -62,10 +62,7 @@ class WorkerLoop:
         self._ended = asyncio.Event()
 
     async def stop(self) -> None:
-        """Stop the worker and wait until `run` has ended.
-
-        This takes up to 8 seconds if the farm does not answer, and usually much less.
-        """
+        """Stop, and wait until `run` has ended: up to 8 seconds if the farm does not answer."""
         self._post(sm.StopRequested())
         await self._ended.wait()
 
@@ -252,9 +249,7 @@ class FarmRequests:
     async def _ask_for_next_task(self, after: str) -> Event:
         batch, is_early = self._runner.frames_at_once.batch, self._runner.is_rendering
         task = await self._farm.next_task(after, batch, is_early=is_early)
-        if task is None:
-            return sm.NothingReserved(after)
-        return sm.NextTaskReserved(after, task)
+        return sm.NothingReserved(after) if task is None else sm.NextTaskReserved(after, task)
 
     async def use_saved_credentials(self) -> bool:
         credentials = await asyncio.to_thread(load_credentials, self._options.folder)
@@ -264,10 +259,8 @@ class FarmRequests:
 
     async def _register(self) -> None:
         # Repeat the same request until an answer arrives, so that there is never a second worker.
-        self._pending = self._pending or (
-            secrets.token_hex(32),
-            format_id(clock.fresh_request_id()),
-        )
+        if self._pending is None:
+            self._pending = secrets.token_hex(32), format_id(clock.fresh_request_id())
         secret, key = self._pending
         answer = await self._farm.register(
             name=self._options.name,
@@ -313,8 +306,6 @@ class FarmRequests:
 
 
 class Credentials(msgspec.Struct, frozen=True):
-    """The worker's id in the farm, and the secret that proves it."""
-
     worker: str
     secret: str
 

@@ -170,7 +170,6 @@ class WorkerService:
             self._worker.update_programs(programs)
 
     def end_node_if_failed(self) -> None:
-        """Let the node end with an internal error if its worker has."""
         if self.has_failed and not self.node_exit_status.done():
             self.node_exit_status.set_result(INTERNAL_ERROR_STATUS)
 

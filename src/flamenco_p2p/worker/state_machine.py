@@ -181,8 +181,7 @@ class WorkerStateMachine:
 
     def _may_prepare_after(self, task: str) -> bool:
         is_running = self._running is not None and self._running.uuid == task
-        may_continue = self._leaving is None and not self._once
-        return is_running and may_continue
+        return is_running and self._leaving is None and not self._once
 
     def _retry(self, request: Request, first_s: float = 0.5, longest_s: float = 10.0) -> Wait:
         self._request_failures += 1
@@ -230,7 +229,6 @@ class WorkerStateMachine:
         return [FlushOutbox(FLUSH_AT_END_S)]
 
     def _handle_while_leaving(self, event: Event, why: State) -> list[Instruction]:
-        """Sign off and leave; ignore all other events."""
         match event:
             case Started() | Registered():
                 self._is_registered = event != Started(known=False)

@@ -35,7 +35,6 @@ QUERY_TIMEOUT_S: Final = 2.0
 FETCH_TIMEOUT_S: Final = 10.0
 MAX_CONCURRENT_QUERIES: Final = 16
 
-
 SEND_DELAY_S: Final = 0.2
 MAX_IDLE_S: Final = 5.0
 COMPARE_RETRY_S: Final = 30.0
@@ -132,9 +131,8 @@ class ArtifactSync:
     async def _fetch(self, member: Member, missing: wire.StoredPart) -> None:
         part, at = missing
         async for data in self._peers.read(member.url, part, at, wire.MAX_PIECES_BYTES):
-            (size,) = await self.parts.append_pieces(
-                [wire.PartChunk(wire.format_part_path(part), at, data)]
-            )
+            piece = wire.PartChunk(wire.format_part_path(part), at, data)
+            (size,) = await self.parts.append_pieces([piece])
             at += len(data)
             if size < at:
                 return  # the disk is full, or the part was deleted
@@ -155,23 +153,19 @@ class ArtifactSync:
 
     async def _fetch_newer(self, query: Mapping[str, str]) -> None:
         members = self.members()
-        if self.replicator.is_managing and all(
-            member.id in self._collected_from for member in members
-        ):
+        if self.replicator.is_managing and all(one.id in self._collected_from for one in members):
             return
         with suppress(TimeoutError):
             async with asyncio.timeout(FETCH_TIMEOUT_S):
                 longest = await self._find_longest_copies(members, query)
-                for missing in await self.parts.missing_parts(
-                    [stored for stored, _ in longest.values()]
-                ):
+                copies = [stored for stored, _ in longest.values()]
+                for missing in await self.parts.missing_parts(copies):
                     with suppress(FarmError):  # it was deleted meanwhile
                         await self._fetch(longest[missing.part][1], missing)
 
     async def _find_longest_copies(
         self, members: Sequence[Member], query: Mapping[str, str]
     ) -> dict[wire.ArtifactPart, tuple[wire.StoredPart, Member]]:
-        """Return the longest copy of each part, and the member that has it."""
         longest: dict[wire.ArtifactPart, tuple[wire.StoredPart, Member]] = {}
         limit = asyncio.Semaphore(MAX_CONCURRENT_QUERIES)
 
@@ -229,9 +223,7 @@ class ArtifactReplicator:
     _peers: PeerFiles
     members: Callable[[], Sequence[Member]]
     _wake: asyncio.Event = field(default_factory=asyncio.Event)
-    _pending: dict[wire.ArtifactPart, None] = field(
-        default_factory=dict
-    )  # grown since they were sent
+    _pending: dict[wire.ArtifactPart, None] = field(default_factory=dict)  # have unsent data
     _replica_sizes: dict[wire.ArtifactPart, int] = field(default_factory=dict)
     _replica: NodeId | None = None
     _compare_at_s: float = math.inf  # when to compare all files next

@@ -77,7 +77,6 @@ class OlderMembers(Conflict):
 
 
 async def require_overrides_known(reads: FarmReads) -> None:
-    """Raise `OlderMembers` while some members would ignore a job's overrides."""
     if await reads.level() < OVERRIDES:
         raise OlderMembers("Update them, or save the file with these values and submit that.")
 
@@ -272,12 +271,9 @@ class JobControl(ManagerPart):
         if action is rules.TaskAction.REQUEUE:
             await self._requeue(key.job, (key.no,), reason, request, confirms=status is task.status)
             return
+        outcome = TASK_OUTCOMES[action]
         decision = jd.SetTaskOutcome(
-            job=key.job,
-            task=key.no,
-            epoch=task.epoch,
-            outcome=TASK_OUTCOMES[action],
-            activity=reason,
+            job=key.job, task=key.no, epoch=task.epoch, outcome=outcome, activity=reason
         )
         try:
             await self._proposer.propose(decision, request=request)
@@ -373,9 +369,8 @@ class JobRemoval(ManagerPart):
         Those with undelivered results stay until these have arrived.
         """
         until_s = clock.steady_s() + MAX_REMOVAL_S
-        deleted = [
-            job for job in self._live_state.jobs.values() if job.delete_requested_ms is not None
-        ]
+        jobs = self._live_state.jobs.values()
+        deleted = [job for job in jobs if job.delete_requested_ms is not None]
         if not deleted:
             return
         awaited = await self._files.awaiting_delivery([job.id for job in deleted])

@@ -78,12 +78,8 @@ class JobReports(ManagerPart):
         return list(dict.fromkeys(filter(None, remarks)))
 
     def _active_workers(self, job: JobId) -> list[Worker]:
-        leases = self._holds.leases.values()
-        ids = {lease.worker for lease in leases if lease.task.job == job}
-        ids -= self._live_state.absent.keys()
-        workers = [
-            worker for id_ in ids if (worker := self._live_state.workers.get(id_)) is not None
-        ]
+        ids = self._holds.workers_on(job) - self._live_state.absent.keys()
+        workers = filter(None, map(self._live_state.workers.get, ids))
         return sorted(workers, key=lambda worker: (worker.name, worker.id))
 
     async def why_job(self, job_id: JobId) -> tuple[Job, tuple[reports.Reason, ...]]:
@@ -154,11 +150,7 @@ class JobReports(ManagerPart):
                 for id_, availability in state.availability.items()
                 if not self._worker_availability.renders(id_, job)
             },
-            trouble={
-                id_: availability.trouble
-                for id_, availability in state.availability.items()
-                if availability.trouble
-            },
+            trouble={id_: one.trouble for id_, one in state.availability.items() if one.trouble},
             wakes_at_ms=await self._sleep_scheduler.wake_times(workers, clock.now_ms()),
             missing_variables={
                 (task.type, platform): self._settings.missing_variables(task.commands, platform)
@@ -179,10 +171,7 @@ class JobReports(ManagerPart):
     async def machine_time(
         self, job_id: JobId
     ) -> tuple[reports.MachineTime, reports.MachineTime | None, reports.RenderingReport | None]:
-        """Return the machine time of a job, and of the previous job from the same file.
-
-        The last value says how much of the first one was rendering.
-        """
+        """Return a job's time, that of its file's previous job, and its own share of rendering."""
         this, before = await self._history.machine_time(await self._job(job_id), clock.now_ms())
         return this, before, rendering_report(this, self._worker_name)
 

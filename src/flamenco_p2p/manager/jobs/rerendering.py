@@ -72,7 +72,7 @@ class Rerendering(ManagerPart):
             tests: set[int] = set()
             cause = Cause.OTHER
             if is_in_review(job):
-                tests = await self._tests_of(job_id, set(wanted), plan.requeued)
+                tests = await self._test_tasks(job_id, set(wanted), plan.requeued)
                 activity = TEST_REPEATED if tests else job.activity
                 cause = Cause.TEST_REPEATED if tests else job.cause
             elif len(wanted) == 1:
@@ -94,7 +94,9 @@ class Rerendering(ManagerPart):
                 added=tuple(TaskKey(job_id, no) for no in plan.added),
             )
 
-    async def _tests_of(self, job_id: JobId, frames: set[int], requeued: Sequence[int]) -> set[int]:
+    async def _test_tasks(
+        self, job_id: JobId, frames: set[int], requeued: Sequence[int]
+    ) -> set[int]:
         """Return the tasks that test any of these frames, and their pause.
 
         A plan lacks small test frames: the script creates them only at the submission.

@@ -78,7 +78,6 @@ class JobSubmitter(ManagerPart):
 
     @asynccontextmanager
     async def _one_at_a_time(self, job: JobId) -> AsyncIterator[None]:
-        """Make other submissions of the same job wait until this one has ended."""
         while (other := self._being_submitted.get(job)) is not None:
             await other.wait()
         ended = self._being_submitted[job] = asyncio.Event()
@@ -167,7 +166,6 @@ def compile_request(
 
 
 def _final_spec(spec: JobSpec, compiled: CompiledJob) -> JobSpec:
-    """Return the spec with what the script has changed."""
     return structs.replace(
         spec,
         name=normalize_name(compiled.name) or spec.name,

@@ -37,7 +37,7 @@ class ConditionChanges(ManagerPart):
         job = await find_job(self._reads, job_id)
         change = ConditionsChange(after=(), not_before_ms=0)
         if stuck := self._live_state.waiting_jobs.stuck_dependencies(job):
-            others = tuple(link for link in job.conditions.after if link not in stuck)
+            others = tuple(one for one in job.conditions.after if one not in stuck)
             change = ConditionsChange(after=others)
         await self.change(job_id, change, request)
 
@@ -61,10 +61,10 @@ class ConditionChanges(ManagerPart):
                 if similar := get_close_matches(shorten(name), limits, 1):
                     remedy = f"Do you mean “{similar[0]}”? New ones go into the setting “limits”."
                 raise Refused(f"The farm has no limit “{shorten(name)}”.", remedy=remedy)
-        for awaited in {link.job for link in change.after or ()} - {link.job for link in known}:
-            await self._check_link(job, awaited)
+        for awaited in {one.job for one in change.after or ()} - {one.job for one in known}:
+            await self._check_dependency(job, awaited)
 
-    async def _check_link(self, job: JobId, awaited: JobId) -> None:
+    async def _check_dependency(self, job: JobId, awaited: JobId) -> None:
         if awaited == job:
             raise Refused("A job cannot wait for itself.", remedy="Choose another job.")
         first = await self._reads.job(awaited)
@@ -73,7 +73,7 @@ class ConditionChanges(ManagerPart):
                 f"There is no job {format_id(awaited)} to wait for.",
                 remedy="It may have been deleted; look at the list of jobs.",
             )
-        unseen, seen = [link.job for link in first.conditions.after], set[JobId]()
+        unseen, seen = [one.job for one in first.conditions.after], set[JobId]()
         while unseen:
             if (earlier := unseen.pop()) == job:
                 raise Refused(
@@ -82,4 +82,4 @@ class ConditionChanges(ManagerPart):
                 )
             if earlier not in seen and (found := await self._reads.job(earlier)) is not None:
                 seen.add(earlier)
-                unseen += [link.job for link in found.conditions.after]
+                unseen += [one.job for one in found.conditions.after]

@@ -56,7 +56,7 @@ class FairQueue(ManagerPart):
             await self._recount()
         for worker, since_s in list(self._between_tasks.items()):
             if clock.steady_s() - since_s >= BETWEEN_TASKS_MS / 1000:
-                self._end_pause(worker)
+                self._end_gap(worker)
 
     async def _recount(self) -> None:
         self._must_recount = False
@@ -64,7 +64,6 @@ class FairQueue(ManagerPart):
         self.order.use_ledger(ledger, clock.steady_s())
 
     def entry(self, job: Job) -> QueuedJob:
-        """Return what decides a job's place."""
         return QueuedJob.of(job, account_of_job(job.spec, self._agreed))
 
     def _known_entry(self, job: Job) -> QueuedJob:
@@ -85,11 +84,9 @@ class FairQueue(ManagerPart):
         return not is_held and self.order.reached_limit(job, worker) is None
 
     def may_grow(self, job: Job) -> bool:
-        """Return whether a job has ready tasks, and may get another machine."""
         return job.tally.ready > 0 and is_schedulable(job) and self._may_run(self.entry(job), None)
 
     def limit_reason(self, job: Job) -> Reason | None:
-        """Return why a job gets no more machines, if that is a limit."""
         reached = self.order.reached_limit(self.entry(job), None)
         if reached is None:
             return None
@@ -138,7 +135,7 @@ class FairQueue(ManagerPart):
         self.give_up(task)
         self._chosen[task] = worker
         self.order.seats.keep((worker, task), worker, self._known_entry(job))
-        self._end_pause(worker)
+        self._end_gap(worker)
 
     def give_up(self, task: TaskKey) -> None:
         """Free the seat that was kept for a task."""
@@ -156,10 +153,10 @@ class FairQueue(ManagerPart):
             if opens_file(job):
                 self._open_file[worker] = job.id
         self.give_up(task)
-        self._end_pause(worker)
+        self._end_gap(worker)
 
     def _end(self, worker: WorkerId, task: TaskKey) -> None:
-        self._end_pause(worker)
+        self._end_gap(worker)
         if (lease := self._holds.lease_of(worker, task)) is not None:
             self.order.add_task_time(task.job, max(0, clock.now_ms() - lease.started_ms) / 1000)
         self.order.charge(clock.steady_s())  # only the manager asks for the order
@@ -167,7 +164,7 @@ class FairQueue(ManagerPart):
             self._between_tasks[worker] = clock.steady_s()
             self.order.seats.keep(worker, worker, job)
 
-    def _end_pause(self, worker: WorkerId) -> None:
+    def _end_gap(self, worker: WorkerId) -> None:
         if self._between_tasks.pop(worker, None) is not None:
             self._leave(worker, worker)
 

@@ -91,12 +91,10 @@ class Forecast(ManagerPart):
         return [job for job in queue.jobs if not estimates[job.entry.id].is_failing]
 
     async def with_priority(self, job: Job, priority: int) -> PriorityOutlook:
-        """Return what another priority would do."""
         queue, before = await self._estimates()
         if job.id in before and before[job.id].latest_s is not None:
-            after = await asyncio.to_thread(
-                rules.estimate_jobs, queue.with_priority(job.id, priority)
-            )
+            changed = queue.with_priority(job.id, priority)
+            after = await asyncio.to_thread(rules.estimate_jobs, changed)
         else:
             after = {job.id: await self.of_job(job)}
         now = local_time(job, clock.now_ms())

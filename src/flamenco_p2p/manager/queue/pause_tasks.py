@@ -55,15 +55,12 @@ class PauseTasks(ManagerPart):
         for job in list(self._live_state.jobs.values()) if limit_ms else ():
             if job_state(job, 0) is JobState.APPROVAL and now_ms - job.updated_ms >= limit_ms:
                 activity = "Nobody reviewed its test frames in time, so it was resumed"
-                await self._proposer.propose(
-                    SetDesiredState(
-                        job=job.id,
-                        desired=DesiredState.ACTIVE,
-                        activity=activity,
-                        cause=Cause.OTHER,
-                        by_itself=True,
-                    )
-                )
+                await self._set_state(job.id, DesiredState.ACTIVE, activity, Cause.OTHER)
+
+    async def _set_state(self, job: JobId, state: DesiredState, why: str, cause: Cause) -> None:
+        await self._proposer.propose(
+            SetDesiredState(job=job, desired=state, activity=why, cause=cause, by_itself=True)
+        )
 
     async def _pause(self, job_id: JobId) -> None:
         job = self._live_state.jobs.get(job_id)
@@ -87,23 +84,12 @@ class PauseTasks(ManagerPart):
                 await self._lower_priority(job, task)  # first: a paused job is skipped
             is_test = task.epoch == 1 or task.repeats_test
             if is_test and _can_wait(self._live_state.jobs.get(job_id, job)):
-                await self._proposer.propose(
-                    SetDesiredState(
-                        job=job_id,
-                        desired=DesiredState.PAUSED,
-                        activity=TEST_FRAMES_READY,
-                        cause=Cause.TEST_FRAMES,
-                        by_itself=True,
-                    )
+                await self._set_state(
+                    job_id, DesiredState.PAUSED, TEST_FRAMES_READY, Cause.TEST_FRAMES
                 )
+            outcome = AttemptOutcome.COMPLETED
             await self._proposer.propose(
-                SetTaskOutcome(
-                    job=job_id,
-                    task=no,
-                    epoch=task.epoch,
-                    outcome=AttemptOutcome.COMPLETED,
-                    activity="",
-                )
+                SetTaskOutcome(job=job_id, task=no, epoch=task.epoch, outcome=outcome, activity="")
             )
 
     async def _lower_priority(self, job: Job, task: Task) -> None:

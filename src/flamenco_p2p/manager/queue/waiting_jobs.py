@@ -50,39 +50,37 @@ class WaitingJobs:
         else:
             now = waiting.Unfinished.of(job.spec.name, job.status, is_deleted=job.is_deleted)
             self.unfinished[job.id] = now
-        self._forget_links(job.id)
+        self._forget_dependencies(job.id)
         conditions = job.conditions
         if (conditions.after or conditions.not_before_ms) and job.status not in ENDED_STATUSES:
             self._jobs[job.id] = job
-            for link in conditions.after:
-                self._followers.setdefault(link.job, set()).add(job.id)
+            for dependency in conditions.after:
+                self._followers.setdefault(dependency.job, set()).add(job.id)
         followers = () if (before is None) == (now is None) else self.followers(job.id)
         return self._judge([job.id, *followers]) or bool(followers)
 
     def remove(self, job: JobId) -> None:
         """Note that a job is gone. Jobs that waited for it are paused by now."""
         self.unfinished.pop(job, None)
-        self._forget_links(job)
+        self._forget_dependencies(job)
         self._judge([job, *self.followers(job)])
 
     def check_times(self) -> bool:
         """Free the jobs whose time has come."""
         return self._judge([one for one in self.held if self._jobs[one].conditions.not_before_ms])
 
-    def _forget_links(self, job_id: JobId) -> None:
+    def _forget_dependencies(self, job_id: JobId) -> None:
         if (job := self._jobs.pop(job_id, None)) is not None:
-            for link in job.conditions.after:
-                self._followers[link.job].discard(job_id)
-                if not self._followers[link.job]:
-                    del self._followers[link.job]
+            for dependency in job.conditions.after:
+                self._followers[dependency.job].discard(job_id)
+                if not self._followers[dependency.job]:
+                    del self._followers[dependency.job]
 
     def _judge(self, jobs: Iterable[JobId]) -> bool:
         has_freed = False
         for job_id in jobs:
             job = self._jobs.get(job_id)
-            if job is not None and waiting.must_wait(
-                job.conditions, self.unfinished, clock.now_ms()
-            ):
+            if job and waiting.must_wait(job.conditions, self.unfinished, clock.now_ms()):
                 self.held.add(job_id)
             elif job_id in self.held:
                 self.held.remove(job_id)
@@ -96,26 +94,24 @@ class WaitingJobs:
         return sorted(self._followers.get(job, ()))
 
     def unmet_dependencies(self, job: Job) -> list[JobDependency]:
-        """Return a job's dependencies on jobs that are not completed."""
         return waiting.unmet_dependencies(job.conditions, self.unfinished)
 
     def stuck_dependencies(self, job: Job) -> list[JobDependency]:
         """Return the dependencies that hold a job up until somebody does something."""
         troubled = [one for one in self.unmet_dependencies(job) if self.unfinished[one.job].trouble]
-        return troubled or self._circle(job)
+        return troubled or self._cycle(job)
 
-    def _circle(self, job: Job) -> list[JobDependency]:
+    def _cycle(self, job: Job) -> list[JobDependency]:
         """Return the dependencies that lead back to a job, as after a split of the farm."""
         later = reachable(self.followers(job.id), self.followers)
-        return [link for link in self.unmet_dependencies(job) if link.job in later]
+        return [one for one in self.unmet_dependencies(job) if one.job in later]
 
     def reason(self, job: Job) -> Reason | None:
-        """Return what a job waits for."""
         if job.id not in self._jobs:
             return None
-        links, now_ms = self.unmet_dependencies(job), clock.now_ms()
+        unmet, now_ms = self.unmet_dependencies(job), clock.now_ms()
         found = (
-            waiting.dependency_reason(links, self.unfinished, self._circle(job)) if links else None
+            waiting.dependency_reason(unmet, self.unfinished, self._cycle(job)) if unmet else None
         )
         start_ms = job.conditions.not_before_ms
         if start_ms > now_ms and (found is None or found.code is not Code.HELD_UP):
@@ -134,7 +130,7 @@ class WaitingJobs:
 
     def _before(self, job_id: JobId) -> list[JobId]:
         job = self._jobs.get(job_id)
-        return [] if job is None else [link.job for link in self.unmet_dependencies(job)]
+        return [] if job is None else [one.job for one in self.unmet_dependencies(job)]
 
     def explain(self, job: Job, summary: JobSummary) -> JobSummary:
         """Return a job's summary with what it waits for, or with what it holds up."""

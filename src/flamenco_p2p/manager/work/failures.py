@@ -55,7 +55,7 @@ class Failures(ManagerPart):
         async with self._judging:
             task, job, failed_by = await find_task(self._reads, key)
             others = await self._workers.available(job, task.type, task.commands) - {worker}
-            if needs is not None and await self._hand_on(
+            if needs is not None and await self._requeue_for_devices(
                 worker, job, attempt, activity, needs, others, request
             ):
                 return
@@ -134,7 +134,7 @@ class Failures(ManagerPart):
             return frozenset(bad)
         return frozenset(one for one in bad if self._workers.is_at_fault(one, job, task_type))
 
-    async def _hand_on(
+    async def _requeue_for_devices(
         self,
         worker_id: WorkerId,
         job: Job,

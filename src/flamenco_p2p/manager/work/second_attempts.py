@@ -105,7 +105,6 @@ class SecondAttempts(ManagerPart):
     # --- for workers
 
     async def begin(self, worker: Worker, *, is_idle: bool) -> Assignment | None:
-        """Begin a second attempt with a worker, if one is wanted; see `find`."""
         if (found := await self.find(worker, is_idle=is_idle)) is None:
             return None
         task, job, frames = found
@@ -246,9 +245,8 @@ class SecondAttempts(ManagerPart):
             return False
         self._false_alarms[job] += len(second.frames) - len(unknown)
         for frame in second.frames:
-            self._frame_checks.accept(
-                job, frame, self._difference(second) if frame in unknown else ""
-            )
+            fault = self._difference(second) if frame in unknown else ""
+            self._frame_checks.accept(job, frame, fault)
         return True
 
     def _difference(self, second: SecondAttempt) -> str:
@@ -370,11 +368,7 @@ class SeenFrame(Struct, frozen=True):
 
 @dataclass
 class _JobFrames:
-    """The frames of a job.
-
-    `accepted`: those that a second attempt has confirmed. `bad_workers`: all of their frames are
-    doubtful.
-    """
+    """`accepted`: confirmed by a second attempt. `bad_workers`: all their frames are doubtful."""
 
     frames: dict[int, SeenFrame] = field(default_factory=dict)
     order: list[int] = field(default_factory=list)
@@ -497,7 +491,6 @@ class FrameChecks:
                     job.check(frame)
 
     async def faults(self, job_id: JobId) -> dict[int, str]:
-        """Return what is wrong with the doubtful frames of a job."""
         return dict(sorted((await self._load(job_id)).faults.items()))
 
     def doubtful(self) -> Iterator[tuple[TaskKey, int, SeenFrame]]:
@@ -554,9 +547,8 @@ class FrameChecks:
                     self._jobs[job_id] = await asyncio.to_thread(_check_all, known)
         job = self._jobs[job_id]
         self._jobs.move_to_end(job_id)
-        while (
-            len(self._jobs) > 1 and sum(len(one.order) for one in self._jobs.values()) > MAX_FRAMES
-        ):
+        kept = self._jobs.values()
+        while len(kept) > 1 and sum(len(one.order) for one in kept) > MAX_FRAMES:
             self._jobs.popitem(last=False)
         return job
 

@@ -53,11 +53,8 @@ class TaskTimeouts(ManagerPart):
         """Return the running tasks: first those that look stuck, then by run time."""
         absent = self._live_state.absent
         leases = [one for one in self._running_leases() if one.worker not in absent]
-        long_running = [
-            lease.task
-            for lease in leases
-            if now_ms - lease.started_ms >= estimates.MIN_SUSPICIOUS_MS
-        ]
+        before_ms = now_ms - estimates.MIN_SUSPICIOUS_MS
+        long_running = [lease.task for lease in leases if lease.started_ms <= before_ms]
         types = await self._history.task_types(long_running)
         usual_ms = {
             (job_id, type_): estimates.usual_step_ms(await self._history.task_durations(job, type_))
@@ -65,10 +62,8 @@ class TaskTimeouts(ManagerPart):
             if (job := self._live_state.jobs.get(job_id)) is not None
         }
         running = [
-            self._describe(
-                lease, now_ms, usual_ms.get((lease.task.job, types.get(lease.task, "")), 0)
-            )
-            for lease in leases
+            self._describe(one, now_ms, usual_ms.get((one.task.job, types.get(one.task, "")), 0))
+            for one in leases
         ]
         return sorted(running, key=lambda one: (not one.stuck, -one.ran_s, one.worker_id))
 
@@ -97,9 +92,7 @@ class TaskTimeouts(ManagerPart):
             if now_ms - lease.last_progress_ms < estimates.MIN_STALLED_MS:
                 continue  # it cannot have stalled yet
             found = await self._reads.task(lease.task)
-            durations = (
-                [] if found is None else await self._history.task_durations(found[1], found[0].type)
-            )
+            durations = await self._history.task_durations(found[1], found[0].type) if found else []
             why = estimates.stalled_reason(
                 silent_ms=now_ms - lease.last_progress_ms,  # it may have progressed meanwhile
                 steps_done=lease.steps_done,
@@ -138,11 +131,7 @@ class TaskTimeouts(ManagerPart):
 
     async def _why_move(self, lease: Hold, now_ms: int) -> str:
         absence, since_ms = self._live_state.absent.get(lease.worker), lease.suspended_ms
-        if (
-            absence is not None
-            and absence.contact is Contact.ENDED
-            and await self._has_taker(lease)
-        ):
+        if absence and absence.contact is Contact.ENDED and await self._has_taker(lease):
             return "Given to another machine, as flamenco-p2p has ended on its own one"
         if since_ms is None:
             return ""

@@ -16,7 +16,7 @@ from typing import NamedTuple
 from msgspec import UNSET
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm import job_decisions
+from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict
@@ -33,14 +33,7 @@ from flamenco_p2p.manager.work.holds import Hold
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, reserved_epoch
 from flamenco_p2p.rules.jobs.worker_commands import is_automatic_preview
-from flamenco_p2p.wire.tasks import (
-    BatchLog,
-    BatchResult,
-    TaskUpdate,
-    add_times,
-    completion_message,
-    reported_completion,
-)
+from flamenco_p2p.wire import tasks as wire
 
 
 class _Attempt(NamedTuple):
@@ -57,14 +50,14 @@ class TaskUpdates(ManagerPart):
     _workers: CapableWorkers
     _failures: Failures
 
-    async def report(self, lease: Hold, update: TaskUpdate, request: RequestId | None) -> None:
+    async def report(self, lease: Hold, update: wire.TaskUpdate, request: RequestId | None) -> None:
         self._show_progress(lease, update)  # before anything is awaited: the lease may end
         await self._append_log(lease.worker, lease.task, update)
         attempt = _Attempt(lease.worker, lease.task, lease.attempt)
         await self._record_outcome(attempt, update, request)
 
     async def report_without_lease(
-        self, worker: WorkerId, key: TaskKey, update: TaskUpdate, request: RequestId | None
+        self, worker: WorkerId, key: TaskKey, update: wire.TaskUpdate, request: RequestId | None
     ) -> None:
         """Accept finished work and last log lines of a task that was lost, or only reserved."""
         epoch = await self._reserved_epoch(worker, key, update.attempt_id)
@@ -91,7 +84,7 @@ class TaskUpdates(ManagerPart):
             return 0
         return reserved_epoch(attempt, worker, key, found[0].epoch, found[1])
 
-    def _show_progress(self, lease: Hold, update: TaskUpdate) -> None:
+    def _show_progress(self, lease: Hold, update: wire.TaskUpdate) -> None:
         lease.note_report(update)
         if update.activity is not UNSET:
             lease.activity = update.activity
@@ -99,12 +92,11 @@ class TaskUpdates(ManagerPart):
             lease.frame = update.frame
             self._bus.publish(self._live_state.progress_events(lease, clock.now_ms())[:1])
         if update.steps_completed is not UNSET and update.steps_completed != lease.steps_done:
-            self._live_state.update_steps(
-                lease, min(max(0, update.steps_completed), lease.steps_total)
-            )
+            steps = min(max(0, update.steps_completed), lease.steps_total)
+            self._live_state.update_steps(lease, steps)
             self._bus.publish(self._live_state.progress_events(lease, clock.now_ms()))
 
-    async def _append_log(self, worker_id: WorkerId, key: TaskKey, update: TaskUpdate) -> None:
+    async def _append_log(self, worker_id: WorkerId, key: TaskKey, update: wire.TaskUpdate) -> None:
         if update.batch_logs:
             name = self._live_state.worker(worker_id).name
             texts = {
@@ -116,7 +108,7 @@ class TaskUpdates(ManagerPart):
             await self._logs.append(key, update.log, skip_duplicate=update.redelivered)
 
     async def _record_outcome(
-        self, attempt: _Attempt, update: TaskUpdate, request: RequestId | None
+        self, attempt: _Attempt, update: wire.TaskUpdate, request: RequestId | None
     ) -> None:
         if update.task_status is TaskStatus.COMPLETED:
             await self._complete(attempt, update)
@@ -135,7 +127,7 @@ class TaskUpdates(ManagerPart):
             await self._take_back(attempt, update, request)
 
     async def _take_back(
-        self, attempt: _Attempt, update: TaskUpdate, request: RequestId | None
+        self, attempt: _Attempt, update: wire.TaskUpdate, request: RequestId | None
     ) -> None:
         worker, key, activity = attempt.worker, attempt.task, update.activity or ""
         job, cause = self._live_state.jobs.get(key.job), update.return_cause
@@ -146,31 +138,29 @@ class TaskUpdates(ManagerPart):
         if cause is ReturnCause.NO_DISK_SPACE and await self._is_impossible_preview(worker, key):
             name = f"“{self._live_state.worker(worker).name}”"
             remark = f"There is no preview video. {activity.replace('This machine', name)}"
-            skipped = TaskUpdate(activity=completion_message(0, [remark]), remarks=(remark,))
-            await self._complete(attempt, skipped)
+            message = wire.completion_message(0, [remark])
+            await self._complete(attempt, wire.TaskUpdate(activity=message, remarks=(remark,)))
         else:
             activity = activity or "Handed back by its machine"
-            decision = job_decisions.HandBackTasks(
-                worker=worker, attempt=attempt.id, activity=activity
-            )
+            decision = jd.HandBackTasks(worker=worker, attempt=attempt.id, activity=activity)
             await self._proposer.propose(decision, request=request)
 
-    async def _record_results(self, attempt: _Attempt, update: TaskUpdate) -> None:
+    async def _record_results(self, attempt: _Attempt, update: wire.TaskUpdate) -> None:
         worker, (job, no), id_, _ = attempt
         if update.files and id_ is not None:
             await self._proposer.propose(
-                job_decisions.RecordResults(
+                jd.RecordResults(
                     job=job, task=no, worker=worker, attempt=id_, files=files_of(update)
                 )
             )
 
-    async def _complete(self, attempt: _Attempt, update: TaskUpdate) -> None:
+    async def _complete(self, attempt: _Attempt, update: wire.TaskUpdate) -> None:
         worker, (job, no), id_, epoch = attempt
         level = await self._reads.level()
         if (update.files or update.batch) and id_ is not None and level >= BATCHES:
             others = {one.task: _task_result(one) for one in update.batch if one.task != no}
             await self._proposer.propose(
-                job_decisions.CompleteWithResults(
+                jd.CompleteWithResults(
                     job=job, task=no, worker=worker, attempt=id_, activity=message_of(update),
                     files=files_of(update), batch=tuple(others.values()),
                     completion=completion_of(update), reserved_epoch=epoch or UNSET,
@@ -181,7 +171,7 @@ class TaskUpdates(ManagerPart):
         # Older members find the memory only in messages without times.
         activity = message_of(update) if level >= TASK_TIMES else update.activity or ""
         await self._proposer.propose(
-            job_decisions.CompleteTask(
+            jd.CompleteTask(
                 job=job, task=no, worker=worker, attempt=id_, activity=activity,
                 outputs=update.outputs, completion=completion_of(update),
             )
@@ -206,34 +196,34 @@ class TaskUpdates(ManagerPart):
             and (await find_task(self._reads, key))[0].type == BLENDER_TASK_TYPE
         ):
             need = DeviceNeed(memory_over_mib=too_small)
-            await self._proposer.propose(job_decisions.AddDeviceNeed(job=key.job, device=need))
+            await self._proposer.propose(jd.AddDeviceNeed(job=key.job, device=need))
 
     async def _is_impossible_preview(self, worker: WorkerId, key: TaskKey) -> bool:
         """Return whether a job would wait forever for a video that nobody requested."""
         if (details := await self._reads.task(key)) is None:
             return False
         task = details[0]
-        if not is_automatic_preview(task.name, task.commands):
-            return False
-        return not await self._workers.untried(key, worker)
+        is_preview = is_automatic_preview(task.name, task.commands)
+        return is_preview and not await self._workers.untried(key, worker)
 
 
-def message_of(report: TaskUpdate | BatchResult) -> str:
-    """Return the activity of a completed task, with how its time was used."""
+def message_of(report: wire.TaskUpdate | wire.BatchResult) -> str:
     activity = report.activity or ""
-    return add_times(activity, report.times) if report.times else activity
+    return wire.add_times(activity, report.times) if report.times else activity
 
 
-def completion_of(report: TaskUpdate | BatchResult) -> Completion:
+def completion_of(report: wire.TaskUpdate | wire.BatchResult) -> Completion:
     memory = None if report.memory_bytes is UNSET else report.memory_bytes
-    return reported_completion(report.activity or "", report.times or None, memory, report.remarks)
+    return wire.reported_completion(
+        report.activity or "", report.times or None, memory, report.remarks
+    )
 
 
-def files_of(report: TaskUpdate | BatchResult) -> tuple[OutputFile, ...]:
+def files_of(report: wire.TaskUpdate | wire.BatchResult) -> tuple[OutputFile, ...]:
     return tuple(OutputFile(one.path, one.sha, one.size) for one in report.files)
 
 
-def _task_result(result: BatchResult) -> TaskResult:
+def _task_result(result: wire.BatchResult) -> TaskResult:
     return TaskResult(
         task=result.task,
         attempt=AttemptId(parse_id(result.attempt) or b""),
@@ -244,14 +234,14 @@ def _task_result(result: BatchResult) -> TaskResult:
     )
 
 
-def _is_late_log(update: TaskUpdate, task: Task, worker: WorkerId) -> bool:
+def _is_late_log(update: wire.TaskUpdate, task: Task, worker: WorkerId) -> bool:
     """Return whether an update has last lines of Flamenco's worker, which names no attempt."""
     has_ended = task.status not in (TaskStatus.QUEUED, TaskStatus.PAUSED, TaskStatus.ACTIVE)
     is_only_log = bool(update.log) and not update.task_status and not update.attempt
     return is_only_log and has_ended and task.worker == worker
 
 
-def _with_assignment_note(part: BatchLog, worker_name: str) -> str:
+def _with_assignment_note(part: wire.BatchLog, worker_name: str) -> str:
     """Return a part of a log; the first one begins as if its task had been assigned."""
     if (attempt := parse_id(part.attempt)) is None:
         return part.log

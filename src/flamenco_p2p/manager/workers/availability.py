@@ -50,7 +50,10 @@ class CapableWorkers(ManagerPart):
             worker.id
             for worker in self._live_state.workers.values()
             if (worker.id, task_type) not in blocked
-            and self._is_there(worker, job, task_type)
+            and self._live_state.is_awake(worker.id)
+            and worker.requested is None
+            and task_type in allowed_task_types(job, worker)
+            and self.takes(worker, job)
             and not self._settings.missing_variables(commands, worker.platform)
         }
         good = {one for one in there if not self.probation.streak_of(one).is_long}
@@ -109,14 +112,6 @@ class CapableWorkers(ManagerPart):
         if any(not self._holds.leases_of(other) for other in untried):
             return False
         return not untried or len(await self._failure_reads.tries(task)) == 1
-
-    def _is_there(self, worker: Worker, job: Job, task_type: str) -> bool:
-        return (
-            self._live_state.is_awake(worker.id)
-            and worker.requested is None
-            and task_type in allowed_task_types(job, worker)
-            and self.takes(worker, job)
-        )
 
 
 class WorkerAvailability(ManagerPart):

@@ -26,7 +26,7 @@ class Machines(ManagerPart):
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
         self._settled: dict[NodeId | None, NodeId] = {}  # removed nodes whose copies are on
-        self._doubles: set[WorkerId] = set()  # at the last check
+        self._duplicates: set[WorkerId] = set()  # at the last check
         self._strangers: list[NodeView] = []  # at the last check
 
     def agreed_time_ms(self, now_ms: int) -> int:
@@ -70,10 +70,8 @@ class Machines(ManagerPart):
         _, known, _ = await self._reads.identity()
         access = parse_access(await self._reads.settings())
         # A removed machine manages its own farm with a new key until it has returned.
-        keys = {
-            *access.machines,
-            *(one.public_key for one in self._nodes() if one.role == "leader"),
-        }
+        leader_keys = (one.public_key for one in self._nodes() if one.role == "leader")
+        keys = {*access.machines, *leader_keys}
         return [
             NodeView(id=node, name=name)
             for node, name, key in known
@@ -149,21 +147,21 @@ class Machines(ManagerPart):
             with suppress(Conflict):  # it has results; people decide about them
                 await self.forget(old)
         await self._name_successors()
-        await self._remove_doubles()
+        await self._remove_duplicates()
         # In a merge, a machine's row may arrive before the one that admits it.
         before, self._strangers = self._strangers, await self._unadmitted()
         for view in (one for one in self._strangers if one in before):
             await self._forget(view)
 
-    async def _remove_doubles(self) -> None:
+    async def _remove_duplicates(self) -> None:
         """Remove workers that have registered again, as their node did not get the first answer."""
         workers = self._live_state.workers.values()
         names = {one.name for one in workers if one.node is not None}
-        before = self._doubles  # a new worker needs a moment to sign on
-        self._doubles = {
+        before = self._duplicates  # a new worker needs a moment to sign on
+        self._duplicates = {
             one.id for one in workers if one.status is WorkerStatus.NEW and one.name in names
         }
-        for worker in before & self._doubles:
+        for worker in before & self._duplicates:
             await self._proposer.propose(decisions.RemoveWorker(worker=worker))
 
     async def _name_successors(self) -> None:
@@ -182,11 +180,8 @@ class Machines(ManagerPart):
         self._settled = copies
 
     def _copies(self) -> list[NodeView]:
-        return [
-            one
-            for one in self._nodes()
-            if one.online and one.copied_from is not None and not one.temporary
-        ]
+        members = (one for one in self._nodes() if one.online and not one.temporary)
+        return [one for one in members if one.copied_from is not None]
 
     async def _hand_over(self, old_node: NodeId, new_node: NodeId) -> None:
         """Give the worker of a new machine the tags and the schedule of the old one."""

@@ -143,7 +143,6 @@ class WorkerHistory:
             for entry, end_ms in zip(entries, ends, strict=True):
                 asleep = entry.status is WorkerStatus.ASLEEP
                 if end_ms > since_ms and (asleep or entry.status in AWAY):
-                    periods.append(
-                        InactivePeriod(worker, max(since_ms, entry.since_ms), end_ms, asleep)
-                    )
+                    start_ms = max(since_ms, entry.since_ms)
+                    periods.append(InactivePeriod(worker, start_ms, end_ms, asleep))
         return periods

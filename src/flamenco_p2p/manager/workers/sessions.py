@@ -26,11 +26,7 @@ TIMEOUT_EXEMPT_STATUSES = frozenset({WorkerStatus.ERROR, WorkerStatus.OFFLINE, W
 
 
 def secret_digest(worker: WorkerId, secret: str) -> bytes:
-    """Return the digest that is stored of a worker's password.
-
-    Passwords are 32 random bytes, so a plain salted hash is as good as a slow one, which would be
-    computed with every request.
-    """
+    """A fast salted hash is enough for 32 random bytes, and every request needs it."""
     return hashlib.sha256(worker + secret.encode("utf-8", "surrogateescape")).digest()
 
 
@@ -62,7 +58,6 @@ class WorkerSessions(ManagerPart):
                 await self._sleep_scheduler.request_status(worker.id, requested)
 
     def authenticate(self, name: str, password: str) -> WorkerId:
-        """Return the worker with these credentials. Raises `NotAllowed`."""
         raw = parse_id(name)
         worker = self._live_state.workers.get(WorkerId(raw)) if raw is not None else None
         known = worker.secret_digest if worker is not None else bytes(32)
@@ -166,7 +161,6 @@ class WorkerAdministration(ManagerPart):
     _sleep_scheduler: SleepScheduler
 
     def worker(self, worker_id: WorkerId) -> Worker:
-        """Return a worker. Raises `Unknown`."""
         if (worker := self._live_state.workers.get(worker_id)) is None:
             raise Unknown("There is no such worker.", remedy="Look at the list of workers.")
         return worker
@@ -210,25 +204,22 @@ class WorkerAdministration(ManagerPart):
             worker, clock.now_ms()
         ):
             # First, so that a retry still finds the schedule active.
-            await self._proposer.propose(
-                decisions.RequestWorkerStatus(
-                    worker=worker_id, status=WorkerStatus.AWAKE, is_lazy=False
-                ),
-                request=derive_request_id(request),
+            wake = decisions.RequestWorkerStatus(
+                worker=worker_id, status=WorkerStatus.AWAKE, is_lazy=False
             )
+            await self._proposer.propose(wake, request=derive_request_id(request))
         await self._proposer.propose(
             decisions.SetSleepSchedule(worker=worker_id, schedule=schedule), request=request
         )
         await self._sleep_scheduler.apply_schedule(worker_id, clock.now_ms())
 
     def tag(self, tag_id: TagId) -> Tag:
-        """Return a tag. Raises `Unknown`."""
         if (tag := self._live_state.tags.get(tag_id)) is None:
             raise Unknown("There is no such tag.", remedy="Look at the list of tags.")
         return tag
 
     async def create_tag(self, tag: Tag, request: RequestId) -> None:
-        """Create a tag. Raises `Conflict` if another tag has its name or id."""
+        """Raises `Conflict` if another tag has its name or id."""
         if self._live_state.tags.get(tag.id, tag) != tag:
             raise Conflict(
                 "There is another tag with this id.", remedy="Leave the id out to get a new one."
@@ -244,10 +235,8 @@ class WorkerAdministration(ManagerPart):
         await self._save_tag(Tag(id=tag_id, name=name, description=new_description), request)
 
     async def _save_tag(self, tag: Tag, request: RequestId) -> None:
-        await self._proposer.propose(
-            decisions.SaveTag(tag=tag.id, name=tag.name, description=tag.description),
-            request=request,
-        )
+        decision = decisions.SaveTag(tag=tag.id, name=tag.name, description=tag.description)
+        await self._proposer.propose(decision, request=request)
 
     async def remove_tag(self, tag_id: TagId, request: RequestId) -> None:
         """Delete a tag. Raises `Unknown`."""

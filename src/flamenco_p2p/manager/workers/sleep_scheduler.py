@@ -153,7 +153,6 @@ class SleepScheduler(ManagerPart):
         )
 
     async def _current_period(self, worker: Worker, now_ms: int) -> rules.SchedulePeriod | None:
-        """Return the present period of an active schedule, from a cache if possible."""
         schedule = worker.sleep
         if schedule is None or not schedule.is_active:
             return None
@@ -225,7 +224,7 @@ class MachineWaker(ManagerPart):
         for worker_id, calls in list(self._calls.items()):
             if self._holds.leases_of(worker_id) or calls.have_expired(now_s):
                 del self._calls[worker_id]
-        asleep = await self._sleeping(self._live_state.workers.values(), now_s)
+        asleep = await self._sleeping(now_s)
         self._show_sleep(asleep)
         jobs = self._live_state.jobs.values() if asleep and not self._settings.now.is_paused else ()
         urgent = sorted(filter(self._fair_queue.may_grow, jobs), key=job_sort_key)[:MAX_JOBS]
@@ -268,12 +267,12 @@ class MachineWaker(ManagerPart):
         )
         return rules.ReadyWork(job.tally.ready, able)
 
-    async def _sleeping(self, workers: Iterable[Worker], now_s: float) -> dict[WorkerId, Worker]:
+    async def _sleeping(self, now_s: float) -> dict[WorkerId, Worker]:
         """Return the workers whose machines sleep and can be woken."""
         online = {node.id for node in self._nodes() if node.online}
         now_ms = clock.now_ms()
         found = {}
-        for worker in list(workers):
+        for worker in list(self._live_state.workers.values()):
             calls = self._calls.get(worker.id)
             if (
                 worker.node not in online

@@ -27,15 +27,10 @@ from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.blender_run import OpenBlenderFailed
 from flamenco_p2p.worker.commands.context import CommandContext
 from flamenco_p2p.worker.process import keep_file
+from flamenco_p2p.worker.tasks import task_files
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
 from flamenco_p2p.worker.tasks.reports import TaskReassigned, completion_fields
 from flamenco_p2p.worker.tasks.slot import TaskStopwatch
-from flamenco_p2p.worker.tasks.task_files import (
-    FramePicture,
-    TaskFiles,
-    real_names,
-    with_artists_paths,
-)
 from flamenco_p2p.worker.tasks.task_run import Purpose, TaskRun
 
 log = logging.getLogger(__name__)
@@ -70,7 +65,7 @@ class Batch(Purpose, CommandContext):
     wrong, it ends there without a failure: that frame is rendered alone next, to show why.
     """
 
-    def __init__(self, run: TaskRun, files: TaskFiles) -> None:
+    def __init__(self, run: TaskRun, files: task_files.TaskFiles) -> None:
         Purpose.__init__(self, run)
         CommandContext.__init__(self, run.setup, TaskStopwatch())
         self.frame_finished = self._finish_frame
@@ -114,9 +109,9 @@ class Batch(Purpose, CommandContext):
             frame.files = [files[path] for path in frame.paths if path in files]
             task = format_task_id(first._replace(no=frame.task.task) if frame.task else first)
             for path in frame.saved:
-                self.run.previews.enqueue(FramePicture(task, Path(path)))
+                self.run.previews.enqueue(task_files.FramePicture(task, Path(path)))
             if frame.picture is not None:
-                self.run.previews.enqueue(FramePicture(task, *frame.picture))
+                self.run.previews.enqueue(task_files.FramePicture(task, *frame.picture))
 
     async def report(self) -> None:
         if not self._finished:
@@ -156,7 +151,7 @@ class Batch(Purpose, CommandContext):
             raise CommandFailed(f"It has made {len(paths)} files.")
         if sum(len(text) for one in self._finished for text in one.remarks) > _MOST_REMARKS:
             raise CommandFailed("The frames before have many remarks.")
-        self._present.paths = [real_names(path) for path in paths]
+        self._present.paths = [task_files.real_names(path) for path in paths]
         self._finished.append(self._present)
         following = self._task.batch[len(self._finished) - 1 :]
         self._begin_frame(following[0] if following else None)
@@ -167,10 +162,10 @@ class Batch(Purpose, CommandContext):
 
     async def log(self, line: str) -> None:
         if len(self._finished) <= len(self._task.batch):  # else there is none
-            await self._reports.log(real_names(line))
+            await self._reports.log(task_files.real_names(line))
 
     async def remark(self, sentence: str) -> None:
-        sentence = with_artists_paths(sentence, self.folders)
+        sentence = task_files.with_artists_paths(sentence, self.folders)
         self._present.remarks.append(sentence)
         await self.log(f"note: {sentence}")
 

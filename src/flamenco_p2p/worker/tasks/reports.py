@@ -94,7 +94,6 @@ class TaskReports:
         self._has_room.set()
 
     async def started(self) -> None:
-        """Report the start. Raises `TaskReassigned`."""
         body = {"activity": "Started", "taskStatus": "active"}
         if await self._report(body) is DeliveryResult.REFUSED:
             raise TaskReassigned
@@ -137,10 +136,7 @@ class TaskReports:
         await self._report({"activity": activity, "log": f"{activity}\n"})
 
     async def failed(self, why: str, needs: DeviceNeed | None = None) -> None:
-        """Report that the task has failed. Raises `TaskReassigned`.
-
-        `needs`: the devices that are missing on this machine, if that is the reason.
-        """
+        """`needs`: the missing devices, if they are the reason. Raises `TaskReassigned`."""
         text = f"Failed: {why}"
         body: dict[str, Any] = {"activity": text, "log": text, "taskStatus": "failed"}
         if needs is not None:
@@ -253,13 +249,11 @@ class TaskReports:
             if task is None:
                 fields["log"] = fields.get("log", "") + text
             else:
-                fields.setdefault("batch_logs", []).append(self._batch_log(task, text))
+                attempt = "" if task.task in self._begun_logs else task.attempt
+                self._begun_logs.add(task.task)
+                part = {"task": task.task, "attempt": attempt, "log": text}
+                fields.setdefault("batch_logs", []).append(part)
         return fields
-
-    def _batch_log(self, task: BatchTask, text: str) -> dict[str, Any]:
-        attempt = "" if task.task in self._begun_logs else task.attempt
-        self._begun_logs.add(task.task)
-        return {"task": task.task, "attempt": attempt, "log": text}
 
     async def _report_end(self, body: dict[str, Any]) -> None:
         """Report the end of the task, together with the last lines, steps and files."""
@@ -383,10 +377,7 @@ class Outbox:
         await self._empty.wait()
 
     async def begin_run(self, run: str) -> tuple[frozenset[str], int]:
-        """Return the files that this run had finished before the worker crashed.
-
-        Also return how often it has begun by now.
-        """
+        """Return the files that a run had finished before a crash, and how often it has begun."""
         try:
             files, times = await self._store.begin_run(run)
         except sqlite3.Error as error:
@@ -524,17 +515,15 @@ class Outbox:
         return DeliveryResult.DELIVERED
 
     def _refusal(self, update: Update, error: FarmSaid) -> DeliveryResult | _RetryReason:
-        if error.answered == 409:
+        status = error.answered
+        if status == 409:
             log.info("task %s is no longer this worker's: %s", update.task, error.message)
             return DeliveryResult.REASSIGNED
-        if error.answered == 503:
+        if status == 503:
             return _RetryReason.NO_ANSWER
-        is_final = error.answered in (400, 404) if update.final else 400 <= error.answered < 500
+        is_final = status in (400, 404) if update.final else 400 <= status < 500
         log.warning(
-            "a report about task %s was refused (%d): %s",
-            update.task,
-            error.answered,
-            error.message,
+            "a report about task %s was refused (%d): %s", update.task, status, error.message
         )
         return DeliveryResult.REFUSED if is_final else _RetryReason.FAULT
 

@@ -33,13 +33,7 @@ from flamenco_p2p.farm.files import (
     TaskFolders,
 )
 from flamenco_p2p.farm.ids import parse_task_id
-from flamenco_p2p.files.artifacts.previews import (
-    THUMBNAIL_SIZE,
-    ShownRange,
-    format_look,
-    look_at,
-    range_picture,
-)
+from flamenco_p2p.files.artifacts import previews
 from flamenco_p2p.files.images import IMAGE_FORMATS
 from flamenco_p2p.rules.files.transfer_mode import for_windows, path_trouble
 from flamenco_p2p.rules.files.windows_names import without_stand_ins
@@ -243,10 +237,7 @@ class PreviewUploader:
         show: Callable[[str, bytes], Awaitable[None]],
         keep: Callable[[Sequence[NewThumbnail]], Awaitable[None]],
     ) -> None:
-        """Both functions raise `FarmError`.
-
-        `show` uploads a large JPEG for a task, `keep` some thumbnails.
-        """
+        """`show` uploads a task's large JPEG, `keep` some thumbnails. Both raise `FarmError`."""
         self._show = show
         self._keep = keep
         self._offered: list[FramePicture] = []  # newest last
@@ -263,7 +254,7 @@ class PreviewUploader:
         self._has_read.clear()
         self._has_offered.set()
 
-    async def show_range(self, task: str, path: Path, shown: ShownRange) -> None:
+    async def show_range(self, task: str, path: Path, shown: previews.ShownRange) -> None:
         """Upload the picture of a range at once, as each one counts; delete its file."""
         try:
             jpeg = await asyncio.to_thread(_read_range, path, shown)
@@ -329,10 +320,10 @@ async def _try(upload: Awaitable[None]) -> None:
         log.info("the farm did not accept a preview: %s", error)
 
 
-def _read_range(path: Path, shown: ShownRange) -> bytes:
+def _read_range(path: Path, shown: previews.ShownRange) -> bytes:
     try:
         with Image.open(path, formats=("JPEG",)) as picture:
-            return range_picture(picture, shown, _LARGEST)
+            return previews.range_picture(picture, shown, _LARGEST)
     finally:
         path.unlink(missing_ok=True)
 
@@ -343,13 +334,13 @@ def _read_pictures(
     """Return the thumbnails of files, and the last readable one in large with its task. Blocks."""
     thumbnails, large = [], None
     for picture in pictures:
-        previews = make_thumbnail_and_preview(picture.path, picture.invalid or 0.0)
+        images = make_thumbnail_and_preview(picture.path, picture.invalid or 0.0)
         picture.discard()
-        if previews is not None:
-            large = picture.task, previews.large
+        if images is not None:
+            large = picture.task, images.large
             if digits := _FRAME.search(picture.path.stem):
                 thumbnails.append(
-                    NewThumbnail(task=picture.task, digits=digits[1], picture=previews.thumbnail)
+                    NewThumbnail(task=picture.task, digits=digits[1], picture=images.thumbnail)
                 )
     return thumbnails, large
 
@@ -367,8 +358,8 @@ def make_thumbnail_and_preview(path: Path, invalid: float = 0.0) -> PreviewImage
             large = _on_black(image)
             large.thumbnail(_LARGEST, reducing_gap=1.0)
             thumbnail = large.copy()
-            thumbnail.thumbnail(THUMBNAIL_SIZE, reducing_gap=1.0)
-            look = format_look(look_at(thumbnail.convert("RGB"), size, invalid))
+            thumbnail.thumbnail(previews.THUMBNAIL_SIZE, reducing_gap=1.0)
+            look = previews.format_look(previews.look_at(thumbnail.convert("RGB"), size, invalid))
             return PreviewImages(encode_image(thumbnail, _THUMBNAIL_QUALITY, look), large)
     except Exception as error:  # a preview may fail: the frame itself is rendered
         log.debug("no preview of %s", path, exc_info=error)

@@ -36,20 +36,10 @@ from flamenco_p2p.worker.commands import CommandContext, CommandFailed, run_comm
 from flamenco_p2p.worker.commands.context import TaskSetup
 from flamenco_p2p.worker.process import keep_file
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs, format_version
+from flamenco_p2p.worker.tasks import task_files
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
 from flamenco_p2p.worker.tasks.reports import Outbox, TaskReassigned, TaskReports, completion_fields
 from flamenco_p2p.worker.tasks.slot import Slot, TaskStopwatch
-from flamenco_p2p.worker.tasks.task_files import (
-    FilesUnavailable,
-    FramePicture,
-    PreviewUploader,
-    TaskFiles,
-    real_names,
-    require_shared_folders,
-    require_whole_program,
-    with_artists_paths,
-    with_path_trouble,
-)
 
 log = logging.getLogger(__name__)
 
@@ -118,7 +108,7 @@ class Purpose:
         run, peak_bytes = self.run, self.run.memory.peak_bytes
         needs = run.commands.missing_device(why) or missing_memory(why, peak_bytes)
         run.lacks_device = needs is not None
-        why = with_artists_paths(why, run.commands.folders)
+        why = task_files.with_artists_paths(why, run.commands.folders)
         why = add_memory_use(why, peak_bytes, psutil.virtual_memory().total)
         await run.reports.failed(why, needs)
 
@@ -135,7 +125,7 @@ class TaskRun:
     programs: Programs
     outbox: Outbox
     slot: Slot
-    previews: PreviewUploader
+    previews: task_files.PreviewUploader
     file_provider: TaskFileProvider | None = None
     oom_score_adjust: int | None = None
     new_purpose: Callable[[TaskRun], Purpose] = Purpose
@@ -156,7 +146,7 @@ class TaskRun:
         self._returned: asyncio.Future[str] = asyncio.get_running_loop().create_future()
         self.memory = MemoryMonitor(self.slot.busy_pids)
         self.stopwatch = TaskStopwatch(is_assigned=self.stage is Stage.CONFIRMED)
-        self.files = TaskFiles.for_task(task, self.file_provider, self.programs)
+        self.files = task_files.TaskFiles.for_task(task, self.file_provider, self.programs)
         self.reports = TaskReports(task.uuid, task.attempt, outbox.send, outbox.send_or_drop)
         self.setup = TaskSetup(
             programs=self.programs,
@@ -189,7 +179,7 @@ class TaskRun:
             reported = True
         except* TaskReassigned:
             log.info("task %s is no longer this worker's", self.task.uuid)
-        except* (FilesUnavailable, _Returned) as errors:
+        except* (task_files.FilesUnavailable, _Returned) as errors:
             returned = errors.exceptions[0]
         # Not inside `except*`: there, Debian 12's Python makes a group of a cancellation.
         if returned is not None and self.stage is Stage.CONFIRMED:
@@ -219,7 +209,7 @@ class TaskRun:
             if why := why or await _or_refusal(self.purpose.save()):
                 await self._check_machine(why)
             # A drive may be gone, or be back.
-            await require_shared_folders(self.task, self.file_provider)
+            await task_files.require_shared_folders(self.task, self.file_provider)
             self.reports.close()
         return why
 
@@ -229,14 +219,14 @@ class TaskRun:
                 f"This program ended {_MOST_BEGINNINGS} times while it worked on this. "
                 "Perhaps the machine ran out of memory."
             )
-        await require_shared_folders(self.task, self.file_provider)
+        await task_files.require_shared_folders(self.task, self.file_provider)
         return await self.purpose.execute()
 
     async def _check_machine(self, why: str) -> None:
         """Raise `FilesUnavailable` if a failure may be this machine's, and not the task's."""
-        await asyncio.to_thread(require_whole_program, why)
+        await asyncio.to_thread(task_files.require_whole_program, why)
         if (excuse := self.programs.more.excuse) and (sentence := await excuse(why)):
-            raise FilesUnavailable(sentence)
+            raise task_files.FilesUnavailable(sentence)
         if self.files is not None:
             await self.files.check_machine()
 
@@ -367,7 +357,7 @@ class TaskCommands(CommandContext):
             try:
                 await self._run_command(command)
             except CommandFailed as error:
-                return with_path_trouble(str(error), command)
+                return task_files.with_path_trouble(str(error), command)
             except Exception as error:  # an internal error in a command must not end the worker
                 log.exception("command %s of task %s", command.name, self._task.uuid)
                 return (
@@ -408,10 +398,10 @@ class TaskCommands(CommandContext):
     # --- for the commands
 
     async def log(self, line: str) -> None:
-        await self._reports.log(real_names(line))
+        await self._reports.log(task_files.real_names(line))
 
     async def remark(self, sentence: str) -> None:
-        sentence = with_artists_paths(sentence, self.folders)
+        sentence = task_files.with_artists_paths(sentence, self.folders)
         self.remarks.append(sentence)
         await self.log(f"note: {sentence}")
 
@@ -437,14 +427,14 @@ class TaskCommands(CommandContext):
         """Offer the picture of a frame, which is read now: it may be gone after the task."""
         invalid = await asyncio.to_thread(invalid_share, Path(frame))
         await self._has_begun.wait()
-        self._previews.enqueue(FramePicture(self._task.uuid, picture, invalid))
+        self._previews.enqueue(task_files.FramePicture(self._task.uuid, picture, invalid))
 
     async def _keep_saved(self, path: str) -> None:
         """Show the file, and remember it in case this program crashes before the task's end."""
         is_one_frame = sum(one.total_step_count for one in self._task.commands) == 1
         ends_soon = is_one_frame and steady_s() - self._began_s < _WORTH_KEEPING_S
         await self._has_begun.wait()
-        self._previews.enqueue(FramePicture(self._task.uuid, Path(path)))
+        self._previews.enqueue(task_files.FramePicture(self._task.uuid, Path(path)))
         if ends_soon:
             return
         try:  # a restarted worker trusts this file, so it must survive a power failure
