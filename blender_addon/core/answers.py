@@ -20,20 +20,14 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Worker:
-    """A worker. `here`: on this machine. `busy`: has a task. `card`: its graphics card.
-
-    `state`, `text`: its presence in the farm's words; older nodes send none. `takes_own`: it is
-    in use, but renders the artist's jobs.
-    """
-
     name: str = ""
     status: str = "offline"
-    here: bool = False
-    busy: bool = False
-    card: str = ""
-    state: str = ""
-    text: str = ""
-    takes_own: bool = False
+    here: bool = False  # on this machine
+    busy: bool = False  # has a task
+    card: str = ""  # its graphics card
+    state: str = ""  # its presence; older nodes send none
+    text: str = ""  # its presence in the farm's words
+    takes_own: bool = False  # it is in use, but renders the artist's jobs
 
     @property
     def is_ready(self) -> bool:
@@ -136,16 +130,11 @@ class Job:
 
 @dataclass(frozen=True)
 class Problem:
-    """A problem with a scene's files. `blocks`: people must agree to continue without the file.
-
-    `found_at`: where a missing file seems to be now.
-    """
-
     kind: str = ""
     sentence: str = ""
     path: str = ""
-    blocks: bool = False
-    found_at: str = ""
+    blocks: bool = False  # people must agree to continue without the file
+    found_at: str = ""  # where a missing file seems to be now
 
     @property
     def folder_now(self) -> str:
@@ -206,10 +195,7 @@ def _read(kind: type[T], raw: Json, **given: Any) -> T:
 
 
 def read_worker(raw: Json, own_name: str, cards: Mapping[str, str], own: Collection[str]) -> Worker:
-    """Return a worker. `own_name`: this machine's node, or ""; `cards`: by node name.
-
-    `own`: ids of the workers that belong to the artist.
-    """
+    """`own_name`: this machine's node, or "". `cards`: by node. `own`: the artist's workers."""
     task, presence = raw.get("task") or {}, raw.get("presence") or {}
     return _read(
         Worker,

@@ -156,12 +156,11 @@ def _search() -> set[str]:
             sock.sendto(_REQUEST, GROUP)
             while (remaining := until - time.monotonic()) > 0:
                 sock.settimeout(remaining)
-                urls.update(filter(None, [_location(sock.recv(2048))]))
+                urls.update(filter(None, [_url_in_ssdp_answer(sock.recv(2048))]))
     return urls
 
 
-def _location(datagram: bytes) -> str:
-    """Return the node's address from an SSDP answer, or ""."""
+def _url_in_ssdp_answer(datagram: bytes) -> str:
     for line in datagram.decode("utf-8", "replace").splitlines():
         name, _, value = line.partition(":")
         if name.strip().upper() == "LOCATION":

@@ -111,10 +111,7 @@ class FarmClient:
         return f"{message} {remedy}".strip(), repair
 
     def newest_picture(self, job_id: str, *, pixels: bool = False) -> bytes:
-        """Return a job's newest picture as JPEG, or b"" if there is none.
-
-        With `pixels`, return a small one as PPM.
-        """
+        """Return a JPEG, or with `pixels` a small PPM; b"" if there is no picture."""
         info = self._json("GET", f"{_V3}/jobs/{job_id}/last-rendered")
         names = info.get("suffixes") or ()
         if not names:
@@ -240,10 +237,7 @@ class FarmClient:
         timeout_s: float | None = TIMEOUT_S,
         target: IO[bytes] | None = None,
     ) -> bytes:
-        """Return the answer's body, or save it in `target`.
-
-        Raises `NodeUnreachable` or `RequestRefused`.
-        """
+        """Return the body, or save it in `target`. Raises `NodeUnreachable`, `RequestRefused`."""
         all_headers = {"User-Agent": self.software, **(headers or {})}
         if self.node.token:
             all_headers["Authorization"] = f"Bearer {self.node.token}"

@@ -21,10 +21,8 @@ DATA_DIR = "FLAMENCO_P2P_DATA_DIR"
 
 @dataclass(frozen=True)
 class Node:
-    """The address of a node. `token`: identifies this machine's user; "" for nodes elsewhere."""
-
     url: str
-    token: str = ""
+    token: str = ""  # identifies this machine's user; "" for nodes elsewhere
 
     @property
     def is_here(self) -> bool:

@@ -145,10 +145,8 @@ def submission_text(submission: Submission) -> str:
 
 
 class Cell(NamedTuple):
-    """The state of a cell, and whether a gap follows it."""
-
     state: str
-    gap: bool = False
+    gap: bool = False  # a gap follows it
 
 
 def job_strip(job: Job, count: int) -> tuple[Cell, ...]:
@@ -159,7 +157,7 @@ def job_strip(job: Job, count: int) -> tuple[Cell, ...]:
     for index in range(count):
         first, after = index * task_count // count, (index + 1) * task_count // count
         ends = after > first and count >= MIN_CELLS_FOR_GAP * task_count
-        cells.append(Cell(_state(job.tasks[first : max(after, first + 1)]), ends))
+        cells.append(Cell(_most_important_state(job.tasks[first : max(after, first + 1)]), ends))
     return tuple(cells)
 
 
@@ -168,8 +166,7 @@ def share_strip(share: float, count: int) -> tuple[Cell, ...]:
     return (Cell(DONE),) * done + (Cell(WAITING),) * (count - done)
 
 
-def _state(tasks: Sequence[Task]) -> str:
-    """Return the most important state of some tasks."""
+def _most_important_state(tasks: Sequence[Task]) -> str:
     found = {_STATES.get(task.status, WAITING) for task in tasks}
     if len(found) == 1:
         return found.pop()

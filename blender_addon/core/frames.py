@@ -29,9 +29,8 @@ def frames_text(frames: Iterable[int]) -> str:
         while end < len(remaining) and remaining[end] - remaining[end - 1] == step:
             end += 1
         if end - index >= (3 if step == 1 else MIN_FRAMES_WITH_STEP):
-            parts.append(
-                f"{remaining[index]}-{remaining[end - 1]}" + (f"x{step}" if step > 1 else "")
-            )
+            span = f"{remaining[index]}-{remaining[end - 1]}"
+            parts.append(f"{span}x{step}" if step > 1 else span)
             index = end
         else:
             parts.append(str(remaining[index]))

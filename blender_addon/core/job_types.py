@@ -20,11 +20,6 @@ CACHE_FORMAT = 1
 
 @dataclass(frozen=True)
 class Setting:
-    """A setting of a job type. `link_description`: what its value can follow in the scene.
-
-    `raw`: the description as received; expressions are evaluated with it.
-    """
-
     key: str
     kind: str
     label: str
@@ -35,20 +30,18 @@ class Setting:
     limits: Mapping[str, Any] = field(default_factory=dict)
     expression: str = ""
     linkable: bool = False
-    link_description: str = ""
+    link_description: str = ""  # what its value can follow in the scene
     shown: bool = True
     editable: bool = True
-    raw: Mapping[str, Any] = field(default_factory=dict)
+    raw: Mapping[str, Any] = field(default_factory=dict)  # as received, for evaluating expressions
 
 
 @dataclass(frozen=True)
 class JobType:
-    """A job type. Its `etag` changes whenever it changes."""
-
     name: str
     label: str
     description: str
-    etag: str
+    etag: str  # changes whenever the job type does
     settings: tuple[Setting, ...]
 
     def setting(self, key: str) -> Setting | None:

@@ -13,12 +13,10 @@ from typing import Any
 
 from .errors import FarmError
 
-PICTURES = frozenset(
-    (
-        *(".png", ".jpg", ".jpeg", ".exr", ".tif", ".tiff", ".webp", ".avif", ".bmp", ".tga"),
-        *(".hdr", ".dpx", ".cin", ".jp2", ".j2c", ".rgb"),
-    )
-)
+PICTURES = {
+    *(".png", ".jpg", ".jpeg", ".exr", ".tif", ".tiff", ".webp", ".avif", ".bmp", ".tga"),
+    *(".hdr", ".dpx", ".cin", ".jp2", ".j2c", ".rgb"),
+}
 
 
 def frames_folder(settings: Mapping[str, Any], output_folder: str) -> str:

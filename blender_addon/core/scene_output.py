@@ -29,41 +29,28 @@ _EXTENSIONS = {
 
 @dataclass(frozen=True)
 class NodeOutput:
-    """What a File Output node saves.
+    """What a File Output node saves."""
 
-    `named`: its path as the artist typed it. `path`: the same, absolute if that is possible here.
-    `files`: their paths, with `#` for digits.
-    """
-
-    named: str
-    path: str
-    files: tuple[str, ...]
+    named: str  # its path as the artist typed it
+    path: str  # the same, absolute if that is possible here
+    files: tuple[str, ...]  # their paths, with `#` for digits
 
 
 @dataclass(frozen=True)
 class SceneOutput:
-    """The output of a scene.
-
-    `folder`: contains all files. `pattern`: the path of the frames, with `#` for digits and
-    without an extension. `extension`: of the frames; "" for a video. `video`: its path, or "".
-    `overwrite`: Blender's setting; without it, frames that exist are not rendered.
-    `node_folders`: the paths of File Output nodes below `folder`, by how the nodes name them; ""
-    for those that are elsewhere. `passes`: their files below `folder`, with `#` for digits.
-    `files`: the whole paths of frames, each with the frame from which it applies, or of videos; for
-    views, cameras and other endings. `project`: the folder of the .blend. `template`: the output
-    path, if it changes from frame to frame.
-    """
-
-    folder: str
-    pattern: str
-    extension: str = ""
-    video: str = ""
-    overwrite: bool = True
+    folder: str  # contains all files
+    pattern: str  # the path of the frames, with `#` for digits and without an extension
+    extension: str = ""  # of the frames; "" for a video
+    video: str = ""  # its path
+    overwrite: bool = True  # Blender's setting; without it, frames that exist are not rendered
+    # The paths of File Output nodes below `folder`, by how the nodes name them; "": elsewhere.
     node_folders: Mapping[str, str] = field(default_factory=dict)
-    passes: tuple[str, ...] = ()
+    passes: tuple[str, ...] = ()  # the nodes' files below `folder`, with `#` for digits
+    # For views, cameras and other extensions: whole paths of frames or videos, each with the frame
+    # from which it applies.
     files: tuple[tuple[int, str], ...] = ()
-    project: str = ""
-    template: str = ""
+    project: str = ""  # the folder of the .blend
+    template: str = ""  # the output path, if it changes from frame to frame
     no_extension: bool = False
 
     @property
@@ -230,8 +217,7 @@ def _file_output_nodes(first: Any) -> Iterator[Any]:
                 scenes.append(strip.scene)
 
 
-def compositor_of(scene: Any) -> Any:
-    """Return the node tree that a scene's render passes through, or None."""
+def compositor_of(scene: Any) -> Any | None:
     if hasattr(scene, "compositing_node_group"):  # since Blender 5
         tree = scene.compositing_node_group
     else:

@@ -173,10 +173,8 @@ def _failure(submission: answers.Submission) -> FarmError:
     blocking = [one for one in submission.problems if one.blocks]
     if blocking and all(one.found_at for one in blocking):
         return FilesMoved(blocking)
-    sentence = submission.error or (
-        blocking[0].sentence if blocking else "The job was not submitted."
-    )
-    return FarmError(sentence, submission.remedy)
+    fallback = blocking[0].sentence if blocking else "The job was not submitted."
+    return FarmError(submission.error or fallback, submission.remedy)
 
 
 def _is_below(path: str, folder: str) -> bool:
@@ -195,7 +193,7 @@ def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
     files = files_of(output, request.settings)
     paths = {output.name_of(path): path for path in files.results}
     look = partial(
-        client.existing_output if client.node.is_here else _look_here,
+        client.existing_output if client.node.is_here else _existing_output_here,
         blendfile=request.blendfile,
         folder=output.folder,
         passes=[],
@@ -239,7 +237,7 @@ def placeholders_text(request: JobRequest) -> str:
     return f"{why} Delete {them}, and render again." if empty else ""
 
 
-def _look_here(
+def _existing_output_here(
     *, folder: str, names: list[str], passes: list[str], replace: bool, overwrites: bool, **_: str
 ) -> tuple[list[str], list[str]]:
     """Stand in for `FarmClient.existing_output`. Frames that machines would skip are renamed."""

@@ -41,7 +41,7 @@ def used_addons(bpy: Any) -> list[dict[str, Any]]:
             found[module.__name__] = {
                 "module": module.__name__,
                 "title": _title(module),
-                "path": str(_place(module)),
+                "path": str(_package_or_file(module)),
                 "reason": reason,
                 "preferences": _preferences(bpy, module.__name__),
             }
@@ -56,7 +56,7 @@ def _uses(bpy: Any) -> Iterator[tuple[str, str]]:
             yield engine.__module__, "it renders the scene"
     yield from _uses_by_nodes(bpy)
     yield from _uses_by_drivers(bpy)
-    names = frozenset(_property_names(bpy))
+    names = frozenset(_custom_property_names(bpy))
     for kinds, reason in _HANDLERS.items():
         functions = (function for kind in kinds for function in getattr(bpy.app.handlers, kind, ()))
         for module in {_addon_of(_module_of(function)) for function in functions}:
@@ -95,8 +95,7 @@ def _uses_by_drivers(bpy: Any) -> Iterator[tuple[str, str]]:
                         yield _module_of(functions[word]), f"drivers of “{block.name}” call it"
 
 
-def _property_names(bpy: Any) -> Iterator[str]:
-    """Yield the names of properties in the file that are not Blender's own."""
+def _custom_property_names(bpy: Any) -> Iterator[str]:
     for kind in _WITH_PROPERTIES:
         for block in getattr(bpy.data, kind):
             stored = [block]
@@ -114,7 +113,7 @@ def _acts_on(module: Any, names: frozenset[str], *, always: bool) -> bool:
 
     `always`: an add-on without own properties acts on every file.
     """
-    place = _place(module)
+    place = _package_or_file(module)
     files = place.rglob("*.py") if place.is_dir() else [place]
     code = "\n".join(one.read_text(encoding="utf-8", errors="replace") for one in files)
     mentioned = rf"\b(?:{'|'.join(map(re.escape, sorted(names)))})\b"
@@ -147,8 +146,7 @@ def _title(module: ModuleType) -> str:
     return f"{name} {version}".strip()
 
 
-def _place(module: ModuleType) -> Path:
-    """Return the folder of a package, or a single file."""
+def _package_or_file(module: ModuleType) -> Path:
     file = Path(str(module.__file__)).absolute()
     return file.parent if hasattr(module, "__path__") else file
 

@@ -41,17 +41,11 @@ MAX_TASKS = 600
 
 @dataclass(frozen=True)
 class View:
-    """The farm as shown in the panel.
+    """The farm as shown in the panel."""
 
-    `node`: the node that answers, or None. `looking`: no request was sent yet. `problem`,
-    `remedy`: why there is no answer. `can_start`: the program is installed here.
-    `nearby_farms`: farms that people can choose if there is no node here. `is_frozen`: the node
-    here does not respond, and no other can start. `disconnected`: says that there is no network.
-    """
-
-    node: Node | None = None
-    looking: bool = True
-    problem: str = ""
+    node: Node | None = None  # the one that answers
+    looking: bool = True  # no request was sent yet
+    problem: str = ""  # why there is no answer
     remedy: str = ""
     farm: str = ""
     own_name: str = ""
@@ -60,10 +54,10 @@ class View:
     tags: tuple[Tag, ...] = ()
     jobs: tuple[Job, ...] = ()
     cards: Mapping[str, str] = field(default_factory=dict)
-    can_start: bool = False
-    nearby_farms: tuple[Farm, ...] = ()
-    is_frozen: bool = False
-    disconnected: str = ""
+    can_start: bool = False  # the program is installed here
+    nearby_farms: tuple[Farm, ...] = ()  # to choose from if there is no node here
+    is_frozen: bool = False  # the node here does not respond, and no other can start
+    disconnected: str = ""  # says that there is no network
 
     def job_type(self, name: str) -> JobType | None:
         return next((one for one in self.job_types if one.name == name), None)

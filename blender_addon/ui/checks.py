@@ -114,8 +114,7 @@ def _check_nodes(_scene):
 
 
 def _check_images(_scene):
-    count = sum(1 for _ in unsaved_images())
-    if count:
+    if count := sum(1 for _ in unsaved_images()):
         subject = "An image has" if count == 1 else f"{count} images have"
         yield Finding(f"{subject} unsaved changes", "Pack", arguments={"what": "IMAGES"})
 
@@ -147,7 +146,6 @@ CHECKS = (
 
 
 def unsaved_images():
-    """Yield images with changes that other machines would not have."""
     for image in bpy.data.images:
         if image.is_dirty and image.source in {"FILE", "GENERATED", "TILED"}:
             yield image
@@ -169,9 +167,7 @@ def unbaked(objects):
             for each in modifiers
             if each.type == "FLUID" and each.fluid_type == "DOMAIN"
         ]
-        if any(map(_is_unbaked, caches)) or any(
-            not domain.has_cache_baked_data for domain in fluids
-        ):
+        if any(map(_is_unbaked, caches)) or not all(each.has_cache_baked_data for each in fluids):
             yield one
 
 

@@ -43,8 +43,6 @@ _WHOLE_NUMBERS = ("step", "precision")  # other arguments for numbers
 
 _group = None  # the registered class
 _type = None  # its job type
-
-
 _shown: dict[str, dict[str, str]] = {}  # by scene
 _errors: dict[str, dict[str, str]] = {}
 stale = True
@@ -81,12 +79,6 @@ def choices(scene):
 def current_job_type(scene):
     """Return the job type of the present settings, if it is the scene's."""
     return _type if _type is not None and _type.name == scene.flamenco_p2p.job_type else None
-
-
-def outdated():
-    """Return whether the farm's description of the job type has changed."""
-    now = None if _type is None else session().watch.view.job_type(_type.name)
-    return now is not None and now != _type
 
 
 def chosen_values(scene, job_type):
@@ -292,7 +284,7 @@ def draw(layout, scene):
     job_type = current_job_type(scene)
     if job_type is None:
         return
-    if outdated():
+    if session().watch.view.job_type(job_type.name) not in (None, job_type):  # it has changed
         layout.operator("flamenco_p2p.refresh", text="Update the Settings", icon="FILE_REFRESH")
     group = getattr(scene, NAME)
     hidden = {OUTPUT_PATH} if has_scene_output(job_type) else set()
@@ -304,7 +296,6 @@ def draw(layout, scene):
 
 
 def _draw_setting(layout, scene, group, setting):
-    """Draw a setting; if it follows the scene, it cannot be edited."""
     key = setting.key
     linked = setting.linkable and getattr(group, LINK + key)
     can_edit = setting.editable and not linked
@@ -321,8 +312,7 @@ def _draw_setting(layout, scene, group, setting):
     if setting.editable and key == FRAMES:
         row.menu("FLAMENCO_P2P_MT_frames", text="", icon="DOWNARROW_HLT")
     if setting.linkable:
-        icon = "LINKED" if linked else "UNLINKED"
-        row.prop(group, LINK + key, text="", icon=icon)
+        row.prop(group, LINK + key, text="", icon="LINKED" if linked else "UNLINKED")
     if error := _errors.get(scene.name, {}).get(key):
         wrong = value_row(layout, "")
         wrong.alert = True

@@ -12,7 +12,7 @@ from ..core.farm_client import FarmClient
 from ..core.formatting import ended_text, job_strip, job_text, short_job_text, time_left_text
 from ..core.growing_image import is_one_image
 from ..core.open_folder import newest_frame, open_folder
-from ..core.remedies import DISMISS, REQUEUE, remedy_for
+from ..core.remedies import ALLOW_CPU, DISMISS, REQUEUE, remedy_for
 from . import widgets
 from .job_settings import OUTPUT_PATH, VIDEO_FOLDER
 from .session import session
@@ -44,16 +44,16 @@ ACTION_ICONS = {
 }
 
 ACTIONS = (
-    ("paused", "Pause", "Finish running frames first"),
-    ("queued", "Resume", "Resume the job"),
-    ("requeueing", "Requeue", "Render failed and canceled frames again"),
-    ("cancel-requested", "Cancel", "Stop at once; rendered frames are kept"),
+    (PAUSE, "Pause", "Finish running frames first"),
+    (RESUME, "Resume", "Resume the job"),
+    (REQUEUE, "Requeue", "Render failed and canceled frames again"),
+    (CANCEL, "Cancel", "Stop at once; rendered frames are kept"),
     (
-        "allow-cpu",
+        ALLOW_CPU,
         "Render on CPUs",
         "Let machines without a suitable graphics card use their processor",
     ),
-    ("dismiss", "Dismiss", "Dismiss the job's failure"),
+    (DISMISS, "Dismiss", "Dismiss the job's failure"),
     ("continue", "Continue Anyway", "Do not wait for the job that holds this one up"),
 )
 
@@ -159,7 +159,7 @@ class FLAMENCO_P2P_OT_change_job(bpy.types.Operator):
         return next(one[2] for one in ACTIONS if one[0] == properties.wish)
 
     def execute(self, _context):
-        if self.wish in ("allow-cpu", "continue", "dismiss"):
+        if self.wish in (ALLOW_CPU, "continue", DISMISS):
             return _change_job(self, FarmClient.act, self.wish)
         return _change_job(self, FarmClient.set_status, self.wish, "changed in Blender")
 

@@ -24,11 +24,10 @@ EXIT_WAIT_S = 0.5  # a request may take longer
 
 class Session:
     def __init__(self) -> None:
-        software = f"flamenco-p2p add-on/{VERSION} Blender/{bpy.app.version_string}"
         self.watch = Watch(
             submitter=submitter(),
             cache_file=_config_folder() / "job-types.json",
-            software=software,
+            software=f"flamenco-p2p add-on/{VERSION} Blender/{bpy.app.version_string}",
         )
         self.calls: list[tuple[Background, Callable | None]] = []
         self.submitting: Background[Submission, str] | None = None
@@ -99,7 +98,6 @@ def preferences() -> Any:
 
 
 def _config_folder() -> Path:
-    """Return the folder where Blender stores an add-on's files."""
     if PACKAGE.startswith("bl_ext."):
         return Path(bpy.utils.extension_path_user(PACKAGE))
     return Path(bpy.utils.user_resource("CONFIG")) / "flamenco_p2p"

@@ -40,11 +40,9 @@ ARGUMENTS = (
 def request_for(scene, *, name="", job_type="", settings=None, test=False):
     """Return the job request for a scene. Raises `FarmError` if something is missing."""
     chosen = scene.flamenco_p2p
-    known = session().watch.view.job_type(job_type or chosen.job_type)
-    if known is None:
-        raise FarmError(
-            f"The farm has no job type “{job_type or chosen.job_type}”.", "Choose another one."
-        )
+    job_type = job_type or chosen.job_type
+    if (known := session().watch.view.job_type(job_type)) is None:
+        raise FarmError(f"The farm has no job type “{job_type}”.", "Choose another one.")
     chosen_values = {}
     if known.name == chosen.job_type:
         job_settings.apply_job_type(scene)
@@ -214,11 +212,8 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         current = session()
         client = current.client
         save()
-        waiting_tests = [
-            job
-            for job in current.watch.view.jobs
-            if job.awaits_approval and job.name == request.name
-        ]
+        jobs = current.watch.view.jobs
+        waiting_tests = [job for job in jobs if job.awaits_approval and job.name == request.name]
 
         def submit(reporter):
             placeholders = placeholders_text(request)

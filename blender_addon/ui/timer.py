@@ -141,7 +141,7 @@ def _finish_submission(current):
 
 def _await_listing(current):
     """Keep the button away until the panel shows the new job, or it would be clicked again."""
-    is_listed = any(job.id == current.unlisted_job for job in current.watch.view.jobs)
+    is_listed = current.watch.view.job(current.unlisted_job) is not None
     if current.unlisted_job and (is_listed or time.monotonic() - current.submitted_s > LISTING_S):
         current.unlisted_job, current.stale = "", True
     return bool(current.unlisted_job)
@@ -176,9 +176,8 @@ def _check_scene(current):
     began_s = time.monotonic()
     rest_s = max(_evaluation_s * SLOWNESS_FACTOR, 0 if job_settings.stale else EVALUATE_EVERY_S)
     if began_s - _evaluated_s > rest_s:
-        current.stale |= job_settings.update_shown(
-            scene, job_type, job_settings.chosen_values(scene, job_type)
-        )
+        chosen = job_settings.chosen_values(scene, job_type)
+        current.stale |= job_settings.update_shown(scene, job_type, chosen)
         _evaluated_s = time.monotonic()
         _evaluation_s = _evaluated_s - began_s
 

@@ -123,7 +123,7 @@ def _strip_icon(cells):
     width = SIDE // PER_ICON
     line = []
     for cell in cells:
-        colour = _pixel(_COLOURS[cell.state])
+        colour = int.from_bytes((*_COLOURS[cell.state], 0xFF), "little", signed=True)  # RGBA
         line += [colour] * (width - cell.gap) + [0] * cell.gap
     line += [0] * (SIDE - len(line))
     empty = [0] * SIDE
@@ -131,12 +131,6 @@ def _strip_icon(cells):
         pixel for y in range(SIDE) for pixel in (line if _BOTTOM <= y < _TOP else empty)
     ]
     return made.icon_id
-
-
-def _pixel(colour):
-    red, green, blue = colour
-    packed = red | green << 8 | blue << 16 | 0xFF << 24
-    return packed - (1 << 32)  # Blender expects a signed number
 
 
 @contextmanager

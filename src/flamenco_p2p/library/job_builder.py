@@ -24,14 +24,8 @@ from flamenco_p2p.library.lookup import TypedConditions
 from flamenco_p2p.library.target import TargetNode, local_node_token
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
-from flamenco_p2p.submit.job_settings import (
-    IDLE_S,
-    AskNode,
-    OpenScene,
-    is_path_of_other_system,
-    opened_scene,
-    parse_setting,
-)
+from flamenco_p2p.submit import job_settings
+from flamenco_p2p.submit.job_settings import IDLE_S, AskNode, OpenScene, is_path_of_other_system
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, NewJob, default_output_root
 from flamenco_p2p.system.tools import user_and_host
 from flamenco_p2p.wire.job_types import AvailableJobType
@@ -126,7 +120,7 @@ async def scene_in_blender(
         is_shipped = request.job_type in (DEFAULT_JOB_TYPE, IMAGE_JOB_TYPE)
         reader = blender.argv if is_shipped else ()
         ask_node = await announce_submission(node, scene.path, request.way, reader)
-    async with opened_scene(blender.argv, scene.path, ask_node) as open_scene:
+    async with job_settings.opened_scene(blender.argv, scene.path, ask_node) as open_scene:
         yield open_scene
 
 
@@ -158,11 +152,14 @@ def base_job(
 def _typed_settings(
     request: JobRequest, scene: Path | None, job_type: AvailableJobType
 ) -> dict[str, Any]:
-    """Convert the typed settings, and add the output folder. Raises `Refused`."""
+    """Parse the settings that were typed, and add the output folder. Raises `Refused`."""
     defaults = {setting.key: setting.default for setting in job_type.settings}
     # With a scene, the script in Blender fills in the defaults.
     given = {key: one for key, one in defaults.items() if one not in (None, UNSET) and not scene}
-    given |= {key: parse_setting(job_type, key, text) for key, text in request.settings.items()}
+    given |= {
+        key: job_settings.parse_setting(job_type, key, text)
+        for key, text in request.settings.items()
+    }
     if scene is None and "blendfile" in defaults and not given.get("blendfile"):
         raise Refused(
             f"A job of the type “{job_type.name}” needs a .blend.",

@@ -11,14 +11,8 @@ from dataclasses import dataclass
 from typing import Any, Final, Protocol, TypeVar
 
 from flamenco_p2p import clock, routes
+from flamenco_p2p.client import errors
 from flamenco_p2p.client.base_client import AnyJson, as_record
-from flamenco_p2p.client.errors import (
-    TOO_SLOW,
-    FarmSaid,
-    FarmUnreachable,
-    StrangeAnswer,
-    suppress_status,
-)
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused, WrongNode
 from flamenco_p2p.farm.text import normalize_name
@@ -49,16 +43,16 @@ async def connected_node(target: TargetNode) -> AsyncIterator[FarmClient]:
     async with target.connect() as farm:
         try:
             await farm.version()
-        except (FarmUnreachable, StrangeAnswer) as error:
+        except (errors.FarmUnreachable, errors.StrangeAnswer) as error:
             if target.manager is not None:
                 raise
-            if isinstance(error, FarmUnreachable) and error.why == TOO_SLOW:
+            if isinstance(error, errors.FarmUnreachable) and error.why == errors.TOO_SLOW:
                 raise NodeNotResponding from None
             raise Refused(
                 "No node is running on this machine.",
                 remedy="Start one with `flamenco-p2p`, or use another machine's: --manager URL.",
             ) from None
-        except FarmSaid as error:
+        except errors.FarmSaid as error:
             if error.answered != WrongNode.status:
                 raise
             raise NodeNotRunning(target.data_dir) from None
@@ -88,7 +82,7 @@ async def find_tag_id(farm: FarmClient, text: str) -> str:
 
 
 async def find_job_type(farm: FarmClient, name: str) -> dict[str, Any]:
-    with suppress_status(404):
+    with errors.suppress_status(404):
         return await farm.job_type(name)
     listed = as_record(await farm.job_types(), list[AvailableJobType])
     known = ", ".join(job_type.name for job_type in listed)

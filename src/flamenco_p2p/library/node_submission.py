@@ -83,12 +83,7 @@ async def submit_scene(
     key = key or format_id(clock.fresh_job_id())
     if await asyncio.to_thread(local_node_token, target) is None:
         return await _submit_directly(target, request, key, show)
-    return await _submit_through_node(target, request, key, show)
 
-
-async def _submit_through_node(
-    target: TargetNode, request: SubmissionWanted, key: str, show: OnProgress
-) -> Submission:
     async def begin() -> Submission:
         async with _connect(target) as (farm, token):
             return await farm.begin_submission(token, request, key)

@@ -100,10 +100,8 @@ async def result_folder(farm: FarmClient, job: str, output: str, expected: str) 
 
 
 class FetchCount(NamedTuple):
-    """The number of results in a folder, and how many of them were downloaded now."""
-
-    files: int = 0
-    new: int = 0
+    files: int = 0  # results in the folder
+    new: int = 0  # those of them that were downloaded now
 
 
 async def fetch_job(
@@ -181,7 +179,7 @@ def download_history() -> OutputFolders:
 
 
 async def _report_delivered(farm: FarmClient, job: str, tasks: Mapping[str, int]) -> None:
-    """Report the results of these tasks, given with their epochs, as delivered."""
+    """`tasks`: their epochs, by id."""
     node = (await farm.needed_files([])).node
     delivered = [
         wire.HeldThing(job_id=job, task_id=task, epoch=epoch, how="delivered")

@@ -244,13 +244,8 @@ def _without_none(values: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _metadata(given: Mapping[str, AnyPath]) -> dict[str, str]:
-    return {
-        key: require(
-            f"metadata[{key!r}]", os.fspath(one) if isinstance(one, os.PathLike) else one, str,
-            "a text",
-        )
-        for key, one in given.items()
-    }  # fmt: skip
+    texts = {k: os.fspath(one) if isinstance(one, os.PathLike) else one for k, one in given.items()}
+    return {key: require(f"metadata[{key!r}]", one, str, "a text") for key, one in texts.items()}
 
 
 def _setting_text(key: str, value: Any) -> str:

@@ -264,6 +264,5 @@ async def _look_up_names(
 
 
 def _lacks_only_files(submission: Submission) -> bool:
-    """Return whether only missing files have stopped a submission; Blender renders without them."""
     blocking = {problem.kind for problem in submission.problems if problem.blocks}
     return submission.error is not UNSET and bool(blocking) and blocking <= MISSING_FILES

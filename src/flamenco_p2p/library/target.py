@@ -56,12 +56,11 @@ class TargetNode(Struct, frozen=True):
         """
         from flamenco_p2p.client.farm_client import FarmClient  # not for `--help` and the Tab key
 
-        url, addressee, user = await asyncio.to_thread(self._contact)
+        url, addressee, user = await asyncio.to_thread(self._address_id_and_user)
         async with FarmClient(url, user, addressee) as farm:
             yield farm
 
-    def _contact(self) -> tuple[str, str, str]:
-        """Return the node's address and id, and who asks."""
+    def _address_id_and_user(self) -> tuple[str, str, str]:
         user = user_and_host()
         if self.manager is not None:
             return self.manager, self.node, user

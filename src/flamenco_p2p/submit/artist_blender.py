@@ -28,7 +28,7 @@ _FOLDERS: Final = {
     "darwin": "~/Library/Application Support/Blender",
 }
 _USED_FOLDERS: Final = ("scripts/addons", "scripts/startup", "extensions/*")
-_NOT_OF_INTEREST: Final = (".", "__pycache__", "flamenco")  # beginnings of names
+_IGNORED_PREFIXES: Final = (".", "__pycache__", "flamenco")
 
 
 async def find_profile(blender: Sequence[str], blendfile: Path) -> BlenderProfile:
@@ -36,15 +36,14 @@ async def find_profile(blender: Sequence[str], blendfile: Path) -> BlenderProfil
     colours = os.environ.get("OCIO", "")
     if colours and "://" not in colours:
         colours = str(await asyncio.to_thread(Path(colours).absolute))
-    if not blender or not await asyncio.to_thread(_has_addons):
+    if not blender or not await asyncio.to_thread(_has_other_addons):
         return BlenderProfile(colours=colours)
     return BlenderProfile(colours=colours, addons=await _ask(blender, blendfile))
 
 
-def _has_addons() -> bool:
-    """Return whether somebody has installed add-ons, besides the one that submits scenes."""
+def _has_other_addons() -> bool:
     return any(
-        not one.name.startswith(_NOT_OF_INTEREST)
+        not one.name.startswith(_IGNORED_PREFIXES)
         for folder in _addon_folders()
         if folder.is_dir() and not folder.name.startswith(".")
         for one in folder.iterdir()

@@ -197,8 +197,7 @@ class FileUpload:
         except EOFError:
             raise _blend_changed(path) from None
         except OSError as error:
-            why = error.strerror or error
-            raise Refused(f"Cannot copy “{path}”: {why}.") from error
+            raise Refused(f"Cannot copy “{path}”: {error.strerror or error}.") from error
         finally:
             copy.unlink(missing_ok=True)
 

@@ -47,16 +47,10 @@ _FALSE_WORDS: Final = frozenset({"false", "no", "off", "0"})
 
 
 class SceneSummary(msgspec.Struct, frozen=True):
-    """The scene that was read. `scenes`: the names of all scenes in its file.
-
-    `gpu`: whether it shall be rendered with graphics cards. `overwrite`: whether it replaces frames
-    that exist.
-    """
-
     name: str
-    overwrite: bool
-    gpu: bool
-    scenes: tuple[str, ...]
+    overwrite: bool  # it replaces frames that exist
+    gpu: bool  # it is set to render with graphics cards
+    scenes: tuple[str, ...]  # the names of all scenes in its file
 
 
 class SceneAnswer(msgspec.Struct, frozen=True):
@@ -211,7 +205,12 @@ class OpenScene:
                     await process.stdin.drain()
                 status = await process.wait()
         except TimeoutError:
-            raise _blender_hangs(self.blendfile, idle_s) from None
+            raise Refused(
+                f"Blender hangs while reading “{self.blendfile}”: it has used neither processor "
+                f"nor disk for {describe_duration(round(idle_s * 1000))}.",
+                remedy="Open the file in Blender to see what it waits for, such as a disconnected "
+                "network drive. Or increase --idle-limit.",
+            ) from None
         with suppress(FileNotFoundError, msgspec.DecodeError):
             answer = await asyncio.to_thread((self.folder / _ANSWER).read_bytes)
             return msgspec.json.decode(answer, type=SceneAnswer)
@@ -247,25 +246,19 @@ async def running_blender(
         yield process
     finally:
         if process.returncode is None:
-            _kill(process)
+            if sys.platform == "win32":
+                process.kill()
+            else:  # also the wrapper with which some systems start Blender
+                with suppress(ProcessLookupError):
+                    os.killpg(process.pid, signal.SIGKILL)
             await process.wait()
 
 
-def _kill(process: asyncio.subprocess.Process) -> None:
-    """Kill Blender, and the wrapper with which some systems start it."""
-    if sys.platform == "win32":
-        process.kill()
-    else:
-        with suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
-
-
 def _find_setting(job_type: AvailableJobType, key: str) -> AvailableJobSetting:
-    settings = job_type.settings
-    for setting in settings:
+    for setting in job_type.settings:
         if setting.key == key:
             return setting
-    known = ", ".join(setting.key for setting in settings) or "none"
+    known = ", ".join(setting.key for setting in job_type.settings) or "none"
     raise Refused(
         f'The job type "{job_type.name}" has no setting "{key}".', remedy=f"It has: {known}."
     )
@@ -301,13 +294,4 @@ def _no_answer(blendfile: Path, saved_by: tuple[int, int], status: int, log: str
     return Refused(
         f'Blender {outcome} while reading "{blendfile}". {quote_error(log.splitlines())}',
         remedy=f"Open it in {saved}, which saved it, or a newer one. If that fails, it is damaged.",
-    )
-
-
-def _blender_hangs(blendfile: Path, idle_s: float) -> Refused:
-    return Refused(
-        f"Blender hangs while reading “{blendfile}”: it has used neither processor nor disk for "
-        f"{describe_duration(round(idle_s * 1000))}.",
-        remedy="Open the file in Blender to see what it waits for, such as a disconnected network "
-        "drive. Or increase --idle-limit.",
     )

@@ -13,11 +13,9 @@ from flamenco_p2p.wire.submissions import Problem
 
 _RESTORE = "Restore the file or choose another one in Blender, or submit the job without it."
 _BAKE = "Bake it in Blender, then save the .blend; or use the job type Bake, Then Render."
-_LASTING: Final = frozenset(
-    {
-        "unbaked", "earlier", "unshared", "engine", "addon", "folder", "fixed", "passes", "preview",
-        "cache",
-    }
+_LASTING: Final = (
+    "unbaked", "earlier", "unshared", "engine", "addon", "folder", "fixed", "passes", "preview",
+    "cache",
 )  # fmt: skip
 
 MISSING_FILES: Final = frozenset({"missing", "unreadable", "unsaved"})

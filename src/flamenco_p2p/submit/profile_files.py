@@ -18,15 +18,7 @@ from flamenco_p2p.config import os_name
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
 from flamenco_p2p.system.errors import file_error_text
-from flamenco_p2p.wire.submissions import (
-    ADDONS,
-    COLOURS,
-    DESCRIPTION,
-    FOLDER,
-    BlenderProfile,
-    Problem,
-    UsedAddon,
-)
+from flamenco_p2p.wire import submissions as wire
 
 _BUILT_IN: Final = "ocio://"
 _ARCHIVE: Final = ".ocioz"
@@ -44,18 +36,16 @@ _SOURCE: Final = re.compile(
 
 
 class ProfileFiles(Struct):
-    """The files, and what may go wrong. `platform`: the only one on which the add-ons run."""
-
     files: list[NeededFile] = field(default_factory=list)
-    problems: list[Problem] = field(default_factory=list)
-    platform: str = ""
+    problems: list[wire.Problem] = field(default_factory=list)
+    platform: str = ""  # the only one on which the add-ons run
 
 
-def brings_addons(profile: BlenderProfile) -> bool:
+def brings_addons(profile: wire.BlenderProfile) -> bool:
     return any(addon.copy for addon in profile.addons)
 
 
-def profile_problems(profile: BlenderProfile, *, copies_files: bool) -> list[Problem]:
+def profile_problems(profile: wire.BlenderProfile, *, copies_files: bool) -> list[wire.Problem]:
     """Return which add-ons machines need to have already."""
     return [
         problems.needed_addon(
@@ -66,7 +56,7 @@ def profile_problems(profile: BlenderProfile, *, copies_files: bool) -> list[Pro
     ]
 
 
-def profile_files(profile: BlenderProfile, folder: Path) -> ProfileFiles:
+def profile_files(profile: wire.BlenderProfile, folder: Path) -> ProfileFiles:
     """Return what a job with copied files brings along. `folder`: for temporary files. Blocks."""
     found = ProfileFiles(problems=profile_problems(profile, copies_files=True))
     addons = [addon for addon in profile.addons if addon.copy]
@@ -74,17 +64,17 @@ def profile_files(profile: BlenderProfile, folder: Path) -> ProfileFiles:
         _add_addon(found, addon)
     colours = _add_colours(found, profile.colours, folder)
     if addons or colours:
-        described = BlenderProfile(
+        described = wire.BlenderProfile(
             colours=colours, addons=tuple(structs.replace(addon, path="") for addon in addons)
         )
-        description = folder / DESCRIPTION
+        description = folder / wire.DESCRIPTION
         description.write_bytes(msgspec.json.encode(described))
-        _add(found, {DESCRIPTION: description})
+        _add(found, {wire.DESCRIPTION: description})
     return found
 
 
-def _add_addon(found: ProfileFiles, addon: UsedAddon) -> None:
-    path, place = Path(addon.path), f"{ADDONS}/{addon.module.replace('.', '/')}"
+def _add_addon(found: ProfileFiles, addon: wire.UsedAddon) -> None:
+    path, place = Path(addon.path), f"{wire.ADDONS}/{addon.module.replace('.', '/')}"
     try:
         files = (
             {f"{place}/{one.relative_to(path).as_posix()}": one for one in _files_in(path)}
@@ -93,8 +83,7 @@ def _add_addon(found: ProfileFiles, addon: UsedAddon) -> None:
         )
         _add(found, files)
     except OSError as error:
-        why = file_error_text(error)
-        found.problems.append(problems.unreadable(addon.path, "scene", why))
+        found.problems.append(problems.unreadable(addon.path, "scene", file_error_text(error)))
         return
     if any(one.suffix in _PROGRAMS or ".so." in one.name for one in files.values()):
         found.platform = os_name()
@@ -110,34 +99,34 @@ def _add_colours(found: ProfileFiles, config: str, folder: Path) -> str:
     """Add a colour configuration; return its path in the profile."""
     if not config or config.startswith(_BUILT_IN):
         return config
-    path, place = Path(config), COLOURS
+    path, place = Path(config), wire.COLOURS
     try:
         if path.suffix.lower() == _ARCHIVE:  # it contains its tables
-            place = str(Path(COLOURS).with_suffix(_ARCHIVE).as_posix())
+            place = str(Path(wire.COLOURS).with_suffix(_ARCHIVE).as_posix())
             _add(found, {place: path})
             return place
         copy = read_colour_config(path)
         edited = folder / "config.ocio"
         edited.write_bytes(copy.text)
-        beside = COLOURS.rpartition("/")[0]
-        _add(found, {COLOURS: edited, **{f"{beside}/{at}": one for at, one in copy.files.items()}})
+        beside = wire.COLOURS.rpartition("/")[0]
+        _add(
+            found,
+            {wire.COLOURS: edited, **{f"{beside}/{at}": one for at, one in copy.files.items()}},
+        )
     except OSError as error:
-        why = file_error_text(error)
-        found.problems.append(problems.unreadable(config, "variable OCIO", why))
+        found.problems.append(problems.unreadable(config, "variable OCIO", file_error_text(error)))
         return ""
     return place
 
 
 def _add(found: ProfileFiles, files: Mapping[str, Path]) -> None:
     for place, path in files.items():
-        found.files.append(NeededFile.of(path, f"{FOLDER}/{place}"))
+        found.files.append(NeededFile.of(path, f"{wire.FOLDER}/{place}"))
 
 
 class ColourConfig(Struct, frozen=True):
-    """The configuration for a job. `files`: real paths, by their places beside it."""
-
     text: bytes
-    files: Mapping[str, Path]
+    files: Mapping[str, Path]  # real paths, by their places beside the configuration
 
 
 def read_colour_config(config: Path) -> ColourConfig:
@@ -167,7 +156,6 @@ def read_colour_config(config: Path) -> ColourConfig:
 
 
 def _search_path(text: str) -> Iterator[str]:
-    """Yield the folders in which OCIO looks for tables."""
     if (found := _SEARCH_PATH.search(text)) is None:
         return
     listed = (entry.strip().removeprefix("-") for entry in found["list"].splitlines())

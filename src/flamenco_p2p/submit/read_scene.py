@@ -77,7 +77,6 @@ def answer_and_forget(request: dict[str, Any], folder: str, answer_path: str) ->
 
 
 def write_answer(bpy: Any, request: dict[str, Any], answer_path: str) -> None:
-    """Answer a request about the open file."""
     keys = {setting["key"] for setting in request["settings"]}
     if "single_layer" in keys and any(one.render.use_single_layer for one in bpy.data.scenes):
         # Only the file's window knows the active view layer.

@@ -26,15 +26,9 @@ from flamenco_p2p.farm.devices import IMAGE_FORMATS, NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import FarmError, Refused, unexpected
 from flamenco_p2p.farm.ids import TagId, parse_id
 from flamenco_p2p.files.folders import temporary_folder
+from flamenco_p2p.rules.files import transfer_mode
 from flamenco_p2p.rules.files.checkout_layout import blender_relative_path
 from flamenco_p2p.rules.files.placement import ExpectedJob
-from flamenco_p2p.rules.files.transfer_mode import (
-    choose_transfer_mode,
-    is_inside,
-    output_folder,
-    portable_settings,
-    with_forward_slashes,
-)
 from flamenco_p2p.rules.frames.frame_ranges import count_frames
 from flamenco_p2p.rules.frames.overrides import input_paths
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, without_replaced_engine
@@ -141,7 +135,7 @@ class SubmissionRun:
             self._blender = saved_by
         if self._preparation is None:
             await self._start_blender(NO_DEVICE_NEED)
-        self._output = output_folder(job["settings"], self._request.output)
+        self._output = transfer_mode.output_folder(job["settings"], self._request.output)
         shared = tuple(self._context.shared_folders())
         choice = preflight.choose_mode(path, shared, self._request)
         self._set_state("looking", way=choice.mode, why=choice.reason)
@@ -257,7 +251,9 @@ class SubmissionRun:
                 raise
             await self._upload_files(path, job, tries - 1)
             return
-        job["settings"] = portable_settings(job["settings"] | changed, self._output, scan.places)
+        job["settings"] = transfer_mode.portable_settings(
+            job["settings"] | changed, self._output, scan.places
+        )
         for name, (target, _) in _overridden_paths(job, path).items():
             if place := scan.places.get(target):
                 job["overrides"][name] = blender_relative_path(place, scan.places[path.as_posix()])
@@ -327,9 +323,9 @@ def _rendered_scene(settings: Mapping[str, Any]) -> str | None:
 
 def _may_be_input(value: str, blendfile: Path, output: str) -> bool:
     """Return whether a setting may name an input file other than the .blend."""
-    path = with_forward_slashes(value)
+    path = transfer_mode.with_forward_slashes(value)
     is_path = path.startswith("/") or path[1:3] == ":/"
-    return is_path and path != blendfile.as_posix() and not is_inside(path, output)
+    return is_path and path != blendfile.as_posix() and not transfer_mode.is_inside(path, output)
 
 
 def expected_job(job: Mapping[str, Any], device: DeviceNeed, size_bytes: int) -> ExpectedJob:
@@ -399,7 +395,7 @@ async def prepare(request: wire.ExpectedSubmission, context: SubmissionContext) 
         if request.only_blender:
             return None
         shared = tuple(context.shared_folders())
-        choice = choose_transfer_mode(path.as_posix(), shared, request.way)
+        choice = transfer_mode.choose_transfer_mode(path.as_posix(), shared, request.way)
         folders = shared if choice.mode == "shared" else None
         result = await scan_blend(path, context.folder, shared=folders)
         await context.start_blender(saved_by, result.device)  # it may take another one

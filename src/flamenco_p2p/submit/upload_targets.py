@@ -113,8 +113,7 @@ class RemoteUploadTarget:
     def put_file(self, path: str, on_progress: Callable[[int], None]) -> Blob:
         before = Path(path).stat()
         blob = Blob(sha256_of(path, lambda _: on_progress(0)), before.st_size)
-        (is_there,) = self.has_each([blob])
-        if is_there:
+        if all(self.has_each([blob])):
             return blob
         try:
             self._run_on_loop(self._farm.give_file(blob, _pieces(path, on_progress)), on_progress)

@@ -18,6 +18,7 @@ from flamenco_p2p.submit.blend.data_blocks import FileReference, ReferenceKind, 
 from flamenco_p2p.submit.blend.dependencies import DependencyTracer, ResolvedReference
 from flamenco_p2p.submit.blend.file_finder import LARGE_BYTES
 from flamenco_p2p.submit.blend.file_references import READERS
+from flamenco_p2p.submit.blend.paths import absolute, split_built_path
 from flamenco_p2p.submit.blend.scan_child import PathRewriting, folder_problems
 from flamenco_p2p.submit.blend.scan_messages import ByteEdit, NeededFile, ScanResult
 from flamenco_p2p.submit.preflight import complete_scan
@@ -160,7 +161,7 @@ def test_only_files_that_a_built_path_may_mean_are_copied(tmp_path: Path, text: 
         (tmp_path / "project").mkdir(exist_ok=True)
         (tmp_path / "project" / name).write_bytes(b"-")
     reference = FileReference(text, ReferenceKind.BUILT, TextSlot(0, 99), sure=False)
-    folder = dependencies.absolute(dependencies.split_built_path(text)[0], shot.blend)
+    folder = absolute(split_built_path(text)[0], shot.blend)
     resolved = ResolvedReference(reference, folder, shot.blend)
     shot.tracer._resolve(shot.blend, resolved, "object “wood”", shown=True)
     found = {"//": 4, "//wood_{frame}.png": 2}

@@ -38,12 +38,10 @@ _TIMING_PROPERTY: Final = re.compile(r"(frame|cyclic|strobe)\w*$")
 
 
 class _Found(NamedTuple):
-    """`folder`: absolute. `names`: a pattern for paths in it. `first`: one of them, for people."""
-
     job: AwaitedJob
-    folder: str
-    names: str
-    first: str
+    folder: str  # absolute
+    names: str  # a pattern for paths in it
+    first: str  # one of them, for people
     used_by: str
 
 

@@ -76,9 +76,7 @@ class _File(BlendFile):
 
 
 class DataBlock(NamedTuple):
-    """A data-block. `name`: with the two letters of its type, such as OBCube."""
-
-    name: bytes
+    name: bytes  # with the two letters of its type, such as OBCube
     pieces: list[BlendFileBlock]
 
     @property
@@ -166,7 +164,6 @@ class Blend:
         return frozenset(number for name, number in numbers if has_pointers(name)) - {_RAW}
 
     def dependencies_of(self, data_block: DataBlock) -> set[int]:
-        """Return the addresses of the data-blocks to which a data-block points."""
         return set().union(*(targets for _, targets in self.links(data_block)))
 
     def animated_paths(self, owner: DataBlock) -> Iterator[str]:
@@ -181,15 +178,13 @@ class Blend:
         """Return the pieces that point to other data-blocks, with the addresses of those."""
         key = data_block.head.addr_old
         if key not in self._links:
+            addresses = self.data_blocks.keys()
             self._links[key] = [
                 (piece, targets)
                 for piece in data_block.pieces
                 if (piece.sdna_index == _RAW and piece.size <= _MAX_RAW)
                 or piece.sdna_index in self._with_pointers
-                if (
-                    targets := self.data_blocks.keys()
-                    & self._pointers(piece, self._head_size(piece))
-                )
+                if (targets := addresses & self._pointers(piece, self._head_size(piece)))
             ]
         return self._links[key]
 
@@ -224,7 +219,6 @@ class Blend:
         return self._file.block_from_addr.get(address)
 
     def packed_file(self, head: BlendFileBlock) -> bytes:
-        """Return the file that is packed into a data-block; b"" if none is."""
         packed = self.block_at(head.get(b"packedfile", 0))
         data = None if packed is None else self.block_at(packed.get(b"data", 0))
         return b"" if packed is None or data is None else data.raw_data()[: packed[b"size"]]
@@ -240,7 +234,6 @@ class Blend:
         return TextSlot(*piece.abs_offset(field))
 
     def slot_of_text(self, piece: BlendFileBlock) -> TextSlot:
-        """Return the place of a piece that is a text."""
         header = self._file.header
         head = piece.file_offset - self._file.block_header_struct.size
         order = "<" if header.is_little_endian else ">"
@@ -277,23 +270,17 @@ class ReferenceKind(StrEnum):
 
 
 class FileReference(NamedTuple):
-    """A path in a .blend. `slot`: its place there; None: it cannot be changed.
-
-    `names`: the files meant in a folder; `matching`: a pattern for their relative paths; `views`:
-    the endings that tell the views of stereo files apart. `sure`: it certainly is a path; otherwise
-    only if such a file exists. `needed`: without the file, pictures would be wrong; `seen`: its
-    absence would be noticed at all.
-    """
+    """A path in a .blend."""
 
     text: str
     kind: ReferenceKind = ReferenceKind.FILE
-    slot: TextSlot | None = None
-    names: tuple[tuple[str, TextSlot], ...] = ()
-    matching: str = ""
-    views: tuple[str, ...] = ()
-    sure: bool = True
-    needed: bool = True
-    seen: bool = True
+    slot: TextSlot | None = None  # None: it cannot be changed
+    names: tuple[tuple[str, TextSlot], ...] = ()  # the files meant in a folder
+    matching: str = ""  # a pattern for their relative paths
+    views: tuple[str, ...] = ()  # the suffixes that tell the views of stereo files apart
+    sure: bool = True  # it certainly is a path; otherwise only if such a file exists
+    needed: bool = True  # without the file, pictures would be wrong
+    seen: bool = True  # its absence would be noticed at all
 
 
 class SceneWarning(StrEnum):

@@ -24,7 +24,7 @@ from flamenco_p2p.rules.files.file_names import TILE_MARKS
 from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
-from flamenco_p2p.submit.blend import scene_checks
+from flamenco_p2p.submit.blend import file_finder, paths, scene_checks
 from flamenco_p2p.submit.blend.awaited_paths import AwaitedPaths, same_frame_paths
 from flamenco_p2p.submit.blend.data_blocks import (
     Blend,
@@ -34,23 +34,9 @@ from flamenco_p2p.submit.blend.data_blocks import (
     ReferenceKind,
     SceneWarning,
 )
-from flamenco_p2p.submit.blend.file_finder import (
-    LARGE_BYTES,
-    MAX_IN_FOLDER,
-    FileFinder,
-    MissingFiles,
-)
+from flamenco_p2p.submit.blend.file_finder import LARGE_BYTES, MAX_IN_FOLDER
 from flamenco_p2p.submit.blend.file_references import file_references
 from flamenco_p2p.submit.blend.linked_files import Link, links_in
-from flamenco_p2p.submit.blend.paths import (
-    absolute,
-    files_below,
-    is_absolute,
-    linked_path,
-    project_of,
-    project_settings_files,
-    split_built_path,
-)
 from flamenco_p2p.submit.blend.render_visibility import visible_in_render
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
 from flamenco_p2p.system.errors import file_error_text
@@ -65,15 +51,9 @@ _WARNINGS: Final[Mapping[SceneWarning, Callable[[str], Problem]]] = {
 
 
 class ResolvedReference(NamedTuple):
-    """A path in a .blend, and its target on this machine: absolute, with slashes.
-
-    `relative_to`: the .blend from which a relative path starts, mostly the one that contains it. Of
-    a path that the scene builds, the target is the folder.
-    """
-
     named: FileReference
-    target: str
-    relative_to: str
+    target: str  # on this machine: absolute, with slashes; of a built path, its folder
+    relative_to: str  # the .blend from which a relative path starts, mostly the one containing it
 
 
 class DependencyTracer:
@@ -106,11 +86,11 @@ class DependencyTracer:
         self.device = NO_DEVICE_NEED
         self.scene_name = ""
         self._scene = scene
-        self._finder = FileFinder(self.whole_folders, self.problems)
+        self._finder = file_finder.FileFinder(self.whole_folders, self.problems)
         self._traced_data_blocks: dict[str, dict[bytes, bool]] = defaultdict(dict)
         self._pending: set[str] = set()
         self._packed: dict[str, Path] = {}  # copies of libraries that other .blend files contain
-        self._missing = MissingFiles(self.used_by, blendfile.rpartition("/")[0])
+        self._missing = file_finder.MissingFiles(self.used_by, blendfile.rpartition("/")[0])
         self._unreadable: set[str] = set()
         self._without_content: dict[str, str] = {}
         self._linked_scene = b""
@@ -123,10 +103,10 @@ class DependencyTracer:
         `overridden`: see `ScanRequest`.
         """
         self._add_file(self.blendfile, "job")
-        for path in project_settings_files(project_of(self.blendfile)):
+        for path in paths.project_settings_files(paths.project_of(self.blendfile)):
             self.add(path, "project")
         for folder in self.whole_folders:
-            self._add_folder(folder, files_below(folder))
+            self._add_folder(folder, paths.files_below(folder))
         with Blend(Path(self.blendfile)) as blend:
             scenes = self._rendered(blend)
             if self._scene is not None and len(scenes) == 1:
@@ -198,9 +178,10 @@ class DependencyTracer:
         for address in addresses:
             data_block = blend.data_blocks[address]
             library = blend.library_of(data_block)
+            shown = address in visible
             if data_block.is_linked:
                 if library is not None:
-                    linked[library.name][data_block.name] = address in visible
+                    linked[library.name][data_block.name] = shown
                 continue
             if data_block.kind == b"LI":
                 continue
@@ -209,15 +190,16 @@ class DependencyTracer:
                 if isinstance(found, FileReference):
                     text = found.text
                     if found.kind is ReferenceKind.BUILT:
-                        text = split_built_path(text)[0]
-                    reference = ResolvedReference(found, absolute(text, relative_to), relative_to)
-                    if address in visible:
+                        text = paths.split_built_path(text)[0]
+                    reference = ResolvedReference(
+                        found, paths.absolute(text, relative_to), relative_to
+                    )
+                    if shown:
                         self.device = join_device_needs(self.device, _need_of_file(found.text))
                         self.awaited.check_frames(found, reference.target, same_frames)
-                    self._resolve(blendfile, reference, data_block.label, shown=address in visible)
+                    self._resolve(blendfile, reference, data_block.label, shown=shown)
                 elif (
-                    address in visible
-                    and (warning := (blendfile, data_block.name, found)) not in self._warnings
+                    shown and (warning := (blendfile, data_block.name, found)) not in self._warnings
                 ):
                     self._warnings.add(warning)
                     self.problems.append(_WARNINGS[found](data_block.label))
@@ -234,8 +216,8 @@ class DependencyTracer:
             yield found._replace(slot=None) if path in self._packed else found
             # Older Blenders look for the strips of linked scenes beside the file that they open.
             if path != self.blendfile and data_block.kind == b"SC":
-                beside = absolute(found.text, self.blendfile)
-                if beside != absolute(found.text, path):
+                beside = paths.absolute(found.text, self.blendfile)
+                if beside != paths.absolute(found.text, path):
                     yield found._replace(text=beside, slot=None, sure=False)
 
     def _queue_libraries(self, blend: Blend, linked: Mapping[bytes, Mapping[bytes, bool]]) -> None:
@@ -244,7 +226,7 @@ class DependencyTracer:
             names = linked.get(library.name, {})
             for found in self._read(blend, library) if library.kind == b"LI" else ():
                 assert isinstance(found, FileReference)  # noqa: S101 -- of a library
-                path = absolute(found.text, blendfile)
+                path = paths.absolute(found.text, blendfile)
                 if found.kind is ReferenceKind.NO_FILE or names:
                     reference = ResolvedReference(found, path, blendfile)
                     self._resolve(blendfile, reference, library.label, shown=any(names.values()))
@@ -268,7 +250,7 @@ class DependencyTracer:
     def _library_path(self, blend: Blend, library: DataBlock) -> str:
         named = (one for one in file_references(blend, library) if isinstance(one, FileReference))
         blendfile = blend.path.as_posix()
-        return next((absolute(one.text, blendfile) for one in named), blendfile)
+        return next((paths.absolute(one.text, blendfile) for one in named), blendfile)
 
     def _resolve(
         self, blendfile: str, reference: ResolvedReference, used_by: str, *, shown: bool
@@ -305,25 +287,23 @@ class DependencyTracer:
             if path in self.links or path not in self.files:
                 continue
             folder, _, name = path.rpartition("/")
+            used_by = f"file “{name}”"
             found = self.links[path] = []
             try:
                 links = list(links_in(path))
             except OSError:  # reported when it is copied
                 continue
             for link in links:
-                if (target := linked_path(link.text, folder)) is None:
+                if (target := paths.linked_path(link.text, folder)) is None:
                     continue
-                files = [
-                    one
-                    for one in self._finder.linked_files(target)
-                    if self._add_file(one, f"file “{name}”")
-                ]
-                if files and is_absolute(link.text):
+                candidates = self._finder.linked_files(target)
+                files = [one for one in candidates if self._add_file(one, used_by)]
+                if files and paths.is_absolute(link.text):
                     found.append((link, target))
                 elif files:
                     self.found_by_name += [(folder, one) for one in files]
                 elif link.sure and shown:
-                    self._missing.add_linked(target, f"file “{name}”")
+                    self._missing.add_linked(target, used_by)
                 pending += files
 
     def _add_file(self, path: str, used_by: str) -> bool:
@@ -359,7 +339,7 @@ class DependencyTracer:
         """Add a file or folder; return whether it was added."""
         if not os.path.isdir(path):  # noqa: PTH112
             return self._add_file(path, used_by)
-        files = list(islice(files_below(path), MAX_IN_FOLDER + 1))
+        files = list(islice(paths.files_below(path), MAX_IN_FOLDER + 1))
         self._add_folder(path, files[:MAX_IN_FOLDER], used_by)
         if len(files) > MAX_IN_FOLDER:
             self.problems.append(problems.too_many_files(path, MAX_IN_FOLDER))
@@ -382,7 +362,6 @@ def _start_of_search(reference: ResolvedReference) -> str | None:
 
 
 def _need_of_file(path: str) -> DeviceNeed:
-    """Return what Blender needs to read a file that affects the picture."""
     feature = FILE_FEATURES.get(os.path.splitext(path)[1].lower())  # noqa: PTH122 -- for speed
     return NO_DEVICE_NEED if feature is None else DeviceNeed(features=(feature,))
 

@@ -28,7 +28,7 @@ _MAX_SEARCHED: Final = 20_000  # files and folders
 
 
 class FileFinder:
-    """Looks into folders, into each one once."""
+    """Lists each folder only once."""
 
     def __init__(self, whole_folders: Sequence[str], found_problems: list[Problem]) -> None:
         """`whole_folders`: are copied anyway. `found_problems`: gets what people should know."""
@@ -202,8 +202,7 @@ class MissingFiles:
         """Report the first picture that one of the eyes lacks: Blender may crash without it."""
         paths = (f"{folder}/{name}" for name in names_of_views(named))
         if path := next((path for path in paths if path not in self._existing), ""):
-            problem = problems.missing(path, used_by, blocks=named.needed)
-            self.problems.setdefault(path, problem)
+            self.problems.setdefault(path, problems.missing(path, used_by, blocks=named.needed))
 
     def add_linked(self, path: str, used_by: str) -> None:
         """Report a file that is named by a file other than a .blend."""
@@ -269,6 +268,5 @@ def _users_of_images(blend: Blend, visible: Iterable[int]) -> dict[str, list[str
                 if blocks[address].kind == b"NT":
                     reached.append(blocks[address])
                 elif blocks[address].kind == b"IM":
-                    image = blocks[address].label
-                    users.setdefault(image, []).append(user.label)
+                    users.setdefault(blocks[address].label, []).append(user.label)
     return users

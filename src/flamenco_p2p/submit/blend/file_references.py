@@ -184,9 +184,8 @@ def _image(blend: Blend, image: BlendFileBlock) -> Iterator[Finding]:
 def _library(blend: Blend, library: BlendFileBlock) -> Iterator[Finding]:
     """If this file contains a library, or all it uses of it, its path only anchors other paths."""
     inside = library.get(b"archive_parent_library", 0) or _is_packed(library)
-    yield from path_in(
-        blend, library, b"name", ReferenceKind.NO_FILE if inside else ReferenceKind.LIBRARY
-    )
+    kind = ReferenceKind.NO_FILE if inside else ReferenceKind.LIBRARY
+    yield from path_in(blend, library, b"name", kind)
 
 
 def _file_field(
@@ -236,13 +235,9 @@ def _strip(blend: Blend, sequence: BlendFileBlock) -> Iterator[Finding]:
 
 def _views(blend: Blend) -> Iterator[BlendFileBlock]:
     """Yield the views, such as left and right, of scenes that render several."""
-    for data_block in blend.data_blocks.values():
-        if (
-            data_block.kind == b"SC"
-            and not data_block.is_linked
-            and data_block.head[(b"r", b"scemode")] & _RENDERS_VIEWS
-        ):
-            yield from list_items(blend, data_block.head, b"r", b"views")
+    for one in blend.data_blocks.values():
+        if one.kind == b"SC" and not one.is_linked and one.head[b"r", b"scemode"] & _RENDERS_VIEWS:
+            yield from list_items(blend, one.head, b"r", b"views")
 
 
 def _script(blend: Blend, text: BlendFileBlock) -> Iterator[Finding]:

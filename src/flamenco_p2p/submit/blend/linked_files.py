@@ -1,7 +1,7 @@
 """Find the files that other files name: those of USD and OBJ, OSL includes, Python modules.
 
 Only files that are text can be given other paths in their copies. Those of binary USD files are in
-its table of words, which is compressed.
+its token table, which is compressed.
 """
 
 from __future__ import annotations
@@ -30,27 +30,22 @@ _IMPORT: Final = re.compile(
 )
 _QUOTED_FILE: Final = re.compile(rb"""["'](?://)?(\w[^"'\\\n:]*\.[A-Za-z]\w{0,7})["']""")
 _CRATE: Final = b"PXR-USDC"
-_WITH_ENDING: Final = re.compile(r"[^\n]*\.[A-Za-z][A-Za-z0-9]{1,5}")
+_WITH_EXTENSION: Final = re.compile(r"[^\n]*\.[A-Za-z][A-Za-z0-9]{1,5}")
 
 
 class Link(NamedTuple):
-    """The path of another file. `start` and `size`: its place in the file; -1: it cannot change.
-
-    `sure`: it certainly is a path; otherwise only if such a file exists.
-    """
-
-    text: str
-    start: int = -1
+    text: str  # the path of another file
+    start: int = -1  # its offset in this file; -1: it cannot change
     size: int = 0
-    sure: bool = False
+    sure: bool = False  # it certainly is a path; otherwise only if such a file exists
 
 
 def links_in(path: str) -> Iterator[Link]:
     """Yield the paths in a file that is no .blend. Raises `OSError`."""
-    stem, ending = os.path.splitext(path)  # noqa: PTH122 -- for speed
-    if (reader := _READERS.get(ending.lower())) is None:
+    stem, extension = os.path.splitext(path)  # noqa: PTH122 -- for speed
+    if (reader := _READERS.get(extension.lower())) is None:
         return
-    if ending.lower() == ".osl":  # Blender stores the compiled shader beside it
+    if extension.lower() == ".osl":  # Blender stores the compiled shader beside it
         yield Link(f"{os.path.basename(stem)}.oso")  # noqa: PTH119
     with Path(path).open("rb") as file:
         yield from reader(file)
@@ -97,14 +92,14 @@ def _usd(file: IO[bytes]) -> Iterator[Link]:
     if file.read(len(_CRATE)) != _CRATE:
         yield from _text(_ASSET, sure=True)(file)
         return
-    for word in _crate_words(file):
-        text = word.decode(errors="surrogateescape")
-        if _WITH_ENDING.fullmatch(text):
+    for token in _crate_tokens(file):
+        text = token.decode(errors="surrogateescape")
+        if _WITH_EXTENSION.fullmatch(text):
             yield Link(text)
 
 
-def _crate_words(file: IO[bytes]) -> list[bytes]:
-    """Return the table of words of a binary USD file, or nothing if it is damaged."""
+def _crate_tokens(file: IO[bytes]) -> list[bytes]:
+    """Return the token table of a binary USD file, or nothing if it is damaged."""
     try:
         version, contents_at = struct.unpack("<8sq", file.read(16))
         file.seek(contents_at)
@@ -115,25 +110,25 @@ def _crate_words(file: IO[bytes]) -> list[bytes]:
                 file.seek(start)
                 data = file.read(size)
                 compressed = tuple(version[:3]) >= (0, 4, 0)
-                return (_unpacked(data[24:]) if compressed else data[16:]).split(b"\0")
+                return (_decompress(data[24:]) if compressed else data[16:]).split(b"\0")
     except (struct.error, IndexError, ValueError, OverflowError):
         pass
     return []
 
 
-def _unpacked(data: bytes) -> bytes:
+def _decompress(data: bytes) -> bytes:
     """Unpack what USD has packed with LZ4: one block, or several, each after its size."""
     if not data[0]:
-        return _unpacked_block(data[1:])
+        return _decompress_block(data[1:])
     position, unpacked = 1, b""
     for _ in range(data[0]):
         (size,) = struct.unpack_from("<i", data, position)
-        unpacked += _unpacked_block(data[position + 4 : position + 4 + size])
+        unpacked += _decompress_block(data[position + 4 : position + 4 + size])
         position += 4 + size
     return unpacked
 
 
-def _unpacked_block(data: bytes) -> bytes:
+def _decompress_block(data: bytes) -> bytes:
     """Unpack a block of LZ4: sequences of new bytes, each followed by a copy of earlier ones."""
     out, position = bytearray(), 0
 

@@ -42,25 +42,19 @@ _ALWAYS_VERSION: Final = 500  # since Blender 5, nodes cannot be switched off
 
 def visible_in_render(blend: Blend, start: Iterable[int]) -> set[int]:
     """Return which of these data-blocks and their dependencies affect the picture."""
+    blocks = blend.data_blocks
+    # Objects of other files may use a hidden object.
     first = [
-        address
-        for address in start
-        # objects of other files may use it
-        if (data_block := blend.data_blocks[address]).kind == b"OB"
-        or not _is_hidden(blend, data_block)
+        one for one in start if blocks[one].kind == b"OB" or not _is_hidden(blend, blocks[one])
     ]
-    excluded = {
-        address
-        for one in first
-        if blend.data_blocks[one].kind == b"SC"
-        for address in _excluded_collections(blend, blend.data_blocks[one])
-    }
+    scenes = (blocks[one] for one in first if blocks[one].kind == b"SC")
+    excluded = {address for scene in scenes for address in _excluded_collections(blend, scene)}
     # Instances and other scenes show collections that these scenes' view layers exclude.
     shown: set[int] = set()
     found, pending = set(first), list(first)
     while pending:
         address = pending.pop()
-        data_block = blend.data_blocks[address]
+        data_block = blocks[address]
         if data_block.kind == b"BR":
             continue  # scenes contain brushes for painting, with their textures
         unrendered = unrendered_pieces(blend, data_block)
@@ -71,12 +65,12 @@ def visible_in_render(blend: Blend, start: Iterable[int]) -> set[int]:
             by_view_layer = structure in _MEMBERS and address not in shown
             if structure in _MEMBERS:
                 members = targets - excluded if by_view_layer else targets
-                targets = {one for one in members if not _is_hidden(blend, blend.data_blocks[one])}
+                targets = {one for one in members if not _is_hidden(blend, blocks[one])}
             new = targets - _for_viewport(piece, structure)
             if structure == b"Object":
                 new |= _parent_cache_files(blend, piece[b"parent"])
             # A scene contains a collection, too.
-            collections = {one for one in new if blend.data_blocks[one].kind in (b"GR", b"SC")}
+            collections = {one for one in new if blocks[one].kind in (b"GR", b"SC")}
             new_collections = set() if by_view_layer else collections - shown.union(first)
             shown |= new_collections
             new = (new - found) | new_collections  # partly followed ones are followed again
@@ -169,14 +163,13 @@ def _is_hidden(blend: Blend, data_block: DataBlock) -> bool:
 def _excluded_collections(blend: Blend, scene: DataBlock) -> set[int]:
     """Return the collections that all rendered view layers of a scene exclude."""
     layers = blend.pieces_of(scene, b"ViewLayer")
-    rendered = [layer for layer in layers if layer[b"flag"] & LAYER_RENDERS]
+    pending = [layer for layer in layers if layer[b"flag"] & LAYER_RENDERS]
     included: set[int] = set()
     excluded: set[int] = set()
-    pending = [(layer, b"layer_collections") for layer in rendered]
     while pending:
-        for one in list_items(blend, *pending.pop()):
+        for one in list_items(blend, pending.pop(), b"layer_collections"):
             (excluded if one[b"flag"] & _EXCLUDED else included).add(one[b"collection"])
-            pending.append((one, b"layer_collections"))
+            pending.append(one)
     return excluded - included
 
 
@@ -207,8 +200,5 @@ def _connected(blend: Blend, data_block: DataBlock, nodes: list[BlendFileBlock])
 
 
 def _is_end(node: BlendFileBlock) -> bool:
-    """Return whether a node needs no other one behind it.
-
-    From the input of a zone, such as a simulation, no link leads to the zone's output.
-    """
+    """The input of a zone, such as a simulation, counts too: no link leads to its output."""
     return not node[(b"outputs", b"first")] or node.get(b"idname", b"").endswith(b"Input")

@@ -1,7 +1,4 @@
-"""Scan a .blend for the files it needs, in a child process.
-
-`scan_child` does the work; killing it when cancelled is safe.
-"""
+"""Scan a .blend for the files it needs, in a child process that is safe to kill: `scan_child`."""
 
 from __future__ import annotations
 

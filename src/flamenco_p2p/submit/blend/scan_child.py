@@ -25,6 +25,7 @@ from flamenco_p2p.rules.files.checkout_layout import (
 )
 from flamenco_p2p.rules.files.transfer_mode import is_inside
 from flamenco_p2p.submit import problems
+from flamenco_p2p.submit.blend import scan_messages as messages
 from flamenco_p2p.submit.blend.data_blocks import FileReference, ReferenceKind, TextSlot
 from flamenco_p2p.submit.blend.dependencies import (
     DependencyTracer,
@@ -32,14 +33,7 @@ from flamenco_p2p.submit.blend.dependencies import (
     blend_error_text,
 )
 from flamenco_p2p.submit.blend.paths import project_of, split_built_path
-from flamenco_p2p.submit.blend.scan_messages import (
-    ByteEdit,
-    CheckoutPlace,
-    ScanMessage,
-    ScanRequest,
-    ScanResult,
-    UnreadableBlend,
-)
+from flamenco_p2p.submit.blend.scan_messages import ByteEdit
 from flamenco_p2p.wire.submissions import Problem
 
 MAX_PROBLEMS = 200
@@ -48,28 +42,28 @@ TRANSFER_PROBLEMS = frozenset({"large", "deep", "built", "folder", "fixed", "cac
 _FOLDERS = (ReferenceKind.FOLDER, ReferenceKind.LISTED, ReferenceKind.BUILT)
 
 
-def scan(request: ScanRequest) -> Iterator[ScanMessage]:
+def scan(request: messages.ScanRequest) -> Iterator[messages.ScanMessage]:
     tracer = DependencyTracer(
         _text(request.blendfile), request.scene, map(_text, request.whole_folders), request.awaited
     )
     try:
         tracer.run([(_text(path), is_sure) for path, is_sure in request.overridden])
     except Exception as error:  # a damaged file can raise anything
-        yield UnreadableBlend(why=blend_error_text(error))
+        yield messages.UnreadableBlend(why=blend_error_text(error))
         return
     more = [path for path in request.more if tracer.add_setting(_text(path))]
     rewriting = PathRewriting(tracer)
     place = rewriting.layout.file_path
     for path, file in tracer.files.items():
         yield structs.replace(file, place=place(path), edits=rewriting.edits(path))
-    yield CheckoutPlace(path=request.blendfile, place=place(tracer.blendfile))
+    yield messages.CheckoutPlace(path=request.blendfile, place=place(tracer.blendfile))
     for raw, is_sure in request.overridden:
         if is_sure or _text(raw) in tracer.files:
-            yield CheckoutPlace(path=raw, place=place(_text(raw)))
+            yield messages.CheckoutPlace(path=raw, place=place(_text(raw)))
     for raw in more:
         path = _text(raw)
         is_file = path in tracer.files or path in rewriting.awaited
-        yield CheckoutPlace(
+        yield messages.CheckoutPlace(
             path=raw, place=place(path) if is_file else rewriting.layout.folder_path(path)
         )
     if request.shared is None:
@@ -89,7 +83,7 @@ def scan(request: ScanRequest) -> Iterator[ScanMessage]:
     found_problems.sort(key=lambda problem: not problem.blocks)
     if len(found_problems) > MAX_PROBLEMS:
         found_problems[MAX_PROBLEMS:] = [problems.more_problems(len(found_problems) - MAX_PROBLEMS)]
-    yield ScanResult(
+    yield messages.ScanResult(
         problems=found_problems,
         device=tracer.device,
         scene=tracer.scene_name,
@@ -190,7 +184,7 @@ def main() -> None:
     gc.set_threshold(50_000, 2)  # the objects of a .blend are garbage only once it is closed
     logging.disable()  # the library logs what is reported as a problem
     Path(os.environ["TMPDIR"]).mkdir()
-    request = msgspec.json.decode(sys.stdin.buffer.read(), type=ScanRequest)
+    request = msgspec.json.decode(sys.stdin.buffer.read(), type=messages.ScanRequest)
     for message in scan(request):
         sys.stdout.buffer.write(msgspec.json.encode(message) + b"\n")
     sys.stdout.flush()

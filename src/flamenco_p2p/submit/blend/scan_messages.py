@@ -19,21 +19,13 @@ ANY_JOB = "*"
 
 
 class ScanRequest(Struct, frozen=True, kw_only=True):
-    """Find the files that a .blend needs. `more`: paths in the job's settings, if they exist.
-
-    `shared`: the folders that all machines see, as far as known; None: the files are copied to the
-    machines. `scene`: the one to render; "": the one with which the file opens; None: none.
-    `whole_folders`: those to copy with everything in them. `awaited`: jobs whose results it may
-    read. `overridden`: absolute paths in overrides, each with whether it surely is one.
-    """
-
     blendfile: bytes
-    more: tuple[bytes, ...] = ()
-    shared: tuple[bytes, ...] | None = None
-    scene: str | None = ""
-    whole_folders: tuple[bytes, ...] = ()
-    awaited: tuple[AwaitedJob, ...] = ()
-    overridden: tuple[tuple[bytes, bool], ...] = ()
+    more: tuple[bytes, ...] = ()  # paths in the job's settings, needed if they exist
+    shared: tuple[bytes, ...] | None = None  # known shared folders; None: the files are copied
+    scene: str | None = ""  # the one to render; "": the one with which the file opens; None: none
+    whole_folders: tuple[bytes, ...] = ()  # to copy with everything in them
+    awaited: tuple[AwaitedJob, ...] = ()  # jobs whose results it may read
+    overridden: tuple[tuple[bytes, bool], ...] = ()  # absolute paths in overrides; True: surely one
 
 
 class ByteEdit(Struct, frozen=True, array_like=True, gc=False):
@@ -45,17 +37,14 @@ class ByteEdit(Struct, frozen=True, array_like=True, gc=False):
 
 
 class NeededFile(Struct, frozen=True, kw_only=True, tag="file", gc=False, omit_defaults=True):
-    """A file, its path in the checkout, and values that change when the file changes.
-
-    `edits`: changes for its copy, so that it finds the other files.
-    """
+    """A file, its path in the checkout, and values that change when the file changes."""
 
     path: bytes
     place: str
     size: int
     mtime_ns: int
     inode: int
-    edits: tuple[ByteEdit, ...] = ()
+    edits: tuple[ByteEdit, ...] = ()  # for its copy, so that it finds the other files
 
     @classmethod
     def of(cls, path: Path | str, place: str, status: os.stat_result | None = None) -> NeededFile:
@@ -75,18 +64,12 @@ class CheckoutPlace(Struct, frozen=True, kw_only=True, tag="named"):
 
 
 class ScanResult(Struct, tag="done"):
-    """What a job needs. `places`: the checkout paths of the .blend and of the extra paths.
-
-    `device`: the devices that the scene needs to be rendered as it is set up. `scene`: its name, if
-    one scene was scanned. `awaited`: the results of other jobs that it reads.
-    """
-
     files: list[NeededFile] = field(default_factory=list)
-    places: dict[str, str] = field(default_factory=dict)
+    places: dict[str, str] = field(default_factory=dict)  # see `CheckoutPlace`
     problems: list[Problem] = field(default_factory=list)
-    device: DeviceNeed = NO_DEVICE_NEED
-    scene: str = ""
-    awaited: tuple[AwaitedFiles, ...] = ()
+    device: DeviceNeed = NO_DEVICE_NEED  # to render the scene as it is set up
+    scene: str = ""  # its name, if one scene was scanned
+    awaited: tuple[AwaitedFiles, ...] = ()  # the results of other jobs that it reads
     other_frames: frozenset[str] = frozenset()  # see `AwaitedPaths`
 
     @property
@@ -100,9 +83,7 @@ class ScanResult(Struct, tag="done"):
 
 
 class UnreadableBlend(Struct, frozen=True, kw_only=True, tag="no blend"):
-    """The .blend cannot be read. `why`: the end of a sentence."""
-
-    why: str
+    why: str  # the end of a sentence
 
 
 ScanMessage = NeededFile | CheckoutPlace | ScanResult | UnreadableBlend

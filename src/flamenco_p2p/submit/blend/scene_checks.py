@@ -21,10 +21,8 @@ from flamenco_p2p.submit.blend import render_visibility as visibility
 from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, list_items
 from flamenco_p2p.wire.submissions import Problem
 
-ENGINES: Final = frozenset(
-    {"BLENDER_EEVEE", "BLENDER_EEVEE_NEXT", "BLENDER_WORKBENCH", "CYCLES", ""}
-)
-_DRAWING_ENGINES: Final = ENGINES - {"CYCLES", ""}
+_DRAWING_ENGINES: Final = frozenset({"BLENDER_EEVEE", "BLENDER_EEVEE_NEXT", "BLENDER_WORKBENCH"})
+ENGINES: Final = _DRAWING_ENGINES | {"CYCLES", ""}
 _FORMER_ENGINES: Final = (b"", b"BLENDER_RENDER", b"BLENDER_GAME")
 _EEVEE_VERSION: Final = 280
 _GPU: Final = 1  # as Cycles' add-on numbers its devices
@@ -44,10 +42,9 @@ def scene_problems(blend: Blend, address: int) -> Iterator[Problem]:
     if scene.is_linked:
         return  # in another file
     name = scene.title
-    render = {field: scene.head[(b"r", field)] for field in (b"sfra", b"efra", b"mode")}
-    if render[b"sfra"] > render[b"efra"]:
+    if scene.head[(b"r", b"sfra")] > scene.head[(b"r", b"efra")]:
         yield problems.reversed_frame_range(name)
-    if render[b"mode"] & _USE_BORDER:
+    if scene.head[(b"r", b"mode")] & _USE_BORDER:
         sides = [
             scene.head[(b"r", b"border", side)] for side in (b"xmin", b"xmax", b"ymin", b"ymax")
         ]
@@ -166,12 +163,11 @@ def _view_problems(blend: Blend, scene: DataBlock, visited: set[int]) -> Iterato
     for shown in _composed_scenes(blend, scene):
         if not shown.is_linked:
             # A job can choose the camera of the scene that it renders, but of no other one.
-            cameras = _cameras(blend, shown) if {shown.head.addr_old} == visited else []
+            cameras = _camera_names(blend, shown) if {shown.head.addr_old} == visited else []
             yield from _layer_problems(blend, shown, cameras)
 
 
-def _cameras(blend: Blend, scene: DataBlock) -> list[str]:
-    """Return the names of a scene's own cameras."""
+def _camera_names(blend: Blend, scene: DataBlock) -> list[str]:
     objects = (blend.data_blocks[one] for one in sorted(blend.dependencies_of(scene)))
     return sorted(
         one.title for one in objects if one.head.code == b"OB" and one.head[b"type"] == _CAMERA
@@ -219,7 +215,6 @@ def _unmuted(nodes: Sequence[BlendFileBlock], kind: bytes) -> list[BlendFileBloc
 
 
 def _compositor_nodes(blend: Blend, scene: DataBlock) -> list[BlendFileBlock]:
-    """Return the nodes of a scene's compositor, if that is used."""
     if not scene.head[(b"r", b"scemode")] & visibility.USE_COMPOSITING:
         return []
     if group := scene.head.get(b"compositing_node_group", 0):  # since Blender 5
@@ -280,7 +275,6 @@ def _names_of_files(blend: Blend, node: BlendFileBlock, files: BlendFileBlock) -
 
 
 def _text_at(blend: Blend, address: int) -> bytes:
-    """Return the text to which a pointer leads."""
     text = blend.block_at(address)
     return b"" if text is None else text.raw_data().partition(b"\0")[0]
 
