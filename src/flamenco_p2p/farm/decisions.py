@@ -52,7 +52,7 @@ def is_removed(public_key: bytes) -> bool:
 
 
 def successor_in(public_key: bytes) -> NodeId | None:
-    """Return the node that has taken over from a removed one; None if there is none."""
+    """Return the node that has taken over from a removed one."""
     return NodeId(public_key) if len(public_key) == _NODE_ID_BYTES else None
 
 
@@ -183,11 +183,10 @@ class RaiseLevel(Decision, frozen=True, kw_only=True):
 
 
 class SaveHookProgress(Decision, frozen=True, kw_only=True, omit_defaults=True):
-    """Store how far a hook has come, as JSON text, without an event.
+    """Store a hook's progress, as JSON text, without an event. From `FAIR_FAILURES` on.
 
     `previous`: the SHA-256 of the text that it replaces, or the decision is refused; empty: any.
     `note`: a line for the journal about `job`.
-    From `FAIR_FAILURES` on.
     """
 
     hook: str
@@ -198,10 +197,9 @@ class SaveHookProgress(Decision, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class ChangeAccess(Decision, frozen=True, kw_only=True, omit_defaults=True):
-    """Change who may use the farm; see `features/lock/rules`.
+    """Change who may use the farm; see `features/lock/rules`. From `LOCKING` on.
 
     `deed`, `name`, `detail`: the entry for the journal, if there is one. `deleted`: names of rows.
-    From `LOCKING` on.
     """
 
     rows: dict[str, str]

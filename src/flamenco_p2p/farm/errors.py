@@ -93,8 +93,6 @@ class Unfitting(Refused):
 
 
 class TemporarilyUnavailable(FarmError):
-    """The request cannot be served now; the same one may succeed later."""
-
     status = 503
 
 
@@ -112,8 +110,6 @@ class NodeRestarting(TemporarilyUnavailable):
 
 
 class InternalError(FarmError):
-    """Our fault; the caller could not have avoided it."""
-
     status = 500
 
 

@@ -148,8 +148,6 @@ class StateHashAgreed(Struct, frozen=True, kw_only=True):
 
 
 class LifeCycle(Struct, frozen=True, kw_only=True):
-    """This node starts or stops."""
-
     starting: bool
 
 

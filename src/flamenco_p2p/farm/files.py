@@ -174,10 +174,7 @@ class TaskFileProvider(Protocol):
     async def save_outputs(
         self, request: TaskFilesRequest, only: Collection[str] | None = None
     ) -> tuple[OutputFile, ...]:
-        """Store the task's results durably, and return them. Raises `FarmError`.
-
-        `only`: those with these paths.
-        """
+        """Store the task's results durably; `only`: those with these paths. Raises `FarmError`."""
 
     async def close(self, request: TaskFilesRequest, *, is_interrupted: bool = False) -> None:
         """Release the folders. The frames of an interrupted chunk stay for its next attempt."""

@@ -51,18 +51,15 @@ def id_time_ms(some_id: bytes) -> int:
 
 
 def new_job_id(milliseconds: int, random_bytes: bytes) -> JobId:
-    """Return a job id: a version 7 UUID whose last 24 bits are free for the tasks."""
     return JobId(uuid7(milliseconds, random_bytes)[:13] + b"\0\0\0")
 
 
 def format_id(some_id: bytes) -> str:
-    """Return an id as UUID text in lower case."""
     h = some_id.hex()
     return f"{h[:8]}-{h[8:12]}-{h[12:16]}-{h[16:20]}-{h[20:]}"
 
 
 def parse_id(text: str) -> bytes | None:
-    """Return the bytes of a UUID text (36 characters, hex digits in either case), or None."""
     return bytes.fromhex(text.replace("-", "")) if _UUID.fullmatch(text) else None
 
 

@@ -76,10 +76,7 @@ class SetDeleted(Decision, frozen=True, kw_only=True, tag="BinJob"):
 
 
 class SetDesiredState(Decision, frozen=True, kw_only=True, omit_defaults=True, tag="SetDesired"):
-    """Run, pause or cancel a job.
-
-    `by_itself`: the farm does so; a person's request elsewhere at about that time has priority.
-    """
+    """`by_itself`: the farm does so; a person's request elsewhere at about that time wins."""
 
     job: JobId
     desired: DesiredState
@@ -125,10 +122,9 @@ class AddDeviceNeed(Decision, frozen=True, kw_only=True):
 
 
 class ChooseBlender(Decision, frozen=True, kw_only=True, omit_defaults=True):
-    """Let all frames of a job come from one series of Blender.
+    """Let all frames of a job come from one series of Blender. From `FAIR_FAILURES` on.
 
     `why_again`: why all of its tasks begin anew, in the choice's epoch; "": they go on.
-    From `FAIR_FAILURES` on.
     """
 
     job: JobId
@@ -169,8 +165,7 @@ class RequeueJob(Decision, frozen=True, kw_only=True):
 class RequeueTasks(Decision, frozen=True, kw_only=True, omit_defaults=True):
     """Requeue these tasks, in `epoch`, and the finished ones that depend on them.
 
-    `confirms`: the tasks are waiting already; their state in another part of the farm is
-    overridden.
+    `confirms`: they are waiting already; this overrides their state in another part of the farm.
     """
 
     job: JobId
@@ -215,10 +210,9 @@ class CancelTasks(Decision, frozen=True, kw_only=True):
 
 
 class AssignTask(Decision, frozen=True, kw_only=True, omit_defaults=True):
-    """Assign a task to a worker. `at_once`: how many tasks the worker may have then.
+    """`at_once`: how many tasks the worker may have with this one.
 
-    `again`: it may have failed the task before. Only farms at the level
-    `FAIR_FAILURES` know this field.
+    `again`: it may have failed the task before; from `FAIR_FAILURES` on.
     """
 
     job: JobId

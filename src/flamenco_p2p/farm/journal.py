@@ -11,10 +11,7 @@ from msgspec import Struct
 
 
 class Requester(Struct, frozen=True, array_like=True):
-    """The person who requested something: a name that their program sent, and their machine.
-
-    The farm has no accounts, so the name is only a claim.
-    """
+    """A person's name and machine. The farm has no accounts, so the name is only a claim."""
 
     name: str
     place: str

@@ -102,7 +102,6 @@ def join_names(names: Sequence[str], most: int = 5) -> str:
 
 
 def list_some(names: Sequence[str]) -> str:
-    """Return the first ten names, and how many more there are."""
     return join_names(names, 10)
 
 

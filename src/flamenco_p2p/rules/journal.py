@@ -22,8 +22,7 @@ from flamenco_p2p.rules.settings.farm_settings import SETTINGS, UPDATE_TO
 from flamenco_p2p.rules.settings.validation import shorten
 
 QUOTES: Final = '"'  # around texts in JSON
-MAX_ENTRIES: Final = 20_000
-"""More entries than this are not kept; the oldest are removed."""
+MAX_ENTRIES: Final = 20_000  # the oldest are removed
 
 
 class Topic(StrEnum):
@@ -101,10 +100,7 @@ class JournalAction(NamedTuple):
 
 
 def journal_action(decision: d.AnyDecision, level: int, *, by_person: bool) -> JournalAction | None:
-    """Return a decision's entry, or None. `by_person`: a person requested the decision.
-
-    The entry is stored: all versions that work at this `level` must return the same texts.
-    """
+    """The entry is stored: all versions that work at this `level` must return the same texts."""
     if isinstance(decision, jd.RequestDeletion):
         # Also by the farm, some days after its deletion.
         return JournalAction("deleted", decision.job)

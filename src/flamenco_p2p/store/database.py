@@ -99,7 +99,6 @@ def open_reader(path: Path) -> sqlite3.Connection:
 
 
 def check_version(db: sqlite3.Connection, kind: str, newest: int) -> int:
-    """Return a database's version. Raises `ProgramTooOld` if it is above `newest`."""
     version: int = db.execute("PRAGMA user_version").fetchone()[0]
     if version > newest:
         raise ProgramTooOld(f"The {kind} database was written by a newer version of this program.")
@@ -120,8 +119,10 @@ def is_disk_full(error: sqlite3.Error | OSError) -> bool:
     )
 
 
-def is_damage(error: sqlite3.Error) -> bool:
+def is_damage(error: Exception) -> bool:
     """Return whether the file is damaged; other errors come from the disk or from a program."""
+    if not isinstance(error, sqlite3.Error):
+        return False
     name = getattr(error, "sqlite_errorname", "")
     return name.startswith(("SQLITE_CORRUPT", "SQLITE_NOTADB")) or _INVALID_UTF8 in str(error)
 

@@ -248,7 +248,6 @@ class FarmState:
 
 
 def _decisions_in(entry: Entry) -> tuple[NodeId, list[Envelope]]:
-    """Return the node and the decisions of an entry; none if it only concerns consensus."""
     match entry.kind:
         case EntryKind.SETUP | EntryKind.WORK:
             return decode_batch(entry.payload)

@@ -44,7 +44,6 @@ class FlamencoDatabase:
         return table in self._tables
 
     def rows(self, table: str) -> list[Row]:
-        """Return the readable rows of a table."""
         if self._has_old_names:
             table = table.replace("worker_tag", "worker_cluster")
         if not self.has(table):

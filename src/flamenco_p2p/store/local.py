@@ -32,11 +32,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-DIGESTS, FOLDERS, OUTBOX = (
-    database.queries("digests"),
-    database.queries("homes"),
-    database.queries("outbox"),
-)
+DIGESTS, FOLDERS, OUTBOX = map(database.queries, ("digests", "homes", "outbox"))
 
 DIGESTS_KEPT_MS: Final = 90 * 86_400_000
 ANY_JOB: Final = "f" * 12  # the latest time: files of older versions have times instead of a job
@@ -127,7 +123,6 @@ class LocalDatabase:
 
 
 def _copy_readable_rows(damaged: Path, db: sqlite3.Connection) -> int:
-    """Copy all rows that can be read; return their number."""
     before = db.total_changes
     tables = database.table_names(db)
     with suppress(sqlite3.Error), closing(database.open_reader(damaged)) as old:
@@ -171,10 +166,7 @@ class FileVersion(NamedTuple):
 
 
 class DigestCache:
-    """What an artist's files contained, so that unchanged ones are not read again.
-
-    The blobs may be gone: callers must check that.
-    """
+    """Spares reading an artist's unchanged files again. Callers must check that blobs exist."""
 
     def __init__(self, path: Path, now_ms: int) -> None:
         def prepare(db: sqlite3.Connection) -> None:
@@ -221,9 +213,8 @@ class OutputFolders:
         if os.name != "nt":
             return text
         if not self._spellings:
-            self._spellings |= {
-                one.lower(): one for (one,) in self._database.rows(FOLDERS["folders"])
-            }
+            rows = self._database.rows(FOLDERS["folders"])
+            self._spellings |= {one.lower(): one for (one,) in rows}
         return self._spellings.setdefault(text.lower(), text)
 
     def add(self, folder: Path) -> str:
@@ -282,9 +273,8 @@ class OutputFolders:
 
         def lose(db: sqlite3.Connection) -> None:
             rows = db.execute(FOLDERS["jobs_below"], (place,)).fetchall()
-            db.executemany(
-                FOLDERS["lose_folder"], [(job, place, now_ms) for (job,) in rows if job in owners]
-            )
+            lost = [(job, place, now_ms) for (job,) in rows if job in owners]
+            db.executemany(FOLDERS["lose_folder"], lost)
 
         self._database.run(lose)
 
@@ -329,10 +319,8 @@ class OutputFolders:
 
         def release(db: sqlite3.Connection) -> None:
             db.execute(FOLDERS["release"], (ANY_JOB, place, of_jobs))
-            db.executemany(
-                FOLDERS["begin_delivery"],
-                [(place, path, ANY_JOB, *blob) for path, blob in files.items()],
-            )
+            rows = [(place, path, ANY_JOB, *blob) for path, blob in files.items()]
+            db.executemany(FOLDERS["begin_delivery"], rows)
 
         self._database.run(release)
 
@@ -375,7 +363,6 @@ class JobDeliveries:
                 self._database.rows(FOLDERS["take_over"], *own, other)
 
     def begin_delivery(self, folder: Path, path: str, blob: Blob) -> None:
-        """Record that a file is about to be written to a path in a folder."""
         row = (self._text(folder), path, self.owner, *blob)
         self._database.run_without_flush(lambda db: db.execute(FOLDERS["begin_delivery"], row))
 
@@ -396,7 +383,6 @@ class JobDeliveries:
 
 
 def _seal(key: bytes, place: tuple[str, str]) -> str:
-    """Return a folder and its disk, encrypted."""
     text = "\0".join(place).encode()
     return urlsafe_b64encode(SecretBox(key).encrypt(text)).decode()
 

@@ -228,7 +228,6 @@ def latest_hlc_in(sections: list[Section]) -> int:
 
 
 def record_in(db: sqlite3.Connection, node: NodeId) -> tuple[str, ...]:
-    """Return the `record_of` a node in these tables."""
     return record_of(parse_access(dict(db.execute(FARM["settings"]))), node)
 
 

@@ -48,10 +48,8 @@ def move_to_quarantine(path: Path, name: str = "") -> Path | None:
 def prune(folder: Path, now_s: float, free_bytes: int | None = None) -> list[Path]:
     """Delete databases older than 14 days, then the oldest until the rest fits the budget.
 
-    `folder`: where the databases are; `now_s`: seconds since 1970; `free_bytes`: free space on that
-    disk, if it is known already. The budget is 2 GiB, or a tenth of what would be free without the
-    quarantine if that is less; the newest database is only deleted for its age. Returns the deleted
-    files.
+    The budget is 2 GiB, or a tenth of what would be free without the quarantine if that is less;
+    the newest database is only deleted for its age. `now_s`: since 1970. Returns the deleted files.
     """
     kept = _stored_databases(folder / QUARANTINE_FOLDER)
     deleted: list[_StoredDatabase] = []

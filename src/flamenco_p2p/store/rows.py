@@ -19,7 +19,7 @@ from flamenco_p2p.farm import events, stamps
 from flamenco_p2p.farm.activity import FAILED, Cause
 from flamenco_p2p.farm.decisions import Envelope
 from flamenco_p2p.farm.errors import Unknown
-from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import NO_CONDITIONS, Conditions, Job, JobSpec, Tally, Task
 from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS, TYPED_FIELDS
 from flamenco_p2p.farm.statuses import (
@@ -31,7 +31,7 @@ from flamenco_p2p.farm.statuses import (
     WorkerStatus,
 )
 from flamenco_p2p.farm.workers import StatusRequest, Worker
-from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, job_status, task_status
+from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE, job_status, task_status
 from flamenco_p2p.rules.journal import JOB_END_ACTIONS, job_end_id
 from flamenco_p2p.rules.workers.worker_status import request_after_change
 from flamenco_p2p.store import released, schema
@@ -221,8 +221,11 @@ class TaskRow(schema.Tasks, LoadedRow):
         self.since = max(now_ms, self.since + 1, self.stopped)
 
     def is_untried(self) -> bool:
-        """Return whether no worker has tried the task in its present round."""
         return self.state is TaskState.WAITING and self.attempt is None and not self.failed_at
+
+    def is_assignable(self) -> bool:
+        is_wanted = self.job.status in SCHEDULABLE and self.job.delete_requested_ms is None
+        return is_wanted and self.tally_key() == "ready"
 
     def was_failed_by(self, db: sqlite3.Connection, worker: WorkerId) -> bool:
         return bool(db.execute(TASKS["has_failed"], (*self.key, worker, self.epoch)).fetchone())
@@ -236,12 +239,8 @@ class TaskRow(schema.Tasks, LoadedRow):
         return "ready" if self.unmet == 0 else ""
 
     def status(self, job: JobStatus) -> TaskStatus:
-        return task_status(
-            state=self.state,
-            leased=self.attempt is not None,
-            failed_workers=self.failed_at,
-            job=job,
-        )
+        leased = self.attempt is not None
+        return task_status(state=self.state, leased=leased, failed_workers=self.failed_at, job=job)
 
     def save(self, db: sqlite3.Connection, mod: int) -> bool:
         """Save the row and update the job's tally; return whether the task has become ready."""
@@ -255,6 +254,11 @@ class TaskRow(schema.Tasks, LoadedRow):
             self.write(db, ("away",))
         self.write(db, _TASK_CHANGES)
         return now == "ready" != before
+
+    def lease_event(self, worker: WorkerId, attempt: AttemptId) -> events.TaskLeaseChanged:
+        return events.TaskLeaseChanged(
+            worker=worker, task=self.key, attempt=attempt, name=self.name, steps_total=self.steps
+        )
 
     def record(self, commands: bytes = b"[]") -> Task:
         return self._record(
@@ -300,8 +304,6 @@ class WorkerRow(schema.Workers, LoadedRow):
 
 
 class UnitOfWork:
-    """Cached rows, and the events to publish."""
-
     def __init__(self, db: sqlite3.Connection) -> None:
         self.db = db
         self.mod = 0
@@ -432,11 +434,8 @@ class UnitOfWork:
 
     def evict_job(self, job_id: JobId) -> None:
         """Forget the cached row of a job that was deleted, or changed by SQL."""
-        self._jobs.pop(job_id, None)
-        self._unsaved.pop(job_id, None)
-        self._touched.pop(job_id, None)
-        self._unannounced.pop(job_id, None)
-        self._ready.pop(job_id, None)
+        for by_id in (self._jobs, self._unsaved, self._touched, self._unannounced, self._ready):
+            by_id.pop(job_id, None)
         self._tasks = [task for task in self._tasks if task.job.id != job_id]
 
     def task(self, key: TaskKey) -> TaskRow:
@@ -469,12 +468,9 @@ class UnitOfWork:
         no events: people see them as queued before and after. `now_ms`: when the task finished, if
         that was not decided now.
         """
-        job = task.job
-        released = self.db.execute(
-            TASKS["release_dependents"],
-            (self.mod, self.now_ms if now_ms is None else now_ms, job.id, task.no),
-        ).fetchall()
-        ready = [(type_, priority, no) for type_, priority, no, is_ready in released if is_ready]
+        job, at_ms = task.job, self.now_ms if now_ms is None else now_ms
+        rows = self.db.execute(TASKS["release_dependents"], (self.mod, at_ms, *task.key)).fetchall()
+        ready = [(type_, priority, no) for type_, priority, no, is_ready in rows if is_ready]
         if ready:
             job.n_ready += len(ready)
             self._ready.setdefault(job.id, []).extend(ready)
@@ -484,13 +480,10 @@ class UnitOfWork:
 
         Returns the numbers of those that had begun and must be requeued, too.
         """
-        job = task.job
-        held = self.db.execute(
-            TASKS["hold_dependents"],
-            (self.mod, self.now_ms if now_ms is None else now_ms, job.id, task.no),
-        ).fetchall()
+        job, at_ms = task.job, self.now_ms if now_ms is None else now_ms
+        rows = self.db.execute(TASKS["hold_dependents"], (self.mod, at_ms, *task.key)).fetchall()
         begun = []
-        for no, state, attempt, unmet in held:
+        for no, state, attempt, unmet in rows:
             if state != TaskState.WAITING or attempt is not None:
                 begun.append(no)
             elif unmet == 1:
@@ -498,7 +491,6 @@ class UnitOfWork:
         return sorted(begun)
 
     def worker(self, worker_id: WorkerId) -> WorkerRow:
-        """Return the row of a worker that was not deleted. Raises `Unknown`."""
         row = self.find_worker(worker_id)
         if row is None or row.deleted_ms is not None:
             raise Unknown("There is no such worker.", remedy="It may have been deleted.")
@@ -525,10 +517,8 @@ class UnitOfWork:
         """Take a task from the worker that has it; the caller saves the task."""
         if task.attempt is None or task.worker is None:
             return
-        self.db.execute(
-            TASKS["end_attempts"],
-            (self.mod, self.now_ms, outcome, task.job.id, task.no, task.attempt, message),
-        )
+        ending = (self.mod, self.now_ms, outcome, *task.key, task.attempt, message)
+        self.db.execute(TASKS["end_attempts"], ending)
         task.attempt = None
         self.emit(events.TaskLeaseChanged(worker=task.worker, task=task.key))
 

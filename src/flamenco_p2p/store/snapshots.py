@@ -119,10 +119,6 @@ def check_snapshot(path: Path, sha256: str) -> SnapshotMetadata:
     return base
 
 
-def _no_op(_: str) -> None:
-    """Do nothing between the steps of a swap; tests stop there."""
-
-
 def install_snapshot(
     raft_log: RaftLog,
     folder: Path,
@@ -132,14 +128,14 @@ def install_snapshot(
     *,
     keep_tail: bool,
     keep: bool,
-    on_step: Callable[[str], None] = _no_op,
+    on_step: Callable[[str], None] = lambda _: None,
 ) -> None:
     """Replace `farm.db` in the folder by a checked snapshot, a file on the same disk.
 
     Nobody may have `farm.db` open, not even readers: they would delete the new one's side files.
     After a crash, the old database is still in place with the old hard state, or, once the log has
     recorded the swap, `finish_pending_swap` puts the new ones in place. `keep`: the old database
-    goes to the quarantine. Can be repeated if the disk was full.
+    goes to the quarantine. Can be repeated if the disk was full. Tests stop in `on_step`.
     """
     if raft_log.pending_swap is None:
         if incoming.exists() or not (folder / INCOMING).exists():
@@ -155,7 +151,7 @@ def install_snapshot(
 
 
 def finish_pending_swap(
-    raft_log: RaftLog, folder: Path, *, on_step: Callable[[str], None] = _no_op
+    raft_log: RaftLog, folder: Path, *, on_step: Callable[[str], None] = lambda _: None
 ) -> bool:
     """Finish a swap of databases that was interrupted; return whether there was one.
 

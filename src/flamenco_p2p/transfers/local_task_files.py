@@ -204,7 +204,7 @@ class LocalTaskFiles(TransferPart):
         listed = await blobs.in_thread(workspaces.awaited_files, blobs, request.manifest)
         if not listed:
             return TaskInputs(request.manifest, is_shared=True)
-        dependencies = await files.links(request.task.job)
+        dependencies = await files.job_dependencies(request.task.job)
         added: dict[str, Blob] = {}
         required: list[tuple[AwaitedFiles, bool]] = []
         is_shared = True

@@ -86,9 +86,7 @@ def _plan_lines(plan: Plan) -> Iterator[str]:
             shown = str(value).lower() if isinstance(value, bool) else str(value).strip()
             shown = shown or "(empty, in place of the farm's value)"
             yield f"  setting {key}" + ("" if SETTINGS[key].secret else f": {shown}")
-    yield from (
-        f"  job type file {source.name}, to {to.parent}" for source, to in plan.scripts.items()
-    )
+    yield from (f"  job type file {one.name}, to {to.parent}" for one, to in plan.scripts.items())
     yield from (f"  tag {tag.name}" for tag in plan.tags)
     if plan.workers:
         schedules = sum(worker.sleep_schedule is not None for worker in plan.workers)
@@ -99,9 +97,8 @@ def _plan_lines(plan: Plan) -> Iterator[str]:
         tasks = output.count_text(sum(one.task_count for one in plan.jobs), "task")
         by_status = ", ".join(f"{number:,} {status}" for status, number in statuses.most_common())
         yield f"  {output.count_text(len(plan.jobs), 'job')} with {tasks}: {by_status}"
-    if present := [
-        output.count_text(number, noun) for noun, number in plan.present.items() if number
-    ]:
+    present = [output.count_text(number, noun) for noun, number in plan.present.items() if number]
+    if present:
         yield f"In the farm already, or deleted there: {', '.join(present)}."
     for heading, lines in (
         ("Cannot come along:", plan.left),

@@ -1,8 +1,4 @@
-"""Store the jobs and workers that are imported from Flamenco's manager.
-
-The decisions are those of a submission and of a person who ends tasks. They are made while the job
-is still invisible, so no finished task runs again, and nobody is notified of an old job's end.
-"""
+"""Store the jobs and workers that are imported from Flamenco's manager; see README.md."""
 
 from __future__ import annotations
 
@@ -66,9 +62,8 @@ class JobImports(ManagerPart):
                     jd.BeginJob(job=job, spec=_spec(step.job), created_ms=step.job.created_ms)
                 )
             if step.tasks:
-                await self._proposer.propose(
-                    jd.AddTasks(job=job, slice=step.slice, payload=payload)
-                )
+                tasks = jd.AddTasks(job=job, slice=step.slice, payload=payload)
+                await self._proposer.propose(tasks)
             await self._end_tasks(job, step.outcomes)
             if step.task_count is not None:
                 await self._set_status(job, step.job)

@@ -86,7 +86,7 @@ def job_steps(database: FlamencoDatabase, row: Row, job: MovedJob) -> list[JobIm
 
 @dataclass(eq=False)
 class Planner:
-    """Makes the plan. `job_types`: the folder for them on this machine, if it has the node."""
+    """`job_types`: the folder for them on this machine, if it has the node."""
 
     _folder: Path
     _configuration: dict[str, Any]

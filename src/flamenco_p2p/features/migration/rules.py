@@ -13,13 +13,14 @@ from datetime import UTC, datetime
 from typing import Any, Final, TypeVar
 
 import msgspec
-from msgspec import Struct, field, structs
+from msgspec import Struct, structs
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import format_id, new_job_id, parse_id
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.features.migration import wire
+from flamenco_p2p.rules.jobs.rerendering import number_ranges
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.settings.farm_settings import (
     MQTT_BROKER,
@@ -42,17 +43,13 @@ _TIME: Final = re.compile(
     r"(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)(\.\d{1,6})?\d* ?([+-]\d\d:?\d\d)?"
 )
 _AT_REST: Final = {"active": "queued", "pause-requested": "paused"}
-
-ExportedRow = dict[str, object]
-
-_FLAGS: Final = dict.fromkeys(("true", "yes", "on", "y"), True) | dict.fromkeys(
-    ("false", "no", "off", "n"), False
-)
+_YES: Final = ("true", "yes", "on", "y")
+_NO: Final = ("false", "no", "off", "n")
 _MQTT_ENABLED: Final = "mqtt.client.enabled"
 _NOT_SETTINGS: Final = ("_meta.version", "database", "listen", "local_manager_storage_path")
 
-
 Row = Mapping[str, Any]
+ExportedRow = dict[str, object]
 T = TypeVar("T")
 
 
@@ -72,15 +69,14 @@ def job_id(row: Row) -> str:
     return format_id(new_job_id(_created_ms(row), hashlib.sha256(old.encode()).digest()))
 
 
-def read_job(row: Row, tag: str) -> wire.MovedJob:
-    """Return a job. `tag`: the id of its tag in the farm."""
+def read_job(row: Row, tag_id: str) -> wire.MovedJob:
     return _convert(
         {
             "name": text(row, "name"), "type": text(row, "job_type"),
             "priority": row.get("priority"), "status": row.get("status"),
             "activity": text(row, "activity")[:_MAX_ACTIVITY], "created_ms": _created_ms(row),
             "settings": _json(row, "settings") or {}, "metadata": _json(row, "metadata") or {},
-            "worker_tag": tag, "shaman_checkout_id": text(row, "storage_shaman_checkout_id"),
+            "worker_tag": tag_id, "shaman_checkout_id": text(row, "storage_shaman_checkout_id"),
         },
         wire.MovedJob,
     )  # fmt: skip
@@ -103,7 +99,7 @@ def read_tasks(
     numbers = {row["id"]: number for number, row in enumerate(ordered, 1)}
     tasks = []
     for row in ordered:
-        ranges = wire.to_ranges(numbers[one] for one in waits_for[row["id"]])
+        ranges = number_ranges(numbers[one] for one in waits_for[row["id"]])
         try:
             task = _read_task(row, numbers[row["id"]], ranges)
         except ValueError as error:
@@ -205,7 +201,6 @@ def read_schedule(row: Row) -> WorkerSleepSchedule:
 
 
 def text(row: Row, column: str) -> str:
-    """Return a column as text; "" if it is missing."""
     value = row.get(column)
     if isinstance(value, bytes):
         return value.decode("utf-8", "replace")
@@ -278,10 +273,8 @@ def awaited_by(job: Job, jobs: Mapping[str, Job], now: datetime) -> list[str]:
 
 def paused(tasks: Sequence[wire.MovedTask]) -> list[wire.MovedTask]:
     return [
-        structs.replace(task, status=TaskStatus.PAUSED)
-        if task.status is TaskStatus.QUEUED
-        else task
-        for task in tasks
+        structs.replace(one, status=TaskStatus.PAUSED) if one.status is TaskStatus.QUEUED else one
+        for one in tasks
     ]
 
 
@@ -336,11 +329,11 @@ def _steps_done(task: wire.MovedTask) -> int:
 class SettingChanges(Struct):
     """`values`: what differs, by key. `invalid`, `warnings`: sentences. `unknown`: keys."""
 
-    values: dict[str, object] = field(default_factory=dict)
+    values: dict[str, object] = {}
     unchanged: int = 0
-    invalid: list[str] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
-    unknown: list[str] = field(default_factory=list)
+    invalid: list[str] = []
+    warnings: list[str] = []
+    unknown: list[str] = []
 
 
 def flatten(file: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
@@ -401,8 +394,8 @@ def _unknown_platforms(name: str, value: object) -> Iterator[str]:
 def _typed(kind: SettingKind, value: object) -> object:
     if not isinstance(value, str):
         return value
-    if kind is SettingKind.FLAG:
-        return _FLAGS.get(value.lower(), value)
+    if kind is SettingKind.FLAG and value.lower() in _YES + _NO:
+        return value.lower() in _YES
     if kind is SettingKind.COUNT and value.isascii() and value.isdecimal() and len(value) < 10:
         return int(value)
     return "0s" if kind is SettingKind.DURATION and value == "0" else value

@@ -43,7 +43,6 @@ class MovedTask(Struct, frozen=True, kw_only=True):
 
     @property
     def steps(self) -> int:
-        """The number of its steps; a command has one at least."""
         return sum(max(1, command.total_step_count) for command in self.commands)
 
 
@@ -107,15 +106,6 @@ class IdList(Struct, frozen=True, kw_only=True):
     """Ids of jobs, workers and tags."""
 
     ids: Annotated[list[str], Meta(max_length=MAX_IDS_AT_ONCE)]
-
-
-def to_ranges(numbers: Iterable[int]) -> list[tuple[int, int]]:
-    """Return numbers as ascending ranges of a first and a last one."""
-    ranges: list[tuple[int, int]] = []
-    for number in sorted(set(numbers)):
-        follows = bool(ranges) and ranges[-1][1] == number - 1
-        ranges.append((ranges.pop()[0] if follows else number, number))
-    return ranges
 
 
 def from_ranges(ranges: Iterable[tuple[int, int]]) -> list[int]:

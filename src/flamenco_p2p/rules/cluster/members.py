@@ -66,20 +66,13 @@ def relation_between(
     """
     if own.farms & other.farms:
         return FarmRelation.SAME_FARM
-    invited = (
-        on_trusted_network
-        and own.name == other.name
-        and (own.may_change_farm or other.may_change_farm)
-    )
+    may_change = own.may_change_farm or other.may_change_farm
+    invited = on_trusted_network and own.name == other.name and may_change
     return FarmRelation.MAY_JOIN if requested_by_person or invited else FarmRelation.FOREIGN
 
 
 def is_trusted_network(fingerprint: str | None, trusted_networks: frozenset[str]) -> bool:
-    """Return whether the farm accepts new nodes on a network; None: an unknown one.
-
-    `trusted_networks`: the network on which the farm was founded, and those that people added. A
-    direct link between machines is always trusted.
-    """
+    """Return whether the farm accepts new nodes on a network; None: an unknown one."""
     return fingerprint == DIRECT_LINK or fingerprint in trusted_networks
 
 

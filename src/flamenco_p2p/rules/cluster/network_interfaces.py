@@ -25,10 +25,7 @@ IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 
 class Interface(Struct, frozen=True, order=True):
-    """An IP address of an interface. `prefix`: the length of the network's prefix.
-
-    IPv6 addresses count only where there are no others (see `usable_addresses`).
-    """
+    """An IP address of an interface. `prefix`: the length of the network's prefix."""
 
     name: str
     address: str
@@ -68,11 +65,8 @@ def usable_addresses(found: Iterable[Interface]) -> tuple[Interface, ...]:
     usual = tuple(each for each in everything if not each.is_ipv6)
     if any(each.up and not each.loopback for each in usual):
         return usual
-    return usual + tuple(
-        each
-        for each in everything
-        if each.is_ipv6 and not each.loopback and not each.network.is_link_local
-    )
+    ipv6 = (each for each in everything if each.is_ipv6 and not each.loopback)
+    return usual + tuple(each for each in ipv6 if not each.network.is_link_local)
 
 
 def select_interfaces(found: Iterable[Interface], host: str) -> tuple[Interface, ...]:
@@ -108,7 +102,7 @@ def node_urls(
     usable = {
         ip
         for name, ip in addresses
-        if _is_usable(ip, [other for interface, other in addresses if interface == name])
+        if _is_reachable(ip, [other for interface, other in addresses if interface == name])
     }
     best_first = sorted(usable, key=lambda ip: (ip.is_loopback, ip.version, ip.packed))
     return tuple(_url(str(ip), port) for ip in best_first)
@@ -117,25 +111,19 @@ def node_urls(
 def urls_for_caller(
     caller: str, urls: Sequence[str], interfaces: Iterable[Interface]
 ) -> tuple[str, ...]:
-    """Return the URLs that a caller can use, those on its own network first.
-
-    `caller`: an IP address. Loopback addresses are only for callers on this machine.
-    """
+    """Return the URLs that a caller at this IP address can use, those on its network first."""
     ip = _ip(caller)
     local_addresses = {each.address for each in interfaces if ip in each.network}
     usable = [url for url in urls if ip.is_loopback or not _is_loopback(url)]
     return tuple(sorted(usable, key=lambda url: urlsplit(url).hostname not in local_addresses))
 
 
-def _is_usable(ip: IpAddress, interface_addresses: Sequence[IpAddress]) -> bool:
-    """Return whether others can reach an address. `interface_addresses`: all of its interface."""
+def _is_reachable(ip: IpAddress, of_interface: Sequence[IpAddress]) -> bool:
     if ip.is_unspecified or ip.is_multicast:
         return False
     if ip.is_link_local:
-        return ip.version == 4 and all(
-            o.version == 6 or o.is_link_local for o in interface_addresses
-        )
-    return not ip.is_loopback or all(other.is_loopback for other in interface_addresses)
+        return ip.version == 4 and all(o.version == 6 or o.is_link_local for o in of_interface)
+    return not ip.is_loopback or all(other.is_loopback for other in of_interface)
 
 
 def _is_loopback(url: str) -> bool:

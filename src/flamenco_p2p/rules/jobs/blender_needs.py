@@ -20,11 +20,7 @@ BEST_BLENDER: Final = ("blender", "blender.exe")
 
 
 def version_fits(need: BlenderNeed | None, blender: InstalledBlender) -> bool:
-    """Return whether a Blender may render the job's file.
-
-    Suitable are the same series, and newer ones if the job allows it; once one of them is chosen
-    for all frames, only that one. An older Blender fails or crashes on newer files.
-    """
+    """An older Blender never fits: it fails or crashes on newer files."""
     if need is None:
         return True
     wanted, series = (need.major, need.minor), (blender.major, blender.minor)
@@ -53,7 +49,6 @@ def device_fits(need: DeviceNeed, blender: InstalledBlender) -> bool:
 
 
 def memory_fits(need: DeviceNeed, devices: RenderDevices) -> bool:
-    """Return whether a machine has the main memory that the job needs, if that is known."""
     return not devices.memory_mib or devices.memory_mib > need.memory_over_mib
 
 
@@ -103,7 +98,6 @@ def without_replaced_engine(need: DeviceNeed, overrides: Iterable[str]) -> Devic
 
 
 def join_device_needs(one: DeviceNeed, other: DeviceNeed) -> DeviceNeed:
-    """Return everything that one of the two needs or allows."""
     return DeviceNeed(
         gpu=one.gpu or other.gpu,
         cpu_allowed=one.cpu_allowed or other.cpu_allowed,

@@ -29,10 +29,7 @@ from flamenco_p2p.rules.jobs.status import UNAVAILABLE
 
 
 def is_settled(job: Job) -> bool:
-    """Return whether the job needs no choice now: it has one, or the farm does not know its file.
-
-    People who requeue a job allow a new choice.
-    """
+    """Return whether the job needs no choice now. People who requeue it allow a new one."""
     need = job.spec.blender
     return need is None or (need.chosen is not None and need.chosen.epoch >= job.requeued)
 
@@ -69,16 +66,9 @@ def _why_newer(job: Job, need: BlenderNeed, workers: Collection[Worker]) -> str:
 def can_go_on(
     job: Job, workers: Collection[Worker], in_use: Collection[WorkerId] = frozenset()
 ) -> bool:
-    """Return whether a machine can render the job now with its chosen Blender.
-
-    `in_use`: workers that do not render it at the moment, as people come first.
-    """
-    return any(
-        worker.status not in UNAVAILABLE
-        and worker.id not in in_use
-        and _has_blender_for(job, worker)
-        for worker in workers
-    )
+    """`in_use`: workers that do not render the job at the moment, as people come first."""
+    free = (one for one in workers if one.status not in UNAVAILABLE and one.id not in in_use)
+    return any(_has_blender_for(job, worker) for worker in free)
 
 
 def next_choice(

@@ -173,11 +173,11 @@ def _split_into_pages(
         numbers_in_page = {no for no, *_ in page.tasks}
         for task in waiting:
             if found := numbers_in_page.intersection(numbers[no] for no in task.depends_on):
-                page.dependencies.append((numbers[task.no], _number_ranges(found)))
+                page.dependencies.append((numbers[task.no], number_ranges(found)))
         return page
 
     for task in new:
-        ranges = _number_ranges(numbers[no] for no in task.depends_on)
+        ranges = number_ranges(numbers[no] for no in task.depends_on)
         texts = len(task.commands) + 4 * (len(task.name) + len(task.type))
         size_of_task = _TASK_BYTES + texts + _RANGE_BYTES * len(ranges)
         full = len(page.tasks) == MAX_TASKS_PER_PAGE or size + size_of_task > MAX_BYTES_PER_PAGE
@@ -192,6 +192,6 @@ def _split_into_pages(
     yield complete()
 
 
-def _number_ranges(numbers: Iterable[int]) -> Ranges:
+def number_ranges(numbers: Iterable[int]) -> Ranges:
     """Return numbers as ranges, both ends included."""
     return [(first, last) for first, last in merge_ranges(FrameRange(no, no) for no in numbers)]

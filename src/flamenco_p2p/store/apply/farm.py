@@ -24,8 +24,7 @@ from flamenco_p2p.store.fields import STAMP
 from flamenco_p2p.store.rows import LoadedRow, UnitOfWork, WorkerRow
 from flamenco_p2p.store.tables import newest_level, raise_level
 
-FARM = queries("farm")
-HOOKS = queries("hooks")
+FARM, HOOKS = queries("farm"), queries("hooks")
 
 
 class _TagRow(schema.Tags, LoadedRow):
@@ -33,7 +32,6 @@ class _TagRow(schema.Tags, LoadedRow):
 
 
 def add_farm_id(work: UnitOfWork, decision: d.CreateFarm | d.AcceptFarmMerge) -> None:
-    """Record the id of this farm, or of one that was merged into it."""
     work.insert(
         schema.Farms, "IGNORE", farm_id=decision.farm, name=decision.name, founded_ms=work.now_ms
     )
@@ -72,9 +70,8 @@ def change_settings(work: UnitOfWork, decision: d.ChangeSettings) -> None:
     """Store settings; keys and values are not checked here."""
     stored = dict(work.db.execute(FARM["settings"]).fetchall())
     _store_settings(work, decision.values)
-    work.has_effect = work.has_changed(
-        {key: stored.get(key) for key in decision.values}, decision.values
-    )
+    before = {key: stored.get(key) for key in decision.values}
+    work.has_effect = work.has_changed(before, decision.values)
     if work.has_effect:
         work.emit(events.SettingsChanged(values=decision.values))
 
@@ -87,7 +84,6 @@ def change_access(work: UnitOfWork, decision: d.ChangeAccess) -> None:
 
 
 def save_hook_progress(work: UnitOfWork, decision: d.SaveHookProgress) -> None:
-    """Store a hook's progress, unless another node has changed it."""
     key = PROGRESS_PREFIX + decision.hook
     (stored,) = work.db.execute(HOOKS["setting"], (key,)).fetchone() or (None,)
     if stored == decision.progress:
@@ -195,10 +191,7 @@ def remove_worker(work: UnitOfWork, decision: d.RemoveWorker) -> None:
 
 
 def set_worker_tags(work: UnitOfWork, decision: d.SetWorkerTags) -> None:
-    """Replace a worker's tags; ignore those that do not exist.
-
-    It keeps its deleted tags: nobody sees them, but some jobs may still require them.
-    """
+    """The worker keeps its deleted tags: nobody sees them, but jobs may still require them."""
     worker = work.worker(decision.worker)
     tags = frozenset(
         {tag for tag in decision.tags if _tag_exists(work, tag)}
@@ -225,7 +218,6 @@ def set_sleep_schedule(work: UnitOfWork, decision: d.SetSleepSchedule) -> None:
 
 
 def save_tag(work: UnitOfWork, decision: d.SaveTag) -> None:
-    """Create or rename a tag. Its name must be unique at that time."""
     stored = _TagRow.load(work.db, decision.tag)
     if stored is not None and stored.deleted_ms is not None:
         raise Conflict("This tag was deleted.", remedy="Create a new one.")

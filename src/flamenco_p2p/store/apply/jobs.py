@@ -1,7 +1,4 @@
-"""How decisions about jobs change the tables.
-
-Each function checks first, and refuses before it has changed anything.
-"""
+"""How decisions about jobs change the tables."""
 
 from __future__ import annotations
 
@@ -27,8 +24,7 @@ from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.rows import JobRow, UnitOfWork
 from flamenco_p2p.store.schema import JOB_TABLES, MERGE_IN_PROGRESS
 
-JOBS = queries("jobs")
-TASKS = queries("tasks")
+JOBS, TASKS = queries("jobs"), queries("tasks")
 
 _SERIES = re.compile(r"[0-9]{1,4}\.[0-9]{1,4}")
 
@@ -40,10 +36,7 @@ unpack_tasks = msgspec.msgpack.Decoder(
 
 
 def begin_job(work: UnitOfWork, decision: jd.BeginJob) -> None:
-    """Add the row of a job whose tasks will follow.
-
-    Deletes what had arrived of it before: a script that runs again may make other tasks.
-    """
+    """Deletes what had arrived of the job before: a script that runs again may make other tasks."""
     if work.db.execute(JOBS["is_removed"], (decision.job,)).fetchone() is not None:
         raise Conflict("This job was deleted.", remedy="Submit it as a new one.")
     if (job := work.find_job(decision.job)) is not None:
@@ -150,7 +143,6 @@ def complete_job(work: UnitOfWork, decision: jd.CompleteJob) -> None:
 
 
 def abandon_job(work: UnitOfWork, decision: jd.AbandonJob) -> None:
-    """Delete what has arrived of an incomplete job, unless it is being merged."""
     job = work.find_job(decision.job)
     if job is not None and not job.complete and job.slices != MERGE_IN_PROGRESS:
         _drop_rows(work, job.id)
@@ -258,11 +250,9 @@ def set_conditions(work: UnitOfWork, decision: jd.SetConditions) -> None:
 def add_device_need(work: UnitOfWork, decision: jd.AddDeviceNeed) -> None:
     job = work.job(decision.job)
     device = join_device_needs(job.device, _storable(work, decision.device))
-    if work.has_changed(job.device, device):
+    if is_change := work.has_changed(job.device, device):
         job.device = device
-        work.mark_changed(job, refresh_tasks=True)
-    else:
-        work.record_unchanged(job)
+    work.save_job(job, is_change=is_change, refresh_tasks=True)
 
 
 def dismiss_failure(work: UnitOfWork, decision: jd.DismissFailure) -> None:

@@ -195,9 +195,8 @@ class _Merge:
             self._db.execute(insert, (self._work.mod, is_ready, *row.values()))
             job.n_total += 1
             job.steps_total += row["steps"]
-            job.count(
-                "ready" if is_ready else TaskState(row["state"]).name.lower(), row["steps"], 1
-            )
+            tally_key = "ready" if is_ready else TaskState(row["state"]).name.lower()
+            job.count(tally_key, row["steps"], 1)
             if job.complete:
                 self._new_tasks.add(key)
 
@@ -257,9 +256,13 @@ class _Merge:
         for key in sorted(held):
             if key not in holders or holders[key][0] != held[key]:
                 self._end_lease(key)
-        for key in sorted(holders):
-            if held.get(key) != holders[key][0]:
-                self._begin_lease(key, *holders[key])
+        for key, (attempt, worker, started_ms) in sorted(holders.items()):
+            if held.get(key) != attempt:
+                task = self._work.task(key)
+                task.attempt, task.worker, task.touched_ms = attempt, worker, started_ms
+                self._work.write_task(task)
+                self._jobs.add(key.job)
+                self._work.emit(task.lease_event(worker, attempt))
 
     def _lease_holders(self) -> dict[TaskKey, tuple[AttemptId, WorkerId, int]]:
         youngest: dict[WorkerId, tuple[int, AttemptId, TaskKey]] = {}
@@ -280,19 +283,6 @@ class _Merge:
         self._work.write_task(task)
         self._affected["attempts"].add(key)
         self._jobs.add(key.job)
-
-    def _begin_lease(
-        self, key: TaskKey, attempt: AttemptId, worker: WorkerId, started_ms: int
-    ) -> None:
-        task = self._work.task(key)
-        task.attempt, task.worker, task.touched_ms = attempt, worker, started_ms
-        self._work.write_task(task)
-        self._jobs.add(key.job)
-        self._work.emit(
-            events.TaskLeaseChanged(
-                worker=worker, task=key, attempt=attempt, name=task.name, steps_total=task.steps
-            )
-        )
 
 
 def _task_of(row: Row) -> TaskKey:

@@ -1,7 +1,4 @@
-"""How requeueing tasks, or adding tasks to a job, changes the tables.
-
-Each function checks first, and refuses before it has changed anything.
-"""
+"""How requeueing tasks, or adding tasks to a job, changes the tables."""
 
 from __future__ import annotations
 
@@ -58,8 +55,7 @@ def requeue_job(work: UnitOfWork, decision: jd.RequeueJob) -> None:
     if job.status is JobStatus.COMPLETED:
         _rerun_all(work, job, decision.epoch, decision.activity)
     else:
-        numbers = work.db.execute(TASKS["in_trouble"], (job.id,)).fetchall()
-        for (no,) in numbers:
+        for (no,) in work.db.execute(TASKS["in_trouble"], (job.id,)).fetchall():
             task = work.task(TaskKey(job.id, no))
             _reset_task(work, task, decision.epoch)
             task.set_activity(decision.activity)
@@ -152,10 +148,7 @@ def _requeue_with_dependents(
 
 
 def extend_job(work: UnitOfWork, decision: jd.ExtendJob) -> None:
-    """Add tasks to a job and requeue others, with the finished ones that depend on either.
-
-    A task that exists already, as after a retry, is not added again.
-    """
+    """A task that exists already, as after a retry, is not added again."""
     job = work.job(decision.job)
     _refuse_used_epoch(job, decision.epoch)
     _refuse_canceled(job)
@@ -168,16 +161,14 @@ def extend_job(work: UnitOfWork, decision: jd.ExtendJob) -> None:
     ]
     new = _new_tasks(work, job, tasks)
     named = {*decision.again, *(one for no, before in waiting for one in (no, *before))}
-    for no in named - {task[0] for task in new}:
+    for no in named - new.keys():
         work.task(TaskKey(job.id, no))  # raises `Unknown`
     _reactivate_completed_job(work, job)
-    for task in new:
+    for task in new.values():
         _insert_task(work, job, task, decision.epoch)
     later = {no for no, predecessors in waiting if _add_dependencies(work, job, no, predecessors)}
-    _requeue_with_dependents(
-        work, job, {*decision.again, *later} - {task[0] for task in new}, decision
-    )
-    for no, *_ in new:
+    _requeue_with_dependents(work, job, {*decision.again, *later} - new.keys(), decision)
+    for no in new:
         task_row = work.task(TaskKey(job.id, no))
         if task_row.tally_key() == "ready":
             work.announce_ready(task_row)
@@ -187,7 +178,7 @@ def extend_job(work: UnitOfWork, decision: jd.ExtendJob) -> None:
     work.mark_changed(job, refresh_tasks=True)
 
 
-def _new_tasks(work: UnitOfWork, job: JobRow, tasks: list[PackedTask]) -> list[PackedTask]:
+def _new_tasks(work: UnitOfWork, job: JobRow, tasks: list[PackedTask]) -> dict[int, PackedTask]:
     new = {}
     for task in tasks:
         no, name = task[:2]
@@ -196,7 +187,7 @@ def _new_tasks(work: UnitOfWork, job: JobRow, tasks: list[PackedTask]) -> list[P
             raise Conflict(f"The number {no} is another task's.", remedy="Ask once more.")
         if existing is None:
             new[no] = task
-    return list(new.values())
+    return new
 
 
 def _insert_task(work: UnitOfWork, job: JobRow, task: PackedTask, epoch: int) -> None:
@@ -226,10 +217,7 @@ def _add_dependencies(work: UnitOfWork, job: JobRow, no: int, predecessors: list
 
 
 def use_second_attempt(work: UnitOfWork, decision: jd.UseSecondAttempt) -> None:
-    """Complete the task with the second attempt.
-
-    Refused, without any change, if the task was requeued meanwhile, or if either does not exist.
-    """
+    """Refused if the task was requeued meanwhile, or if it or the worker does not exist."""
     key = TaskKey(decision.job, decision.task)
     task = work.task(key)
     if work.db.execute(TASKS["attempt"], (*key, decision.attempt)).fetchone() is not None:
@@ -258,11 +246,7 @@ def use_second_attempt(work: UnitOfWork, decision: jd.UseSecondAttempt) -> None:
 
 
 def requeue_lost_results(work: UnitOfWork, decision: jd.RequeueLostResults) -> None:
-    """Requeue tasks whose results no node has any more.
-
-    Tasks that used them stay as they are. `lost` records which results these were, so that they can
-    be restored if they reappear first.
-    """
+    """Tasks that used the results stay. `lost` lets them be restored if they reappear first."""
     job = work.job(decision.job)
     if decision.epoch <= job.epoch:
         raise Conflict("The job has been requeued meanwhile.")

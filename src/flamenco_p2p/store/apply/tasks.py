@@ -10,20 +10,19 @@ from collections.abc import Sequence
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.errors import Conflict, Refused
-from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered, TaskLeaseChanged
+from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, OutputFile, ReplicaState, TaskResult
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, AttemptId, JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.levels import DEVICE_NEEDS, SEVERAL_TASKS
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState, WorkerStatus
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
-from flamenco_p2p.rules.jobs.status import SCHEDULABLE, too_many_failed
+from flamenco_p2p.rules.jobs.status import too_many_failed
 from flamenco_p2p.store import schema
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.rows import JobRow, TaskRow, UnitOfWork
 
-FILES = queries("files")
-TASKS = queries("tasks")
+FILES, TASKS = queries("files"), queries("tasks")
 
 FINAL_STATES = {
     AttemptOutcome.CANCELED: TaskState.CANCELED,
@@ -43,17 +42,15 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     if (
         worker.status is not WorkerStatus.AWAKE
         or worker.open_request() is not None
-        or job.status not in SCHEDULABLE
-        or job.delete_requested_ms is not None
-        or task.tally_key() != "ready"
+        or not task.is_assignable()
         or (task.failed_at and not may_repeat and task.was_failed_by(work.db, worker.id))
         or job.blocks(work.db, worker.id, task.type)
         or len(held) >= (decision.at_once if work.level >= SEVERAL_TASKS else 1)
-        or work.db.execute(TASKS["attempt"], (job.id, task.no, decision.attempt)).fetchone()
+        or work.db.execute(TASKS["attempt"], (*task.key, decision.attempt)).fetchone()
     ):
         raise Conflict("The task cannot be given to this worker any more.")
     # After a merge of two branches of history, attempts may be open that hold no task.
-    ended_now = (work.mod, work.now_ms, AttemptOutcome.HANDED_BACK, job.id, task.no, None, "")
+    ended_now = (work.mod, work.now_ms, AttemptOutcome.HANDED_BACK, *task.key, None, "")
     work.db.execute(TASKS["end_attempts"], ended_now)
     if not held:
         work.db.execute(TASKS["end_attempts_of_worker"], (work.mod, work.now_ms, worker.id))
@@ -62,12 +59,7 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     begin_attempt(work, task, decision.attempt, worker.id, work.now_ms)
     job.started = max(job.started, job.requeued)
     work.save_task(task)
-    work.emit(
-        TaskLeaseChanged(
-            worker=worker.id, task=task.key, attempt=decision.attempt, name=task.name,
-            steps_total=task.steps,
-        )
-    )  # fmt: skip
+    work.emit(task.lease_event(worker.id, decision.attempt))
     return _assignment(work, task)
 
 
@@ -110,10 +102,10 @@ def newest_assignment(work: UnitOfWork, worker: WorkerId) -> Assignment | None:
 
 def _assignment(work: UnitOfWork, task: TaskRow) -> Assignment:
     job, spec = task.job, task.job.spec
-    (commands,) = work.db.execute(TASKS["commands"], (job.id, task.no)).fetchone()
+    (commands,) = work.db.execute(TASKS["commands"], task.key).fetchone()
     stale = ()
     if task.epoch > 1 and job.checkout is None:
-        outputs = work.db.execute(TASKS["outputs"], (job.id, task.no)).fetchall()
+        outputs = work.db.execute(TASKS["outputs"], task.key).fetchall()
         stale = tuple(path for path, epoch in outputs if epoch < task.epoch)
     renders = task.type == BLENDER_TASK_TYPE
     blender = spec.blender_of_frames if renders else spec.blender
@@ -135,11 +127,11 @@ def _attempt_of(
 ) -> tuple[AttemptId, int]:
     """Return the attempt that a report is about, and its epoch. Raises `Conflict`."""
     if attempt is None:
-        cursor = work.db.execute(TASKS["last_attempt_of_worker"], (task.job.id, task.no, worker))
+        cursor = work.db.execute(TASKS["last_attempt_of_worker"], (*task.key, worker))
         if (row := cursor.fetchone()) is not None:
             return AttemptId(row[0]), row[1]
     else:
-        cursor = work.db.execute(TASKS["attempt"], (task.job.id, task.no, attempt))
+        cursor = work.db.execute(TASKS["attempt"], (*task.key, attempt))
         if (row := cursor.fetchone()) is not None and row[1] == worker:
             return attempt, row[0]
     raise Conflict("This task was never given to this worker.")
@@ -156,7 +148,7 @@ def complete_task(work: UnitOfWork, decision: jd.CompleteTask) -> None:
     _complete_attempt(work, task, decision.worker, attempt, decision, work.now_ms)
     work.db.executemany(
         TASKS["insert_output"],
-        [(task.job.id, task.no, path, work.mod, epoch, attempt) for path in decision.outputs],
+        [(*task.key, path, work.mod, epoch, attempt) for path in decision.outputs],
     )
 
 
@@ -196,12 +188,9 @@ def fail_task(work: UnitOfWork, decision: jd.FailTask) -> None:
     outcome = AttemptOutcome.TIMED_OUT if decision.timed_out else AttemptOutcome.FAILED
     work.end_lease(task, outcome, decision.activity)
     work.db.execute(
-        TASKS["insert_failure"],
-        (job.id, task.no, decision.worker, work.mod, epoch, task.type),
+        TASKS["insert_failure"], (*task.key, decision.worker, work.mod, epoch, task.type)
     )
-    (task.failed_at,) = work.db.execute(
-        TASKS["count_failures"], (job.id, task.no, epoch)
-    ).fetchone()
+    (task.failed_at,) = work.db.execute(TASKS["count_failures"], (*task.key, epoch)).fetchone()
     task.set_activity(decision.activity)
     if decision.hard:
         task.state = TaskState.FAILED
@@ -225,9 +214,7 @@ def fail_task(work: UnitOfWork, decision: jd.FailTask) -> None:
 
 def _fail_job_with_too_many_failures(work: UnitOfWork, job: JobRow) -> None:
     """Fail a job as older members do."""
-    if work.fair_failures:
-        return
-    if job.given_up < job.since and too_many_failed(job.tally):
+    if not work.fair_failures and job.given_up < job.since and too_many_failed(job.tally):
         work.mark_failed(job)
         job.set_activity(f"{job.n_failed} of {job.n_total} tasks have failed")
 
@@ -358,7 +345,6 @@ def _still_wanted(
 
 
 def _record_new_results(work: UnitOfWork, task: TaskRow, worker: WorkerId) -> None:
-    """Record that the node of the worker that finished a task has its results."""
     if task.job.checkout is None:
         return
     known = work.find_worker(worker)
@@ -443,11 +429,7 @@ def restore_lost_results(work: UnitOfWork, decision: jd.RestoreLostResults) -> N
     work.db.execute(FILES["copy_results"], (*task.key, decision.attempt, decision.again, work.mod))
     moved = (work.mod, task.epoch, work.stamp, *task.key, epoch)
     work.db.execute(FILES["move_holdings"], moved)
-    task.state = TaskState.DONE
-    task.set_activity(decision.activity)
-    task.done = work.hlc.to_bytes(8, "big") + worker
     if work.fair_failures:  # older members do not
         task.worker, task.touched_ms = worker, work.now_ms
-    work.save_task(task)
-    work.release_dependents(task)
+    _mark_done(work, task, decision.activity, worker)
     _update_undelivered(work, task)

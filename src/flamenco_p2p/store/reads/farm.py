@@ -23,18 +23,13 @@ from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.workers import Tag, Worker
 from flamenco_p2p.rules.jobs import approval
-from flamenco_p2p.rules.jobs.status import SCHEDULABLE
 from flamenco_p2p.store import released
 from flamenco_p2p.store.database import is_damage, is_invalid_row, open_reader, queries
 from flamenco_p2p.store.payloads import own_jobs_only
 from flamenco_p2p.store.rows import JobRow, WorkerRow, level_of
 from flamenco_p2p.store.tables import newest_level
 
-FARM = queries("farm")
-READS = queries("reads")
-JOBS = queries("jobs")
-TASKS = queries("tasks")
-
+FARM, JOBS, READS, TASKS = map(queries, ("farm", "jobs", "reads", "tasks"))
 
 READING_THREADS = 2
 
@@ -64,7 +59,6 @@ class ReaderLock:
 
     @contextmanager
     def exclusive(self) -> Iterator[None]:
-        """Wait until there are no readers, and let none in meanwhile."""
         with self._changed:
             self._closed = True
             self._changed.wait_for(lambda: self._inside == 0)
@@ -119,7 +113,7 @@ class Reader:
                 repair = None
 
     async def _replacement_for(self, error: Exception) -> FarmError | None:
-        if self._on_invalid_data is None or not _is_invalid_data(error):
+        if self._on_invalid_data is None or not (is_invalid_row(error) or is_damage(error)):
             return None
         return await self._on_invalid_data(error)
 
@@ -178,14 +172,7 @@ def query(
 
 def _damage_message(error: Exception) -> str:
     """Return SQLite's message about damaged pages; "" for other errors."""
-    is_page_damage = (
-        isinstance(error, sqlite3.Error) and is_damage(error) and not is_invalid_row(error)
-    )
-    return str(error) if is_page_damage else ""
-
-
-def _is_invalid_data(error: Exception) -> bool:
-    return is_invalid_row(error) or (isinstance(error, sqlite3.Error) and is_damage(error))
+    return str(error) if is_damage(error) and not is_invalid_row(error) else ""
 
 
 class RejectionReason(Enum):
@@ -221,8 +208,7 @@ class FarmReads(Reader):
     @query
     def unfinished_jobs(self, db: sqlite3.Connection) -> list[Job]:
         """Return the jobs that have not ended, are incomplete, or are to be deleted."""
-        rows = JobRow.load_all(db, JOBS["unfinished"])
-        return [row.record(db) for row in rows]
+        return [row.record(db) for row in JobRow.load_all(db, JOBS["unfinished"])]
 
     @query
     def newest_settings(self, db: sqlite3.Connection) -> dict[JobId, bytes]:
@@ -277,8 +263,7 @@ class FarmReads(Reader):
 
     @query
     def identity(
-        self,
-        db: sqlite3.Connection,
+        self, db: sqlite3.Connection
     ) -> tuple[list[tuple[FarmId, str]], list[tuple[NodeId, str, bytes]], list[str]]:
         """Return the farm's ids with names, nodes (id, name, public key) and trusted networks."""
         farms = db.execute(FARM["farms"]).fetchall()
@@ -301,9 +286,7 @@ class FarmReads(Reader):
         ]
 
     async def level(self) -> int:
-        if self._final_level:
-            return self._final_level
-        return await self.ask(self._read_level)
+        return self._final_level or await self.ask(self._read_level)
 
     def _read_level(self, db: sqlite3.Connection) -> int:
         if (level := level_of(db)) == newest_level():
@@ -334,23 +317,20 @@ class FarmReads(Reader):
     def commands_of(
         self, db: sqlite3.Connection, keys: Collection[TaskKey]
     ) -> dict[TaskKey, bytes]:
-        """Return the commands of those of these tasks that exist."""
         return {key: row[0] for key in keys for row in db.execute(TASKS["commands"], key)}
 
     @query
     def pending_pause(self, db: sqlite3.Connection, job: JobId) -> approval.PendingPause | None:
         """Return the pause that holds a job's later tasks. Without one, this reads all tasks."""
-        rows = db.execute(
-            released.query_at(level_of(db), TASKS["up_to_pause"]), (job, approval.PAUSE)
-        )
+        sql = released.query_at(level_of(db), TASKS["up_to_pause"])
+        rows = db.execute(sql, (job, approval.PAUSE))
         return approval.pending_pause([approval.EarlyTask(*row) for row in rows])
 
     @query
     def reviewed_tasks(self, db: sqlite3.Connection, job: JobId) -> list[approval.ReviewedTask]:
         """Return the test frames of the last pause that a job has reached. This reads all tasks."""
-        rows = db.execute(
-            released.query_at(level_of(db), TASKS["before_last_pause"]), (job, approval.PAUSE)
-        )
+        sql = released.query_at(level_of(db), TASKS["before_last_pause"])
+        rows = db.execute(sql, (job, approval.PAUSE))
         return [approval.ReviewedTask(*row) for row in rows]
 
     @query
@@ -382,16 +362,11 @@ class FarmReads(Reader):
         tasks: list[tuple[int, int]] = []
         priority, no = after if after is not None else (1 << 62, 0)
         while len(tasks) < limit:
-            page = db.execute(
-                READS["ready_tasks"], (job_id, task_type, priority, no, limit - len(tasks))
-            ).fetchall()
-            tasks += page
+            group = (job_id, task_type, priority)
+            tasks += db.execute(READS["ready_tasks"], (*group, no, limit - len(tasks)))
             if len(tasks) >= limit:
                 break
-            lower = db.execute(
-                READS["next_ready_priority"], (job_id, task_type, priority)
-            ).fetchone()
-            if lower is None:
+            if (lower := db.execute(READS["next_ready_priority"], group).fetchone()) is None:
                 break
             priority, no = lower[0], 0
         return tasks
@@ -410,17 +385,11 @@ class FarmReads(Reader):
     ) -> RejectionReason:
         job = JobRow.load(db, key.job)
         row = None if job is None else job.task(db, key.no)
-        if (
-            job is None
-            or row is None
-            or job.status not in SCHEDULABLE
-            or job.delete_requested_ms is not None
-            or row.tally_key() != "ready"
-        ):
+        if row is None or not row.is_assignable():
             return RejectionReason.TASK
         if row.was_failed_by(db, worker):
             return RejectionReason.FAILED
-        is_blocked = job.blocks(db, worker, row.type)
+        is_blocked = row.job.blocks(db, worker, row.type)
         return RejectionReason.BLOCKED if is_blocked else RejectionReason.WORKER
 
     @query

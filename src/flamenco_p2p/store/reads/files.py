@@ -154,11 +154,9 @@ class FileReads(Reads):
         """
 
         def dependencies(db: sqlite3.Connection) -> list[int]:
-            all_numbers = _dependencies(db, task)
-            done = (
-                dict(db.execute(FILES["finished_at"], (task.job,))) if len(all_numbers) > 1 else {}
-            )
-            return sorted(all_numbers, key=lambda no: (done.get(no, 0), no), reverse=True)
+            found = _dependencies(db, task)
+            done = dict(db.execute(FILES["finished_at"], (task.job,))) if len(found) > 1 else {}
+            return sorted(found, key=lambda no: (done.get(no, 0), no), reverse=True)
 
         numbers = await self.ask(dependencies)
         if not numbers:
@@ -168,8 +166,7 @@ class FileReads(Reads):
             results: list[tuple[TaskKey, OutputFile]] = []
             while numbers and len(results) < PAGE:
                 before = TaskKey(task.job, numbers.pop())
-                rows = db.execute(FILES["results_of_task"], (*before, "", -1))
-                results += [(before, OutputFile(*row)) for row in rows]
+                results += [(before, file) for file in _files_of(db, *before)]
             return results
 
         while page := await self.ask(some_results):
@@ -224,10 +221,9 @@ class FileReads(Reads):
             makers[task] = (at_ms, frames_of_task(commands), _locations(db, task, epoch), epoch)
         return [ResultDetails(result, *makers[result.task]) for result in results]
 
-    async def links(self, job_id: JobId) -> dict[JobId, JobDependency]:
-        """Return a job's dependencies, by the job that it waits for."""
+    async def job_dependencies(self, job_id: JobId) -> dict[JobId, JobDependency]:
         job = await self._reads.job(job_id)
-        return {} if job is None else {link.job: link for link in job.conditions.after}
+        return {} if job is None else {one.job: one for one in job.conditions.after}
 
     @query
     def undelivered(
@@ -310,20 +306,14 @@ class FileReads(Reads):
         async for page in self.undelivered_pages():
             for results in page:
                 holders = [one for one in results.holders if members is None or one in members]
-                if holders == [node] or (
-                    results.holders
-                    and results.checkout.submitting_node == node
-                    and not has_successor
-                ):
+                is_for_node = results.checkout.submitting_node == node and not has_successor
+                if holders == [node] or (results.holders and is_for_node):
                     async for files in self.output_pages(results.task):
                         found.setdefault(results.task.job, []).extend(file.path for file in files)
         return found
 
     @query
-    def lost_results(
-        self,
-        db: sqlite3.Connection,
-    ) -> list[LostResults]:
+    def lost_results(self, db: sqlite3.Connection) -> list[LostResults]:
         """Return tasks that are queued again because their results were lost, with locations."""
         by_task: dict[TaskKey, LostResults] = {}
         for job, no, attempt, epoch in db.execute(FILES["lost"], (PAGE,)):
@@ -348,20 +338,13 @@ class FileReads(Reads):
 
     @query
     def jobs_with_files(self, db: sqlite3.Connection) -> list[JobWithFiles]:
-        rows, successors = db.execute(FILES["travelling"]), _successors(db)
-        return [
-            JobWithFiles(
-                job,
-                _present_checkout(text, successors),
-                bool(ended),
-                ms,
-                scene,
-                path,
-                name,
-                *map(bool, flags),
+        jobs, successors = [], _successors(db)
+        for job, text, ended, ms, scene, path, name, *flags in db.execute(FILES["travelling"]):
+            checkout = _present_checkout(text, successors)
+            jobs.append(
+                JobWithFiles(job, checkout, bool(ended), ms, scene, path, name, *map(bool, flags))
             )
-            for job, text, ended, ms, scene, path, name, *flags in rows
-        ]
+        return jobs
 
     @query
     def delivery_node(self, db: sqlite3.Connection, checkout: Checkout) -> NodeId | None:
@@ -379,11 +362,8 @@ def _undelivered_results(
 
 def _successors(db: sqlite3.Connection) -> _Successors:
     """Return the nodes that were removed from the farm, each with the one that took over."""
-    return {
-        NodeId(node): successor_in(key)
-        for node, _, key in db.execute(FARM["nodes"])
-        if is_removed(key)
-    }
+    nodes = db.execute(FARM["nodes"])
+    return {NodeId(node): successor_in(key) for node, _, key in nodes if is_removed(key)}
 
 
 def _present_node(node: NodeId | None, successors: _Successors) -> NodeId | None:
@@ -394,11 +374,9 @@ def _present_node(node: NodeId | None, successors: _Successors) -> NodeId | None
 
 
 def _present_checkout(text: str, successors: _Successors) -> Checkout:
-    """Return a job's checkout with the node that delivers its results now."""
     checkout = _checkout.decode(text)
-    return structs.replace(
-        checkout, submitting_node=_present_node(checkout.submitting_node, successors)
-    )
+    node = _present_node(checkout.submitting_node, successors)
+    return structs.replace(checkout, submitting_node=node)
 
 
 def _locations(db: sqlite3.Connection, task: TaskKey, epoch: int) -> tuple[NodeId, ...]:
@@ -449,10 +427,11 @@ def _superseded_paths(db: sqlite3.Connection, task: TaskKey) -> frozenset[str]:
         return frozenset()
     done: dict[int, int] = dict(db.execute(FILES["finished_at"], (task.job,)))
     newer = {no for no, at_ms in done.items() if at_ms > done.get(task.no, 0)}
-    return frozenset(
-        path for no in newer
-        for path, _, _ in db.execute(FILES["results_of_task"], (task.job, no, "", -1))
-    )  # fmt: skip
+    return frozenset(file.path for no in newer for file in _files_of(db, task.job, no))
+
+
+def _files_of(db: sqlite3.Connection, job: JobId, no: int) -> list[OutputFile]:
+    return [OutputFile(*row) for row in db.execute(FILES["results_of_task"], (job, no, "", -1))]
 
 
 class AwaitedResults(NamedTuple):
@@ -506,10 +485,6 @@ def _awaited_results(
     part = makers.of(task_frames(*own)) if makers and own else None
     spans = [(0, MAX_TASK_NUMBER)] if part is None else [(no, no) for no in part]
     tasks = sorted(row for span in spans for row in db.execute(HISTORY["ends"], (awaited, *span)))
-    files = [
-        OutputFile(*row)
-        for ended_ms, no, _ in tasks
-        if ended_ms >= since_ms
-        for row in db.execute(FILES["results_of_task"], (awaited, no, "", -1))
-    ]
+    recent = [no for ended_ms, no, _ in tasks if ended_ms >= since_ms]
+    files = [file for no in recent for file in _files_of(db, awaited, no)]
     return AwaitedResults(files, all(is_done for _, _, is_done in tasks), part is not None)

@@ -1,4 +1,4 @@
-"""Read what has happened to tasks: attempts, failures, and the time of machines.
+"""Reads what has happened to tasks: attempts, failures, and the time of machines.
 
 Each query is cheap even for a job of a hundred thousand tasks.
 """
@@ -49,15 +49,14 @@ class TaskHistory(Reads):
     @query
     def attempts(self, db: sqlite3.Connection, task: TaskKey) -> list[Attempt]:
         """Return all attempts at a task, oldest first."""
+        rows = db.execute(HISTORY["attempts"], task)
         return [
             Attempt(
                 id=AttemptId(id_), epoch=epoch, worker=WorkerId(worker), started_ms=started,
                 ended_ms=ended, outcome=outcome, message=message,
                 completion=stored_completion(completion, message),
             )
-            for id_, epoch, worker, started, ended, outcome, message, completion in db.execute(
-                HISTORY["attempts"], task
-            )
+            for id_, epoch, worker, started, ended, outcome, message, completion in rows
         ]  # fmt: skip
 
     @query
@@ -69,14 +68,13 @@ class TaskHistory(Reads):
     @query
     def failures(self, db: sqlite3.Connection, job: JobId) -> list[reports.Failure]:
         """Return all attempts of a job that failed or timed out."""
+        rows = db.execute(HISTORY["failed_attempts"], (job,))
         return [
             reports.Failure(
                 task=TaskKey(job, no), attempt=AttemptId(attempt), worker=WorkerId(worker),
                 ended_ms=ended, message=message,
             )
-            for no, attempt, worker, ended, message in db.execute(
-                HISTORY["failed_attempts"], (job,)
-            )
+            for no, attempt, worker, ended, message in rows
         ]  # fmt: skip
 
     @query
@@ -86,9 +84,7 @@ class TaskHistory(Reads):
 
     @query
     def task_types(self, db: sqlite3.Connection, tasks: Sequence[TaskKey]) -> dict[TaskKey, str]:
-        """Return the types of tasks, except of those that no longer exist."""
-        found = ((task, db.execute(HISTORY["type"], task).fetchone()) for task in tasks)
-        return {task: row[0] for task, row in found if row is not None}
+        return {task: type_ for task in tasks for (type_,) in db.execute(HISTORY["type"], task)}
 
     @query
     def task_durations(
@@ -145,8 +141,7 @@ class TaskHistory(Reads):
         self, db: sqlite3.Connection, task: Task, job: Job, failed_by: Iterable[WorkerId] = ()
     ) -> TaskFacts:
         """Return what a task waits for, and how many tasks of its job come first."""
-        row = db.execute(HISTORY["unmet"], task.key).fetchone()
-        unmet = row[0] if row is not None else 0
+        (unmet,) = db.execute(HISTORY["unmet"], task.key).fetchone() or (0,)
         rows = []
         if unmet:
             parameters = (*task.key, MAX_NAMED_DEPENDENCIES)
@@ -218,8 +213,7 @@ class FailureReads(Reads):
     @query
     def tries(self, db: sqlite3.Connection, task: Task) -> tuple[FailedTry, ...]:
         """Return the failed tries of a task since it was last queued, oldest first."""
-        key = (*task.key, task.epoch)
-        return _tries(db.execute(HISTORY["tries"], key))
+        return _tries(db.execute(HISTORY["tries"], (*task.key, task.epoch)))
 
     @query
     def tries_if_none_succeeded(
@@ -246,20 +240,16 @@ class FailureReads(Reads):
     def in_a_row(
         self, db: sqlite3.Connection, worker: WorkerId, since_ms: int
     ) -> tuple[FailureInARow, ...]:
-        """Return what a worker has failed since its last success, the latest first.
-
-        `since_ms`: earlier failures do not count.
-        """
+        """Return what a worker has failed since its last success and `since_ms`, latest first."""
         success = db.execute(HISTORY["last_success_ms"], (worker, since_ms)).fetchone()
         after_ms = since_ms if success is None else success[0]
+        rows = db.execute(HISTORY["in_a_row"], (worker, after_ms, _MAX_FAILURES))
         return tuple(
             FailureInARow(
                 task=TaskKey(JobId(job), no), ended_ms=ended, message=message,
                 done_by_others=bool(done), is_shared=bool(shared),
             )
-            for job, no, ended, message, done, shared in db.execute(
-                HISTORY["in_a_row"], (worker, after_ms, _MAX_FAILURES)
-            )
+            for job, no, ended, message, done, shared in rows
         )  # fmt: skip
 
 
@@ -271,8 +261,6 @@ def _tries(rows: Iterable[tuple[int, bytes, str]]) -> tuple[FailedTry, ...]:
 
 
 class TimelineData(NamedTuple):
-    """Work periods, totals and speeds of workers; see rules/workers/timeline."""
-
     spans: list[reports.WorkPeriod]
     efforts: list[reports.WorkTotal]
     speeds: dict[WorkerId, float]
@@ -333,7 +321,6 @@ class QueueReads(Reads):
 
     @query
     def frame_gate(self, db: sqlite3.Connection, job: JobId, awaited: JobId) -> FrameGate:
-        """Return which tasks of a job wait for which of another one."""
         rows = db.execute(HISTORY["task_frames"], (job,))
         own = {no: task_frames(name, commands) for no, name, _, commands in rows}
         other, done = {}, []

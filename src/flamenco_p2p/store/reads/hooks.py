@@ -66,7 +66,6 @@ def log_state(db: sqlite3.Connection) -> LogState:
 
 
 def progress_text(db: sqlite3.Connection, hook: str) -> str:
-    """Return what `SaveHookProgress` has stored; "" if nothing."""
     (text,) = db.execute(HOOKS["setting"], (PROGRESS_PREFIX + hook,)).fetchone() or ("",)
     return text or ""
 

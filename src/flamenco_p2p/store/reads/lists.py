@@ -5,6 +5,7 @@ A search finds a text anywhere, in upper or lower case.
 
 from __future__ import annotations
 
+import re
 import sqlite3
 from collections import defaultdict
 from collections.abc import Collection, Sequence
@@ -17,9 +18,9 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, JobId, TagId, WorkerId, id_time_ms
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
-from flamenco_p2p.features.migration.wire import MovedCommand, MovedTask, to_ranges
+from flamenco_p2p.features.migration.wire import MovedCommand, MovedTask
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
-from flamenco_p2p.rules.jobs.rerendering import ExistingTask
+from flamenco_p2p.rules.jobs.rerendering import ExistingTask, number_ranges
 from flamenco_p2p.rules.jobs.status import (
     ENDED_STATUSES,
     count_by_status,
@@ -98,13 +99,11 @@ class Lists(Reads):
         if query.search:
             text = query.search.casefold()
             rows = [row for row in rows if _matches_text(text, *row[3:])]
-        keys = sorted(_key(query.order, *row[:3]) for row in rows)
-        if query.order is JobOrder.NEWEST:
-            keys.reverse()
+        newest_first = query.order is JobOrder.NEWEST
+        keys = sorted((_key(query.order, *row[:3]) for row in rows), reverse=newest_first)
         total = len(keys)
         if query.after is not None:
             last = _key_of(db, query.order, query.after)
-            newest_first = query.order is JobOrder.NEWEST
             keys = [key for key in keys if (key < last if newest_first else key > last)]
         return [key[-1] for key in keys[: query.limit]], total
 
@@ -121,8 +120,7 @@ class Lists(Reads):
 
     @query
     def job_counts(self, db: sqlite3.Connection) -> dict[JobStatus, int]:
-        rows = db.execute(LISTS["count_jobs"]).fetchall()
-        return {JobStatus(status): count for status, count in rows}
+        return {JobStatus(status): count for status, count in db.execute(LISTS["count_jobs"])}
 
     @query
     def unchanged_since(
@@ -199,8 +197,7 @@ def _key_of(db: sqlite3.Connection, order: JobOrder, job: JobId) -> _Key:
         if order is not JobOrder.PRIORITY:
             return _key(order, job, 0, id_time_ms(job))
         raise Refused(
-            "The job before this page no longer exists.",
-            remedy="Begin with the first page again.",
+            "The job before this page no longer exists.", remedy="Begin with the first page again."
         )
     return _key(order, job, row.priority, row.created_ms)
 
@@ -222,9 +219,7 @@ def _filter(job: JobRow, query: TaskQuery) -> dict[str, object]:
     if query.statuses:
         conditions = msgspec.json.encode(_conditions(query.statuses, job.status)).decode()
     if query.search:
-        escaped = query.search
-        for letter in ("\\", "%", "_"):
-            escaped = escaped.replace(letter, f"\\{letter}")
+        escaped = re.sub(r"[\\%_]", r"\\\g<0>", query.search)
         pattern = f"%{escaped}%"
     return {
         "job": job.id, "conditions": conditions, "type": query.type, "worker": query.worker,
@@ -298,7 +293,7 @@ def whole_tasks(db: sqlite3.Connection, job: Job, after: int, limit: int) -> lis
                 state=TaskState(state), leased=False, failed_workers=0, job=job.status
             ),
             commands=msgspec.json.decode(commands, type=list[MovedCommand]),
-            waits_for=to_ranges(waits_for[no]),
+            waits_for=number_ranges(waits_for[no]),
         )
         for no, name, type_, priority, state, activity, commands in rows
     ]  # fmt: skip

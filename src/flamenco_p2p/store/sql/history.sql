@@ -12,14 +12,11 @@ SELECT coalesce(completion, ''), coalesce(message, activity)
 -- name: failed_attempts
 -- Starts from the few tasks that failed, since a job may have a hundred thousand attempts.
 SELECT failures.task_no, attempts.attempt_id, attempts.worker_id, attempts.ended_ms, attempts.message
-  FROM failures CROSS JOIN attempts
-    ON attempts.job_id = failures.job_id AND attempts.task_no = failures.task_no
-   AND attempts.worker_id = failures.worker_id
+  FROM failures CROSS JOIN attempts USING (job_id, task_no, worker_id)
  WHERE failures.job_id = ? AND attempts.outcome IN ('failed', 'timed-out')
 -- name: took
 SELECT attempts.ended_ms - attempts.started_ms, tasks.steps
-  FROM attempts CROSS JOIN tasks
-    ON tasks.job_id = attempts.job_id AND tasks.task_no = attempts.task_no
+  FROM attempts CROSS JOIN tasks USING (job_id, task_no)
  WHERE attempts.job_id = ?1 AND attempts.task_no >= ?2 AND attempts.task_no < ?3
    AND attempts.outcome = 'completed' AND (?5 IS NULL OR tasks.type = ?5)
  LIMIT ?4
@@ -124,9 +121,7 @@ SELECT attempts.job_id, attempts.task_no, attempts.ended_ms, attempts.message,
        SELECT 1 FROM failures
         WHERE failures.job_id = attempts.job_id AND failures.task_no = attempts.task_no
           AND failures.epoch = attempts.epoch AND failures.worker_id <> attempts.worker_id)
-  FROM attempts INDEXED BY attempts_failed CROSS JOIN tasks
-    ON tasks.job_id = attempts.job_id AND tasks.task_no = attempts.task_no
-   AND tasks.epoch = attempts.epoch
+  FROM attempts INDEXED BY attempts_failed CROSS JOIN tasks USING (job_id, task_no, epoch)
  WHERE attempts.worker_id = ?1 AND attempts.outcome = 'failed' AND attempts.ended_ms > ?2
  ORDER BY attempts.ended_ms DESC LIMIT ?3
 -- name: timeline

@@ -12,8 +12,7 @@ SELECT * FROM (
            CASE WHEN outcome != 'completed' THEN 'task-failed'
                 WHEN type = 'blender' AND name NOT GLOB 'slice-*' AND name NOT GLOB 'sketch-*'
                 THEN 'frame-ready' ELSE 'task-completed' END AS event
-      FROM attempts CROSS JOIN tasks
-        ON tasks.job_id = attempts.job_id AND tasks.task_no = attempts.task_no
+      FROM attempts CROSS JOIN tasks USING (job_id, task_no)
      WHERE attempts.job_id = :job AND attempts.mod >= :log_index AND ended_ms >= :since_ms
        AND outcome IN ('completed', 'failed', 'timed-out'))
  WHERE event IN (SELECT value FROM json_each(:events))

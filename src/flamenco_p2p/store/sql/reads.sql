@@ -29,9 +29,8 @@ SELECT job_id, task_no FROM tasks
 -- name: failed_by
 SELECT worker_id FROM failures WHERE job_id = ? AND task_no = ? AND epoch = ? ORDER BY worker_id
 -- name: failed_tasks_of_worker
-SELECT failures.task_no, tasks.state FROM failures INDEXED BY failures_by_worker JOIN tasks
-    ON tasks.job_id = failures.job_id AND tasks.task_no = failures.task_no
-   AND tasks.epoch = failures.epoch
+SELECT failures.task_no, tasks.state
+  FROM failures INDEXED BY failures_by_worker JOIN tasks USING (job_id, task_no, epoch)
  WHERE failures.job_id = ? AND failures.worker_id = ? AND failures.task_type = ?
  ORDER BY failures.task_no
 -- name: blocks_of_job
