@@ -24,8 +24,11 @@ def main(prog_name: str | None = None) -> None:
             from flamenco_p2p.system.tools import give_home
 
             give_home()
+            from flamenco_p2p.cli.early_announcement import announce_early
+            from flamenco_p2p.cli.hints import data_dir_in
             from flamenco_p2p.features.software.hand_over import run_current_version
 
+            announce_early(sys.argv[1:], data_dir_in(sys.argv[1:]))
             run_current_version(sys.argv[1:])
             from flamenco_p2p.cli.program import program
 
