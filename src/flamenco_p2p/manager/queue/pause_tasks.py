@@ -94,6 +94,8 @@ class PauseTasks(ManagerPart):
 
     async def _lower_priority(self, job: Job, task: Task) -> None:
         """Give a job its lower priority after the test frames, which go before other jobs."""
+        if await self._reads.has_changed_priority(job.id):
+            return
         for command in msgspec.json.decode(task.commands):
             priority = command["parameters"].get("priority")
             if isinstance(priority, int) and priority < job.priority:

@@ -257,6 +257,11 @@ class FarmReads(Reader):
         return [one for (one,) in db.execute(READS["commands_of_others"], (job, from_ms, until_ms))]
 
     @query
+    def has_changed_priority(self, db: sqlite3.Connection, job: JobId) -> bool:
+        """A submission gives four registers one stamp; also true if all the others have changed."""
+        return bool(db.execute(READS["has_changed_priority"], (job,)).fetchone())
+
+    @query
     def precedes_overrides(self, db: sqlite3.Connection, key: TaskKey) -> bool:
         """Return whether a task was completed before its job got its present overrides."""
         return bool(db.execute(READS["precedes_overrides"], key).fetchone())

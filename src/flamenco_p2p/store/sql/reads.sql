@@ -44,3 +44,6 @@ SELECT commands FROM jobs CROSS JOIN attempts USING (job_id)
 -- name: precedes_overrides
 SELECT 1 FROM tasks JOIN jobs USING (job_id)
  WHERE job_id = ? AND task_no = ? AND done < overrides_stamp
+-- name: has_changed_priority
+SELECT 1 FROM jobs
+ WHERE job_id = ? AND priority_stamp NOT IN (desired_stamp, worker_tag_stamp, overrides_stamp)

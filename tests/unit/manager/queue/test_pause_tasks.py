@@ -177,3 +177,11 @@ def test_an_add_on_recognizes_such_jobs_by_their_state_and_those_of_old_nodes_by
     assert read_job(paused | {"summary": {"state": JobState.APPROVAL}}).awaits_approval
     assert read_job(paused | {"activity": TEST_FRAMES_READY}).awaits_approval
     assert not read_job(paused).awaits_approval
+
+
+async def test_a_priority_that_was_set_during_the_test_stays(farm: SmallFarm) -> None:
+    pause = Task("pause", commands=b'[{"name":"pause-job","parameters":{"priority":50}}]')
+    urgent, other = [await farm.job(pause, Task(), priority=51) for _ in range(2)]
+    await farm.replica.propose(jd.SetPriority(job=urgent, priority=90))
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert [(await farm.shown(job)).priority for job in (urgent, other)] == [90, 50]
