@@ -5,7 +5,7 @@ FILES = (
     "tests/unit/files",
     "tests/unit/library",
     "tests/unit/rules/files",
-    "tests/unit/store/local",
+    "tests/unit/store/test_output_folders.py",
     "tests/unit/submit/blend/test_linked_files.py",
     "tests/unit/submit/blend/test_missing_files.py",
     "tests/unit/submit/blend/test_project_settings.py",

@@ -67,6 +67,7 @@ WHOLE_JOBS_ALLOWED = {
     "history.frame_times": "the last attempts; it stops after a few",
     "reads.commands_of_others": "only jobs of the same minutes, for a file with a doubtful time",
     "reads.precedes_overrides": "only the job's own row",
+    "reads.has_changed_priority": "only the job's own row",
     "reads.commands_before": "once for a task that makes a video of the frames",
     "reads.blocks_of_job": "has a row per blocked worker, not per task",
     "lists.count_tasks": "each task may match",

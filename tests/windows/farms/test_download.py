@@ -66,8 +66,9 @@ def linux_program(wheel: Path, tmp_path: Path) -> list[object]:
     """A later version, in which job types see that it is one."""
     package = install(wheel, tmp_path / "python")
     (package / "_version.py").write_text("__version__ = '9.0.0'\n")
-    with (package / "compiler" / "engine.py").open("a") as file:
-        file.write("if sys.platform == 'win32': open('C:/new compiler', 'w').close()\n")
+    runner, start = package / "compiler" / "script_runner.py", 'if __name__ == "__main__":\n'
+    mark = "    if sys.platform == 'win32': open('C:/new compiler', 'w').close()\n"
+    runner.write_text(runner.read_text("utf-8").replace(start, start + mark), "utf-8")
     return [tmp_path / "python/bin/flamenco-p2p"]
 
 
