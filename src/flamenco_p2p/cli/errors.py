@@ -16,7 +16,7 @@ import click
 from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
 from flamenco_p2p.cli.output import escape_controls, print_note
 from flamenco_p2p.cli.target import target_node_in
-from flamenco_p2p.farm.errors import FarmError, unexpected
+from flamenco_p2p.farm.errors import FarmError, Refused, unexpected
 
 EXIT_WRONG_INPUT: Final = 2
 EXIT_INTERNAL_ERROR: Final = 70  # `EX_SOFTWARE`
@@ -99,6 +99,11 @@ def _report(context: click.Context, error: Exception) -> None:
 def find_farm_error(error: BaseException) -> FarmError | None:
     if isinstance(error, FarmError):
         return error
+    if isinstance(error, UnicodeEncodeError) and error.encoding == "utf-8":
+        return Refused(  # Python keeps the other bytes of arguments and file names as surrogates
+            f"“{error.object[:80]}” is not valid UTF-8.",
+            remedy="Set the terminal or script to UTF-8, or rename the file.",
+        )
     if isinstance(error, BaseExceptionGroup):
         return next((found for one in error.exceptions if (found := find_farm_error(one))), None)
     return None

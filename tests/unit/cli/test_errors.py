@@ -7,6 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import click
+import msgspec
 import pytest
 from click.testing import CliRunner
 
@@ -147,3 +148,9 @@ def test_a_mistyped_command_gets_a_suggestion(typed: str, meant: str) -> None:
     result = CliRunner().invoke(program, [typed])
     assert result.exit_code == 2
     assert f"There is no command “{typed}”. Do you mean “{meant}”" in result.stderr
+
+
+def test_an_argument_in_another_encoding_is_refused() -> None:
+    result = CliRunner().invoke(group(lambda: msgspec.json.encode("caf\udce9")), ["go"])
+    assert result.exit_code == 2
+    assert "is not valid UTF-8" in result.stderr
