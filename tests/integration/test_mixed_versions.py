@@ -16,6 +16,7 @@ from typing import Any
 import aiohttp
 import pytest
 
+from flamenco_p2p import clock
 from flamenco_p2p.api import app
 from flamenco_p2p.client import connection
 from flamenco_p2p.client.errors import FarmSaid
@@ -206,6 +207,24 @@ async def test_a_merge_that_raises_the_level_waits_while_a_machine_may_roll_back
         canary_passed.set()
         await until(canary, two_vote)
         assert (await ask(canary, f"/api/v3/jobs/{job_id}"))["note"] == "Too dark"
+
+
+async def test_a_node_that_is_updated_alone_waits_a_week_for_the_others(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with node(tmp_path, "anna") as anna:
+        async with node(tmp_path, "bert", join=anna) as bert:
+            await until(bert, two_vote)
+            await eventually(lambda: len(anna.cluster._membership.nodes) == 2)
+        await until(anna, lambda c: len(c["voters"]) == 1 and c["manager"])
+    knows(monkeypatch, A_COLUMN)
+    async with node(tmp_path, "anna") as anna:
+        await until(anna, lambda cluster: cluster["manager"])
+        await manager_role.LeaderDuties(anna.cluster._membership, anna.cluster)._raise_level()
+        assert await asyncio.to_thread(level_at, tmp_path, "anna") == NEWEST
+    monkeypatch.setattr(clock, "now_ms", lambda real=clock.now_ms: real() + 8 * 86_400_000)
+    async with node(tmp_path, "anna"):
+        await until_level(tmp_path, "anna", NEWEST + 1)
 
 
 async def test_an_older_member_rejoins_after_a_restart(

@@ -5,7 +5,10 @@ from __future__ import annotations
 import asyncio
 import logging
 from contextlib import suppress
+from pathlib import Path
 from typing import Protocol
+
+from msgspec import json
 
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.membership import Membership
@@ -15,6 +18,7 @@ from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import FarmId
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import node_id_of
+from flamenco_p2p.system.disk import read_json, write_quickly
 
 log = logging.getLogger(__name__)
 
@@ -23,6 +27,7 @@ INHERITED_DELAY_VOTER_S, INHERITED_DELAY_LEARNER_S = 60.0, 300.0
 MAINTENANCE_INTERVAL_S = 2.0
 ONLINE_S = 5.0
 IGNORE_ABSENT_AFTER_S = 7 * 86_400.0  # members away for longer are not waited for
+LEVEL_WAIT_FILE = "level-wait.json"
 
 
 class ManagerRole(Protocol):
@@ -121,8 +126,7 @@ class LeaderDuties:
     async def _raise_level(self) -> None:
         """Raise the farm's tables to the newest level that all members support.
 
-        Members that are away count, too, if they were seen since this node started: an older
-        program could not take part any more.
+        Members that are away count, too: an older program could not take part any more.
         """
         known, now_s = self._membership.farm_level, clock.steady_s()
         voters = {node_id_of(voter) for voter in self._replica.status.voters}
@@ -133,9 +137,29 @@ class LeaderDuties:
             and now_s - self._membership.last_seen_s.get(node, now_s) < IGNORE_ABSENT_AFTER_S
         }
         level = min(levels.values())
-        if level > known and voters <= levels.keys() and await self._replica.may_raise_level():
+        if level <= known or not voters <= levels.keys() or await self._awaits_unmet_members():
+            return
+        if await self._replica.may_raise_level():
             await self._replica.propose(RaiseLevel(level=level))
             log.info("the farm is at level %d now", level)
+
+    async def _awaits_unmet_members(self) -> bool:
+        """Wait a week, across restarts, for members whose versions this process has not learned."""
+        membership = self._membership
+        members = membership.nodes.keys() & membership.address_book.nodes()
+        if members <= membership.greetings.keys():
+            return False
+        path = membership.folder / LEVEL_WAIT_FILE
+        since_ms = await asyncio.to_thread(_waiting_since_ms, path, membership.level)
+        return clock.now_ms() - since_ms < IGNORE_ABSENT_AFTER_S * 1000
+
+
+def _waiting_since_ms(path: Path, level: int) -> int:
+    if since_ms := (read_json(path, dict[int, int]) or {}).get(level):
+        return since_ms
+    with suppress(OSError):  # the week then begins later
+        write_quickly(path, json.encode({level: clock.now_ms()}), private=True)
+    return clock.now_ms()
 
 
 def _inherited_jobs_delay_s(status: e.RaftStatus) -> float:

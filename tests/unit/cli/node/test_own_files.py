@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from flamenco_p2p.cli.node.decommissioning import is_own
+from flamenco_p2p.cluster.manager_role import LEVEL_WAIT_FILE
 from flamenco_p2p.cluster.membership import LEFT_FARMS
 from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
 from flamenco_p2p.features.hooks.executables import command_file
@@ -15,6 +16,7 @@ from flamenco_p2p.features.provider import service as requests
 
 def test_the_marks_of_leaving_a_farm_are_deleted() -> None:
     assert is_own(LEFT_FARMS)
+    assert is_own(LEVEL_WAIT_FILE)
     assert is_own(LEFT_FARM_MARK)
 
 
