@@ -7,8 +7,9 @@ from typing import NamedTuple
 from urllib.parse import urljoin
 
 import pytest
-from playwright.sync_api import Page, expect
+from playwright.sync_api import BrowserContext, Page, expect
 
+from tests.browser.conftest import OpenTab
 from tests.browser.farm import LIMIT_S, Farm, eventually
 from tests.browser.tabs import HeldRequest, Interceptor, follow_link, network, resize
 from tests.integration.api import requests
@@ -53,13 +54,21 @@ def test_the_log_tab_shows_the_failed_task_first(
     expect(page.get_by_role("log")).to_contain_text("Saved")
 
 
-def test_overrides_are_typed_one_in_each_line(page: Page, jobs: JobUrls) -> None:
+def test_overrides_are_typed_one_in_each_line(
+    open_tab: OpenTab, desk: BrowserContext, jobs: JobUrls
+) -> None:
+    page = open_tab(desk, allowed="Failed to load resource")
     page.goto(f"{jobs.whole}?tab=details")
     field, lines = page.get_by_label("Overrides"), 'samples=64\nobjects["a=b"].hide_render=true'
-    field.fill(lines)
     save = page.locator("job-overrides").get_by_role("button", name="Save")
+    error = page.locator("toast-stack [data-bad]")
+    field.fill("samples=abc")
+    save.click()
+    expect(error).to_contain_text("samples")
+    field.fill(lines)
     save.click()
     expect(save).to_have_count(0)
+    assert error.count() == 0  # at once, not when it expires
     page.reload()
     expect(field).to_have_value(lines)
 
@@ -78,6 +87,34 @@ def test_a_note_is_edited_and_stays_text(page: Page, jobs: JobUrls) -> None:
     save.click()
     page.get_by_role("button", name="Undo").click()
     expect(field).to_have_value(text)
+
+
+def test_the_job_that_stays_open_stays_highlighted(page: Page, jobs: JobUrls) -> None:
+    page.goto(f"{jobs.whole}?tab=details")
+    rows = page.get_by_role("listbox", name="Jobs")
+    page.locator("job-note textarea").fill("Too bright")
+    for answer, job in (("Keep editing", "Fern, wide"), ("Discard changes", "Fern, close")):
+        rows.get_by_role("option", name="Fern, close").click()
+        page.get_by_role("button", name=answer).click()
+        expect(page.get_by_role("heading", level=1)).to_have_text(job)
+        expect(rows.get_by_role("option", selected=True)).to_contain_text(job)
+    rows.get_by_role("option", name="Fern, wide").click(modifiers=["Control"])
+    expect(rows.get_by_role("option", selected=True)).to_have_count(2)
+    rows.press("Escape")
+    expect(rows.get_by_role("option", selected=True)).to_contain_text(["Fern, close"])
+    expect(rows.locator("[data-active]")).to_contain_text("Fern, close")
+
+
+def test_a_newer_note_is_shown_beside_the_draft(page: Page, farm: Farm, jobs: JobUrls) -> None:
+    page.goto(f"{jobs.whole}?tab=details")
+    form, job = page.locator("job-note"), jobs.whole.rpartition("/")[2]
+    form.get_by_label("Note").fill("Too slow")
+    farm.ask("POST", f"/api/p2p/v1/jobs/{job}/edit", {"note": "Due on Monday"})
+    expect(form.get_by_role("alert")).to_contain_text("Due on Monday")
+    expect(form.get_by_label("Note")).to_have_value("Too slow")
+    form.get_by_role("button", name="Cancel").click()
+    expect(form.get_by_label("Note")).to_have_value("Due on Monday")
+    expect(form.get_by_role("alert")).to_have_count(0)
 
 
 def test_suspicious_frames_can_be_selected_and_re_rendered(page: Page, jobs: JobUrls) -> None:
@@ -270,3 +307,23 @@ def test_single_frames_and_ranges_are_selected_together(page: Page, jobs: JobUrl
     expect(page.get_by_label("Select frames")).to_be_focused()
     bar.get_by_role("button", name="Clear selection").click()
     expect(bar).to_have_count(0)
+
+
+def test_added_frames_are_not_called_re_rendered(page: Page, farm: Farm) -> None:
+    job = farm.submit("Moss", "1-2", paused=True)
+    page.goto(f"{farm.url}/jobs/{job}?tab=details")
+    page.get_by_label("Frames to render, too").fill("71-72")
+    page.get_by_role("button", name="Render these, too").click()
+    expect(page.locator("toast-stack")).to_contain_text("Frames 71-72 will be rendered.")
+
+
+@pytest.mark.parametrize("answer", ["Cancel", "Render all"])
+def test_the_answer_to_test_frames_offers_no_undo(page: Page, farm: Farm, answer: str) -> None:
+    job = farm.submit("Ivy", "1-40", chunk_size=1, test_first=True)
+    eventually(lambda: farm.job(job)["status"] == "paused")
+    page.goto(f"{farm.url}/jobs/{job}")
+    page.locator("job-test").get_by_role("button", name=answer).click()
+    expect(page.locator("toast-stack")).to_contain_text(re.compile("canceled|resumed"))
+    assert page.get_by_role("button", name="Undo").count() == 0
+    if answer != "Cancel":
+        farm.cancel(job)

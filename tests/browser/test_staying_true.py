@@ -264,6 +264,20 @@ def test_nodes_without_an_address_do_not_reload_the_page(page: Page, farm: Farm)
     assert page.evaluate("window.reloadNeeded") is False
 
 
+def test_a_machine_has_the_address_of_its_node(page: Page, farm: Farm) -> None:
+    page.goto(f"{farm.url}/machines/{farm.workers()['anna']['id']}")
+    expect(page.locator("farm-status")).to_contain_text("connected")
+    code = """
+        const cluster = { ...farm.cluster };
+        cluster.nodes = cluster.nodes.map((node) => ({ ...node, url: 'http://127.0.0.77:8080/' }));
+        Object.defineProperty(farm, 'cluster', { get: () => cluster, set() {} });
+    """
+    run_on_page_state(page, code)
+    page.get_by_placeholder("Find machines").fill("127.0.0.77")
+    expect(page.locator("dt:text-is('Address') + dd").first).to_have_text("127.0.0.77")
+    expect(rows(page, "anna")).to_be_visible()
+
+
 def test_the_page_works_with_the_keyboard_alone(page: Page, farm: Farm) -> None:
     page.goto(farm.url)
     expect(page.locator("farm-status")).to_contain_text("connected")

@@ -12,6 +12,7 @@
 
 import { html, repeat } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
+import { unsavedDrafts } from '../lib/browser/drafts.js';
 
 const OVERSCAN_ROWS = 6; // rows drawn above and below the visible ones
 const ACTIVATE_AFTER_MS = 150; // with arrow keys, a row opens only after this pause
@@ -31,6 +32,7 @@ class ListBox extends Component {
   /** Height and scroll position are cached: reading them while drawing would force a layout each time. */
   #viewHeight = 0;
   #scrolled = 0;
+  #openKey = '';
   #revealKey = '';
   #activateTimer = 0;
   #holdTimer = 0;
@@ -53,6 +55,7 @@ class ListBox extends Component {
 
   /** The open row; the list scrolls to it if it is not visible. @param {string} key */
   set active(key) {
+    this.#openKey = key;
     if (key === this.selection.active) return;
     this.selection.activate(key);
     if (!this.selection.selected.size) this.#revealKey = key;
@@ -192,9 +195,19 @@ class ListBox extends Component {
     this.redraw();
     this.#dispatchSelection();
     clearTimeout(this.#activateTimer);
-    const activate = () => this.dispatchEvent(new CustomEvent('activate', { detail: this.selection.active }));
+    const activate = () => {
+      this.dispatchEvent(new CustomEvent('activate', { detail: this.selection.active }));
+      if (unsavedDrafts().length) this.#highlightOpenRow(); // people are asked first, and may stay
+    };
     if (activates && delay_ms) this.#activateTimer = window.setTimeout(activate, delay_ms);
     else if (activates) activate();
+    else this.#highlightOpenRow();
+  }
+
+  /** Without a selection, actions apply to the open row, so no other one may look selected. */
+  #highlightOpenRow() {
+    if (this.#openKey && !this.selection.selected.size) this.selection.activate(this.#openKey);
+    this.redraw();
   }
 }
 customElements.define('list-box', ListBox);

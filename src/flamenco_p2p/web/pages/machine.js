@@ -11,7 +11,7 @@ import { runAction } from '../lib/farm/actions.js';
 import { cachedGet, request } from '../lib/farm/api.js';
 import { farm } from '../lib/farm/farm.js';
 import { guard, html, keyed, repeat } from '../vendor/lit-html.js';
-import { MACHINE_BUTTONS, OFFLINE_ACTIONS, PENDING_ACTIONS, ROLES, USE_AGAIN, activityText, changeTags, frameText, isPending, listMachines, lossIfNow, lostWork, machineDetails, managerMark, recentLoads, stateOf, taskDuration, taskNames, workOf } from '../lib/machines/machines.js';
+import { MACHINE_BUTTONS, OFFLINE_ACTIONS, PENDING_ACTIONS, ROLES, USE_AGAIN, activityText, addressOf, changeTags, frameText, isPending, listMachines, lossIfNow, lostWork, machineDetails, managerMark, recentLoads, stateOf, taskDuration, taskNames, workOf } from '../lib/machines/machines.js';
 import { fetchTimeline, historyOf } from '../lib/machines/machine-history.js';
 import { Component, row, withCode } from '../lib/component.js';
 import { isOnNodesMachine, route } from '../lib/browser/route.js';
@@ -54,7 +54,7 @@ class MachineView extends Component {
           ${row('Disk', freeOf(machine.hardware.disk_bytes, machine.load.disk_free_bytes))}
           ${row('System', machine.hardware.system)}
         </dl>${sparklines(recentLoads()?.machines.find(isOwn))}</section>` : ''}
-        ${worker ? html`${machineUse(found.name, machine)}${workerDetails(worker)}` : ''}
+        ${worker ? html`${machineUse(found.name, machine)}${workerDetails(worker, addressOf(found))}` : ''}
         ${node ? nodeDetails(node) : ''}
       </div>`;
   }
@@ -70,13 +70,13 @@ function currentTask(worker, details) {
     <span class="small dim">${taskNames(work)}${(work.steps_total ?? 0) > 1 ? `, ${work.steps_completed ?? 0} of ${counted(work.steps_total ?? 0, 'frame')}` : ''}${work.frame ? `, this frame ${frameText(work)}` : ''}</span></span></a>`;
 }
 
-/** Return the worker's programs, tags and sleep schedule. @param {Worker} worker */
-const workerDetails = (worker) => html`<section><h2>Rendering</h2><dl>
+/** Return the worker's programs, tags and sleep schedule. @param {Worker} worker @param {string} address */
+const workerDetails = (worker, address) => html`<section><h2>Rendering</h2><dl>
     ${row('Blender', (worker.blenders ?? []).map(({ version, kind }) => `${version}${kind === 'installed' ? '' : ` (${kind})`}`).join(', ') || 'unknown')}
     ${devicesOf(worker)}
     ${row('Runs', worker.supported_task_types.join(', '))}
     ${row('Version', worker.version)}
-    ${row('Address', worker.ip_address)}
+    ${row('Address', address)}
   </dl></section>
   <section><h2>Tags</h2>${tags(worker)}</section>
   <section><h2>Sleep schedule</h2>${keyed(worker.id, html`<week-grid .schedule=${guard([worker.sleep_schedule], () => worker.sleep_schedule)}

@@ -10,7 +10,7 @@ import { actionButtons } from '../elements/action-button.js';
 import { addMachineButton } from '../elements/add-machine.js';
 import { farm, ownNode } from '../lib/farm/farm.js';
 import { html, nothing, repeat } from '../vendor/lit-html.js';
-import { MACHINE_ACTIONS, activityText, hardwareText, isPending, listMachines, machineDetails, managerMark, recentLoads, stateOf, statusOf, taskDuration } from '../lib/machines/machines.js';
+import { MACHINE_ACTIONS, activityText, addressOf, hardwareText, isPending, listMachines, machineDetails, managerMark, recentLoads, stateOf, statusOf, taskDuration } from '../lib/machines/machines.js';
 import { agreedShares, busyText, costText, fetchTimeline, historyOf } from '../lib/machines/machine-history.js';
 import { Component, withCode } from '../lib/component.js';
 import { navigate, replaceQuery, route, withQuery } from '../lib/browser/route.js';
@@ -70,8 +70,8 @@ class MachinesView extends Component {
 /** Return the filter for a search; machines match any of the comma-separated words. @param {string} query */
 function machineFilter(query) {
   const words = query.toLowerCase().split(',').map((word) => word.trim()).filter(Boolean);
-  return (/** @type {Machine} */ { name, worker, node }) => {
-    const texts = [name, worker?.ip_address ?? node?.url ?? '', ...(worker?.tags ?? []).map((tag) => tag.name)];
+  return (/** @type {Machine} */ machine) => {
+    const texts = [machine.name, addressOf(machine), ...(machine.worker?.tags ?? []).map((tag) => tag.name)];
     return !words.length || words.some((word) => texts.some((text) => text.toLowerCase().includes(word)));
   };
 }

@@ -1,6 +1,7 @@
 // @ts-check
 /** Unsaved changes in forms, so that people are asked before they leave the page. */
 
+import { dismissToast, toasts } from '../farm/actions.js';
 import { publish } from '../farm/topics.js';
 import { html, nothing } from '../../vendor/lit-html.js';
 import { Component } from '../component.js';
@@ -11,11 +12,27 @@ const drafts = new Set();
 export class Draft {
   /** @type {Map<string, any>} */
   changes = new Map();
+  /** The messages that say why the last save failed. @type {typeof toasts} */
+  #errors = [];
+  #send;
 
   /** @param {import('../component.js').Component} form @param {() => Promise<boolean>} save returns whether the farm accepted it */
   constructor(form, save) {
     this.form = form;
-    this.save = save;
+    this.#send = save;
+  }
+
+  /** Save the changes; return whether the farm accepted them. */
+  async save() {
+    this.#dismissErrors();
+    const earlier = new Set(toasts);
+    const isSaved = await this.#send();
+    if (!isSaved) this.#errors.push(...toasts.filter((toast) => toast.isError && !earlier.has(toast)));
+    return isSaved;
+  }
+
+  #dismissErrors() {
+    for (const toast of this.#errors.splice(0)) dismissToast(toast);
   }
 
   /** Return the edited value, or else the saved one. @template T @param {string} name @param {T} saved @returns {T} */
@@ -33,6 +50,7 @@ export class Draft {
   /** Go back to the saved values. */
   clear() {
     this.changes.clear();
+    this.#dismissErrors();
     this.#draftChanged();
   }
 

@@ -42,6 +42,9 @@ async function uncancel(job) {
   if (!job.status.startsWith('pause')) await resume(job);
 }
 
+/** Return `undo`, unless a job waits for approval: no request makes it wait for that again. @param {Job[]} all @param {(job: Job) => Promise<unknown>} undo */
+const ifRestorable = (all, undo) => (all.some(awaitsApproval) ? undefined : undo);
+
 /** @param {string} method @param {(job: Job) => string} path */
 const changeDeletion = (method, path) => (/** @type {Job} */ job) =>
   request(method, path(job)).finally(() => {
@@ -93,13 +96,13 @@ const ACTION = {
     name: 'Resume',
     label: (job) => (awaitsApproval(job) ? 'Render all' : 'Resume'),
     fits: ({ status }) => status === 'paused' || status === 'pause-requested',
-    act: (all) => runAction(all, resume, said('has resumed.', 'have resumed.'), pause),
+    act: (all) => runAction(all, resume, said('has resumed.', 'have resumed.'), ifRestorable(all, pause)),
   },
   cancel: {
     name: 'Cancel', title: 'Stop at once; rendered frames are kept',
     fits: ({ status }) => !(status in ENDED_KINDS) && status !== 'cancel-requested',
     confirm: confirmLoss('Cancel'),
-    act: (all) => runAction(all, cancel, said('canceled. Rendered frames are kept.'), uncancel),
+    act: (all) => runAction(all, cancel, said('canceled. Rendered frames are kept.'), ifRestorable(all, uncancel)),
   },
   requeue: {
     name: 'Requeue',

@@ -34,6 +34,9 @@ export function listMachines() {
 /** Return the worker's status, or "member" for a node that does not render. @param {Machine} machine */
 export const stateOf = ({ worker, node }) => (worker ? statusOf(worker) : node?.online ? 'member' : 'offline');
 
+/** Return a machine's address. A node's worker calls from 127.0.0.1, so the node's address comes first. @param {Machine} machine */
+export const addressOf = ({ worker, node }) => (node?.url ? new URL(node.url).hostname : (worker?.ip_address ?? ''));
+
 /** The farm's states that have another name among the page's statuses. @type {Record<string, string>} */
 const STATUSES = { rendering: 'busy', ready: 'awake', 'in use': 'in-use', 'not responding': 'error', off: 'offline' };
 

@@ -83,6 +83,8 @@ class JobPriority extends JobForm {
 customElements.define('job-priority', JobPriority);
 
 class JobNote extends JobForm {
+  /** The note that was shown when the draft began. */
+  #original = '';
   #draft = new Draft(this, async () => {
     const set = (/** @type {string} */ note) => request('POST', `/api/p2p/v1/jobs/${this.job?.id}/edit`, { note });
     const before = this.#saved;
@@ -95,13 +97,20 @@ class JobNote extends JobForm {
 
   draw() {
     const text = this.#draft.get('note', this.#saved);
+    if (this.#draft.isEmpty) this.#original = this.#saved;
+    const hasNewer = ![this.#original, text, text.trim()].includes(this.#saved);
     return html`<form @submit=${saveOnSubmit(this.#draft)}>
       <textarea aria-label="Note" cols="30" rows=${Math.min(8, 1 + text.split('\n').length)} placeholder="Up to 1,000 characters"
         .value=${text} @input=${(/** @type {any} */ event) => this.#draft.set('note', event.target.value, this.#saved)}></textarea>
-      ${this.#draft.isEmpty ? '' : saveBar(this.#draft)}</form>`;
+      ${this.#draft.isEmpty ? '' : saveBar(this.#draft)}${hasNewer ? newerNote(this.#saved) : ''}</form>`;
   }
 }
 customElements.define('job-note', JobNote);
+
+/** @param {string} note */
+const newerNote = (note) => html`<div role="alert">${note
+  ? html`<strong>The note was changed while you were typing. Saving replaces this:</strong><p class="newer-note">${note}</p>`
+  : html`<strong>The note was removed while you were typing.</strong>`}</div>`;
 
 /** Adds frames to a job, or re-renders some. */
 class MoreFrames extends JobForm {
@@ -114,7 +123,7 @@ class MoreFrames extends JobForm {
   async #submit(event) {
     event.preventDefault();
     const { target } = event;
-    if (this.job && (await renderFrames(this.job, target.elements.frames.value)).length) target.reset();
+    if (this.job && (await renderFrames(this.job, target.elements.frames.value, 'rendered')).length) target.reset();
   }
 }
 customElements.define('more-frames', MoreFrames);

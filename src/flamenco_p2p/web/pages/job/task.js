@@ -105,12 +105,12 @@ export function renderTasks(job, numbers) {
   );
 }
 
-/** Re-render frames. @param {Job} job @param {string} frames */
-export function renderFrames(job, frames) {
+/** Re-render frames, and add those that the job lacks. @param {Job} job @param {string} frames @param {string} [verb] for the message */
+export function renderFrames(job, frames, verb = 're-rendered') {
   return runAction(
     [frames],
     () => request('POST', `/api/p2p/v1/jobs/${job.id}/frames`, { frames }),
-    () => `Frame${/[,-]/.test(frames) ? 's' : ''} ${frames} will be re-rendered.`,
+    () => `Frame${/[,-]/.test(frames) ? 's' : ''} ${frames} will be ${verb}.`,
   );
 }
 
