@@ -7,6 +7,7 @@ import os
 import subprocess
 import sys
 import time
+from contextlib import suppress
 from pathlib import Path
 
 import psutil
@@ -104,6 +105,13 @@ class OwnNode:
     def children(self) -> list[psutil.Process]:
         """Return the programs that the node has started."""
         return self._own().children(recursive=True)
+
+    def move_to(self, core: int) -> None:
+        """Let the node and its programs use only this core. Needs Linux."""
+        for process in (self._own(), *self.children()):
+            with suppress(psutil.NoSuchProcess, ProcessLookupError):
+                for thread in process.threads():
+                    os.sched_setaffinity(thread.id, {core})
 
     def cpu_s(self) -> float:
         """Return the processor time that the node has used, without its children."""

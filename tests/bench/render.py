@@ -14,13 +14,15 @@ file of its own. After a job, a Blender waits for the next one; `first-submit` c
 `adaptive-image`, for one frame with `submit --still`.
 
 Only `twos` and `no-holds` look for holds, and their frames must be equal. `no-holds` has none, and
-its first time is that of the farm with `--no-holds`.
+its first time is that of the farm with `--no-holds`. Two turns differ by more than its goal allows,
+so two farms render at the same time, on a core each, and keep swapping their cores.
 """
 
 from __future__ import annotations
 
 import argparse
 import asyncio
+import itertools
 import re
 import shutil
 import statistics
@@ -36,6 +38,7 @@ from rich.console import Console
 from rich.table import Table
 
 from flamenco_p2p.files.images import pixel_digest
+from flamenco_p2p.system.background import background
 from tests.bench.callers import Submitter
 from tests.bench.many_workers import farm_of
 from tests.bench.own_node import OwnNode, on_core
@@ -44,6 +47,7 @@ SCENES = Path(__file__).with_name("render_scenes.py")
 RENDER_TIME = re.compile(rb"RenderTime\0(\d\d):(\d\d\.\d\d)")
 WAIT_S = 3600.0
 LOOK_EVERY_S = 5.0  # seldom, as each look takes time from the frames
+SWAP_EVERY_S = 0.5
 QUIET_S = 3.0  # after a job, a worker starts a Blender for the next one
 
 
@@ -72,7 +76,7 @@ CASES = {
     "image": Case("plain", 60, 1, "0.6", is_pinned=True, options=["--still"]),
     "adaptive-image": Case("adaptive", 60, 1, "0.6", is_pinned=True, options=["--still"]),
     "twos": Case("twos", 2, 48, "0.56", options=["--holds"]),
-    NO_HOLDS: Case("plain", 1, 30, "1.02", options=["--holds"]),
+    NO_HOLDS: Case("plain", 1, 30, "1.02", options=["--holds"], is_pinned=True),
     "submit": Case("plain", 0.1, 1, "+0.25 s"),
     FIRST_SUBMIT: Case("plain", 0.1, 1, "+0.25 s"),
 }
@@ -120,6 +124,33 @@ async def in_turns(
             farm_s.append(await farm(number))
         console.print(f"{name}: {alone_s[-1].whole_s:.2f} s, {farm_s[-1].whole_s:.2f} s")
     return alone_s, farm_s
+
+
+async def side_by_side(
+    file: Path, case: Case, repeats: int, stack: AsyncExitStack, console: Console
+) -> tuple[list[Time], list[Time]]:
+    """Measure a farm without holds and one with them; return the times of each round."""
+    nodes = [OwnNode(file.with_name(f"node{core}"), worker=True, core=core) for core in (0, 1)]
+    for node in nodes:
+        stack.push_async_callback(node.stop)
+        await node.start()
+        await warm_up(file, case, [node], f"first-{node.folder.name}")
+
+    async def swap_cores() -> None:
+        for turn in itertools.count():
+            for number, node in enumerate(nodes):
+                node.move_to((turn + number) % 2)
+            await asyncio.sleep(SWAP_EVERY_S)
+
+    rounds = []
+    async with background(swap_cores()):
+        for number in range(repeats):
+            one, other = nodes[:: -1 if number % 2 else 1]
+            without = on_farm(file, case._replace(options=["--no-holds"]), [one], stem="alone")
+            both = await asyncio.gather(without(number), on_farm(file, case, [other])(number))
+            console.print(f"{NO_HOLDS}: {both[0].whole_s:.2f} s, {both[1].whole_s:.2f} s")
+            rounds.append(both)
+    return [one for one, _ in rounds], [other for _, other in rounds]
 
 
 def table_row(name: str, case: Case, alone: list[Time], farm: list[Time]) -> Sequence[str]:
@@ -181,6 +212,13 @@ def on_farm(
     return measure
 
 
+async def warm_up(file: Path, case: Case, nodes: Sequence[OwnNode], stem: str = "first") -> None:
+    """Render a quick frame, so that the nodes load their parts."""
+    await until_idle(nodes)
+    quick = case._replace(frames=1, options=[*case.options, "--override", "samples=1"])
+    await on_farm(file, quick, nodes, stem=stem)(0)
+
+
 def close_blenders(node: OwnNode) -> None:
     """End the Blenders that wait for a node's next job."""
     for child in node.children():
@@ -213,16 +251,15 @@ async def compare_case(
         *("--python", SCENES, "--", file, case.scene, case.frame_s),
     )
     async with AsyncExitStack() as stack:
-        count = 2 if is_pinned else options.nodes
-        nodes = await farm_of(count, folder, stack, worker=True, is_pinned=is_pinned)
-        await until_idle(nodes)
-        quick = case._replace(frames=1, options=[*case.options, "--override", "samples=1"])
-        await on_farm(file, quick, nodes, is_first=False)(options.repeats)  # nodes load their parts
-        alone = with_blender(file, case.frames, prefix)
-        farm = on_farm(file, case, nodes, is_first=name == FIRST_SUBMIT)
         if name == NO_HOLDS:
-            alone = on_farm(file, case._replace(options=["--no-holds"]), nodes, stem="alone")
-        times = await in_turns(name, options.repeats, alone, farm, console)
+            times = await side_by_side(file, case, options.repeats, stack, console)
+        else:
+            count = 2 if is_pinned else options.nodes
+            nodes = await farm_of(count, folder, stack, worker=True, is_pinned=is_pinned)
+            await warm_up(file, case, nodes)
+            alone = with_blender(file, case.frames, prefix)
+            farm = on_farm(file, case, nodes, is_first=name == FIRST_SUBMIT)
+            times = await in_turns(name, options.repeats, alone, farm, console)
         if "--holds" in case.options and pictures(folder / "alone0") != pictures(folder / "farm0"):
             raise RuntimeError("The frames differ.")
         return table_row(name, case, *times)
