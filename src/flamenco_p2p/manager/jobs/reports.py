@@ -37,6 +37,7 @@ from flamenco_p2p.rules.jobs.job_summary import RUNS_SCRIPT, was_stopped
 from flamenco_p2p.rules.jobs.one_blender import other_choice, version_remark
 from flamenco_p2p.rules.jobs.repairs import overrides_of, repair_of_failure
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
+from flamenco_p2p.rules.queue.deadlines import late_remark
 from flamenco_p2p.rules.workers.presence import use_text
 from flamenco_p2p.store.reads.history import Timeline
 from flamenco_p2p.wire.job_reports import JobDetails, render_details
@@ -76,7 +77,7 @@ class JobReports(ManagerPart):
         return structs.replace(details, holds=hold_summary(job, *copies) or UNSET)
 
     async def _remarks(self, job: Job) -> list[str]:
-        remarks = [version_remark(job, self._live_state.workers.values())]
+        remarks = [version_remark(job, self._live_state.workers.values()), late_remark(job)]
         is_script = job.spec.type == RUNS_SCRIPT  # people can stop it before more work is lost
         if is_script and job.spec.checkout is not None:
             remarks.append(await self._remark_on_files(job))

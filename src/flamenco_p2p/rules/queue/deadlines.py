@@ -15,12 +15,13 @@ from flamenco_p2p.farm.deadlines import PROBE_TASKS, Deadline, DeadlineOutlook, 
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import JobSummary
 from flamenco_p2p.farm.jobs import Job, Overrides
-from flamenco_p2p.farm.statuses import DesiredState, TaskState
+from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState
 from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.rules.jobs.approval import is_in_review
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
 from flamenco_p2p.rules.queue.waiting import time_text
+from flamenco_p2p.rules.units import describe_duration
 
 _FEWEST_TASKS: Final = 5  # a smaller job is nearly done once it is measured
 _JOB_TYPES: Final = ("simple-blender-render", "bake-then-render")
@@ -203,6 +204,16 @@ def describe(outlook: DeadlineOutlook, now_ms: int) -> str:
             return f"{late}. {why}".rstrip()
         case DeadlineState.LATE:
             return f"It may not be done by {due}. {outlook.why}".rstrip()
+
+
+def late_remark(job: Job) -> str:
+    """Say by how much a completed job has missed its deadline; empty if it has not."""
+    due_ms = job.conditions.done_by_ms
+    late_s = ((job.ended_ms or 0) - due_ms) // 1000
+    if job.status is not JobStatus.COMPLETED or not due_ms or late_s < 1:
+        return ""
+    rounded_s = late_s if late_s < 60 else round(late_s / 60) * 60
+    return f"It was done {describe_duration(1000 * rounded_s)} after its deadline."
 
 
 def with_deadline(job: Job, summary: JobSummary, now_ms: int) -> JobSummary:

@@ -17,6 +17,7 @@ from flamenco_p2p.farm.deadlines import PROBE_TASKS, Deadline, DeadlineOutlook, 
 from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.job_decisions import SetConditions
 from flamenco_p2p.farm.job_reports import JobSummary
 from flamenco_p2p.farm.jobs import Assignment, ConditionsChange, JobSpec, SetMember
 from flamenco_p2p.farm.levels import DEADLINES
@@ -178,6 +179,22 @@ async def test_a_job_that_fits_just_renders(evening: Evening) -> None:
     await evening.until("on-time")
     assert not (await evening.summary()).needs_attention
     assert (await evening.finish(), await evening.warnings()) == ({512}, [])
+    assert not (await evening.farm.manager.job_reports.details(evening.job)).remarks
+
+
+async def test_a_job_that_has_ended_late_says_so(evening: Evening) -> None:
+    await evening.submit(3, scene_samples=0)
+    await evening.finish()
+    [remark] = (await evening.farm.manager.job_reports.details(evening.job)).remarks
+    assert remark == "It was done 2 hours 55 minutes after its deadline."
+
+
+async def test_a_start_after_the_deadline_is_late_at_once(evening: Evening) -> None:
+    await evening.submit(3)
+    manager, change = evening.farm.manager, ConditionsChange(not_before_ms=evening.due_ms + 1000)
+    await evening.farm.replica.propose(SetConditions(job=evening.job, change=change))
+    await manager.deadlines.check(evening.now_ms)
+    assert (await evening.summary()).deadline.state == "late"
 
 
 async def test_it_says_when_no_value_fits(evening: Evening) -> None:
