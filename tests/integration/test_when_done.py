@@ -242,7 +242,7 @@ def test_a_refusal_is_explained_and_not_repeated(
     assert "No machine is called “bob”" in anna.run("when-done", "sleep", "bob").output
     system.refuses = False
     monkeypatch.setattr(service, "GOES_WITHIN_S", 0.0)
-    anna.run("when-done", "sleep", "anna")
+    anna.run("when-done", "sleep")  # the only machine needs no name
     anna.end_a_queue()
     anna.says("has accepted, but not acted")
 

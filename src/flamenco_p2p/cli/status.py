@@ -203,7 +203,8 @@ def status_lines(cluster: Cluster) -> Iterator[str]:
         yield _PROVISIONAL
     if cluster.sealed:
         yield _SEALED
-    yield from (f"{one.name} {one.power.text}." for one in nodes if one.online and one.power.text)
+    planned = (one for one in nodes if one.online and one.power.text and not one.power.is_down)
+    yield from (f"{one.name} {one.power.text}." for one in planned)
     yield from cluster.notes
     for stranger in {one.farm: one for one in cluster.strangers}.values():
         yield (

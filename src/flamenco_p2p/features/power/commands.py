@@ -35,9 +35,9 @@ def when_done(
     """
     if (cancel and action) or (always and not action):
         raise click.UsageError("Give either a choice, such as “sleep”, or --cancel.")
-    if action and bool(names) == for_all:
-        raise click.UsageError("Either name the machines, or use --all.")
     nodes = [one for one in call(routes.GET_CLUSTER).nodes if not one.temporary]
+    if action and bool(names) == for_all and (names or len(nodes) > 1):
+        raise click.UsageError("Either name the machines, or use --all.")
     nodes = [_find(nodes, name) for name in names] or sorted(nodes, key=lambda one: one.name)
     choice, rows, problems = WhenDone(action or WhenDone.STAY_ON), [], []
     change = PowerChange(setting=choice) if always else PowerChange(once=choice)
