@@ -303,7 +303,7 @@ def read_job(raw: Json) -> Job:
         speed_up=float((summary.get("speed_up") or {}).get("factor") or 0),
         holds=str((raw.get("holds") or {}).get("sentence") or ""),
         is_failing=bool(eta.get("is_failing")),
-        warnings=tuple(map(str, raw.get("remarks") or ())),
+        warnings=tuple(map(str, raw.get("remarks") or raw.get("warnings") or ())),
     )
 
 

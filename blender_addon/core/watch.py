@@ -29,7 +29,7 @@ from .set_rows import grouped, leading, set_row, set_warnings
 from .when_done import Plan, read_plans
 
 VIEWED_FOR_S = 3.0  # the panel counts as visible for this long after it was drawn
-BUSY_PAUSE_S, QUIET_PAUSE_S, HIDDEN_PAUSE_S = 1.0, 3.0, 5.0
+VIEWED_PAUSE_S, HIDDEN_PAUSE_S = 1.0, 5.0
 SLOW_REFRESH_EVERY_S = 15.0  # for job types, tags and graphics cards
 SEARCH_EVERY_S = 60.0
 MAX_DETAILED_WORKERS = 12
@@ -148,10 +148,9 @@ class Watch:
 
     def _pause_s(self) -> float | None:
         """Return the pause until the next request; None: until the panel is visible."""
-        is_viewed = time.monotonic() - self._viewed_s <= VIEWED_FOR_S
+        if time.monotonic() - self._viewed_s <= VIEWED_FOR_S:
+            return VIEWED_PAUSE_S
         busy = any(not job.has_ended for job in self.view.jobs)
-        if is_viewed:
-            return BUSY_PAUSE_S if busy else QUIET_PAUSE_S
         return HIDDEN_PAUSE_S if busy or any(one.text for one in self.view.plans) else None
 
     def _show(self, view: View) -> None:

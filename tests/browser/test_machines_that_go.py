@@ -1,14 +1,16 @@
-"""However a machine goes, page, panel, `status`, `workers` and `why` say the same about it.
+"""However a machine goes, page, panel and all commands say the same about it.
 
 Two real nodes run in a time lapse on a network of their own. Each has a task, and a third waits.
 """
 
 from __future__ import annotations
 
+import asyncio
 import re
 import socketserver
 import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from select import select
@@ -20,6 +22,9 @@ from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import Node
 from blender_addon.core.formatting import absence_lines
 from blender_addon.core.watch import Watch
+from flamenco_p2p.cli.jobs.progress import Display, JobProgress
+from flamenco_p2p.cli.jobs.watch import _Watcher
+from flamenco_p2p.library.target import TargetNode
 from tests.browser.conftest import OpenTab
 from tests.browser.test_same_everywhere import in_terminal
 from tests.integration.desktops import write_authority, x_server
@@ -29,7 +34,7 @@ from tests.network.lab.studio import Studio
 
 WORKERS = "/api/v3/worker-mgt/workers"
 TIMEOUT_S = 40
-MOVES = r"; “sleep” moves to another machine in \d+ s"
+MOVES = r"; “sleep” moves to another machine in \d+ s at the latest"
 SILENT = "not responding"
 WAKES = "(; the farm tries to wake it when needed)?"
 NO_NETWORK = "This machine is not connected to a network"
@@ -97,6 +102,19 @@ class Onlooker:
         self.time.sleep(TIMEOUT_S)
         self._all_say(state, at_last)
 
+    def _messages_while_waiting(self) -> list[str]:
+        """Return what `submit --wait` says in two polls."""
+        [job] = self.anna.get("/api/v3/jobs?search=shot")["jobs"]
+        display, messages = Display(), []
+        display.message = messages.append
+        watcher = _Watcher(
+            TargetNode(Path("nowhere"), self.url), JobProgress(job["id"], "shot"), display
+        )
+        with ThreadPoolExecutor(1) as pool:  # Playwright has this thread's event loop
+            for _ in range(2):
+                pool.submit(asyncio.run, watcher.poll()).result()
+        return messages
+
     def _all_say(self, state: str, text: str) -> None:
         [in_panel] = absence_lines(FarmClient(Node(self.url), "").workers("anna", 0, {}))
         assert re.fullmatch(rf"bert is {text}\.", in_panel)
@@ -113,6 +131,9 @@ class Onlooker:
         assert re.search(rf"bert(: It)? is {text}\.", why)
         assert f"{'The job' if MOVES in text else 'It'} runs on anna." in why
         assert NO_NETWORK not in status
+        if MOVES in text:
+            [while_waiting] = self._messages_while_waiting()
+            assert re.fullmatch(rf"bert is {text}\.", while_waiting)
         row = self.page.locator(".machine-list li", has_text="bert").locator(".dim")
         expect(row).to_have_text(re.compile(f"^{text}( since .*)?$"), timeout=4000)
         expect(self.page.locator("h1")).to_have_text(headline, timeout=4000)

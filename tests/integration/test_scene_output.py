@@ -110,6 +110,9 @@ def test_frames_of_earlier_jobs_are_replaced_without_copies(
     if way == "peer" and has_node:
         assert farm.run("files", first).stdout.count("replaced") == 4  # with the video
         assert "replaced" not in farm.run("files", "last").stdout
+        away = own.rename(farm.folder / "away.png")
+        assert farm.run("files", "last").stdout.count("no longer there") == 1
+        away.rename(own)
     assert frames(file.parent) == {
         "shot_0008.png", "shot_0009.png", "shot_0009.png.old", "shot_0010.png",
     }  # fmt: skip

@@ -8,6 +8,7 @@ import pytest
 from PIL import Image
 
 import flamenco_p2p
+from blender_addon.core.answers import read_job
 from tests.integration.studio import save_scene
 from tests.integration.terminal import Farm
 
@@ -63,6 +64,8 @@ def test_a_simulation_keeps_the_order_unless_the_job_bakes_it(farm: Farm, tmp_pa
     assert why in farm.run("submit", "sim.blend", "--whole-shot-first", "--paused").stderr
     job = farm.answer("jobs", "last")
     assert why in job["warnings"][-1]
+    assert why in read_job(job).warnings[-1]  # in the panel
+    assert why in farm.run("errors", "last").stdout
     assert not job["settings"]["whole_shot_first"]
     flamenco_p2p.Farm(data_dir=farm.data_dir).submit(
         tmp_path / "sim.blend", type="bake-then-render", whole_shot_first=True, paused=True

@@ -519,7 +519,7 @@ async def _print_confirmation(target: TargetNode, submitted: Submitted, *, wait:
         async with target.connect() as farm:
             if before := (await farm.call(routes.FETCH_MACHINE_TIME, job.id)).before:
                 took = duration(before.seconds)
-                print_note(f"The last job of this file took {took} of machine time.")
+                print_note(f"The last completed job of this file took {took} of machine time.")
     if not wait:  # else the progress shows it
         for line in speed_up_lines(job):
             print_note(line)

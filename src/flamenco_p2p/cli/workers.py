@@ -83,7 +83,8 @@ def workers(*, tag: str | None, **filters: str | None) -> None:
     found = call_farm(_matching_workers, query)
     output.exit_if_json({"workers": found})
     matches = as_record(found, list[Worker])
-    rows = [_worker_row(one) for one in matches]
+    work = _work_by_worker(matches)
+    rows = [_worker_row(one, work.get(one.id, "")) for one in matches]
     no_workers = "There are no such machines." if query else "No machine renders yet."
     if any(state_of(one) == MachineState.NOT_RESPONDING for one in matches):
         output.print_lines(call(routes.GET_CLUSTER).disconnected)
@@ -104,14 +105,22 @@ async def _matching_workers(farm: FarmClient, query: dict[str, str]) -> list[Any
     return select(found, Worker, lambda one: state_of(one) in states or one.id in by_status)
 
 
-def _worker_row(worker: Worker) -> dict[str, str | Text]:
-    task, times = worker.task, worker.sleep_schedule
+def _work_by_worker(listed: list[Worker]) -> dict[str, str]:
+    work = {one.id: one.task.name for one in listed if one.task and one.task.status == "active"}
+    if any(state_of(one) == MachineState.RENDERING and one.id not in work for one in listed):
+        # A second attempt leaves the task with its first worker.
+        work = {one.worker_id: one.name for one in call(routes.FETCH_RUNNING).tasks} | work
+    return work
+
+
+def _worker_row(worker: Worker, work: str) -> dict[str, str | Text]:
+    times = worker.sleep_schedule
     is_silent = state_of(worker) == MachineState.NOT_RESPONDING  # then only its timeout is known
     return {
         "machine": output.short_id(worker.id),
         "name": worker.name,
         "status": _status_text(worker),
-        "works on": task.name if task and task.status == "active" else "",
+        "works on": work,
         "Blenders": ", ".join(f"{one.version} {one.kind}" for one in worker.blenders or ()),
         "renders with": _cycles_devices_text(worker),
         "tags": ", ".join(one.name for one in worker.tags or ()),

@@ -203,7 +203,7 @@ class RunningTask(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     `ran_s`: seconds since it started. `silent_s`: seconds since it last reported anything.
     `usual_s`: how long a step usually takes in this job, if known. `stuck`: why somebody should
-    look at the task, in a sentence.
+    look at the task, in a sentence. `is_repetition`: another worker has the task, or has done it.
     """
 
     task_id: str
@@ -216,6 +216,7 @@ class RunningTask(Struct, frozen=True, kw_only=True, omit_defaults=True):
     silent_s: float
     usual_s: float = 0
     stuck: str = ""
+    is_repetition: bool = False
 
 
 class RunningTasks(Struct, frozen=True, kw_only=True):

@@ -44,7 +44,7 @@ def files(*, job: str | None) -> None:
     answer = call_farm(FarmClient.job_files, found.id, token)
     results = call_farm(_first_outputs, found.id, limit)
     job_files = as_result(answer | {"results": results}, JobFiles)
-    output.print_lines(f"{label(found)}, {state_text(found)}.", *_location_lines(job_files))
+    output.print_lines(f"{label(found)}, {state_text(found)}.", *_location_lines(found, job_files))
     if job_files.outputs:
         output.print_lines(job_files.delivery_trouble())
         nodes = {node.id: node.name for node in call(routes.GET_CLUSTER).nodes}
@@ -67,12 +67,14 @@ async def _first_outputs(farm: FarmClient, job: str, limit: int | None) -> list[
 
 
 def _status_text(result: MadeFile) -> str:
+    if result.missing:
+        return "no longer there"
     if result.replaced:
         return "replaced since"
     return "in the video" if result.in_video else "delivered" if result.home else "pending"
 
 
-def _location_lines(job_files: JobFiles) -> Iterator[str]:
+def _location_lines(job: Job, job_files: JobFiles) -> Iterator[str]:
     inputs, outputs = job_files.inputs, job_files.outputs
     if not inputs or not outputs:
         yield "The job's files and results are in a folder that all machines see."
@@ -90,7 +92,8 @@ def _location_lines(job_files: JobFiles) -> Iterator[str]:
     elif outputs.files and outputs.delivered == outputs.files:
         yield "Its results were fetched. The farm keeps them as long as it has space."
     else:
-        yield "The farm keeps its results until you fetch them: `flamenco-p2p fetch JOB`."
+        command = f"flamenco-p2p fetch {output.short_id(job.id)}"
+        yield f"The farm keeps its results until you fetch them: `{command}`."
 
 
 def _print_disk_usage(usage: NodeFiles) -> None:

@@ -83,7 +83,8 @@ def errors(*, job: Job) -> None:
     """List the errors of JOB, causes first."""
     answer = call_for_result(routes.FETCH_JOB_ERRORS, job.id)
     if not answer.errors:
-        remarks = call(routes.FETCH_JOB_DETAILS, job.id).remarks
+        details = call(routes.FETCH_JOB_DETAILS, job.id)
+        remarks = (*details.warnings, *details.remarks)
         but = ", but remarks:" if remarks else "."
         print_line(f"There are no errors in {label(job)}{but}")
         for remark in remarks:

@@ -4,13 +4,20 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from http import HTTPStatus
 from typing import Final
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.jobs.progress import FAILED_STATUSES, Display, JobProgress, TaskFailure
-from flamenco_p2p.cli.summary import deadline_lines, offers_speed_up, speed_up_lines, why_waiting
+from flamenco_p2p.cli.summary import (
+    deadline_lines,
+    offers_speed_up,
+    presence_line,
+    speed_up_lines,
+    why_waiting,
+)
 from flamenco_p2p.client.base_client import as_record
-from flamenco_p2p.client.errors import FarmSaid
+from flamenco_p2p.client.errors import FarmSaid, suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text
 from flamenco_p2p.farm.errors import FarmError
@@ -56,6 +63,7 @@ class _Watcher:
         self._told_deadline = "", 0
         self._seen: set[tuple[str, str]] = set()  # failed tasks with their status
         self._causes: set[str] = set()
+        self._absent: set[str] = set()  # workers
 
     async def poll(self) -> bool:
         """Load the job and its tasks from the farm; return whether the job has ended."""
@@ -87,12 +95,24 @@ class _Watcher:
         is_waiting = job.state in (JobStatus.QUEUED, JobState.WAITING) and is_late
         is_waiting |= job.state == JobState.APPROVAL
         self._display.notice(await why_waiting(farm, job.id) if is_waiting else "")
+        await self._report_absences(farm, details)
         if (due := details.summary.deadline) and (due.state, due.offered) != self._told_deadline:
             self._told_deadline = due.state, due.offered
             self._display.message(" ".join(deadline_lines(details)))
         if offers_speed_up(details) and not self._has_offered and not job.is_finished:
             self._has_offered = True
             self._display.message("".join(speed_up_lines(details)))
+
+    async def _report_absences(self, farm: FarmClient, details: JobDetails) -> None:
+        """Name each machine once that has gone with a task of the job."""
+        gone = {task.worker.id for task in self.job.active_tasks() if task.worker.id}
+        gone -= {one.id for one in details.at_work}
+        self._absent &= gone
+        for worker in gone - self._absent:
+            with suppress_status(HTTPStatus.NOT_FOUND):
+                if line := presence_line(await farm.call(routes.FETCH_WORKER, worker)):
+                    self._absent.add(worker)
+                    self._display.message(line)
 
     async def _load_tasks(self, farm: FarmClient, details: JobDetails) -> list[TaskSummary]:
         """Return all tasks; of a large job only those that run or have failed, beside its sums."""

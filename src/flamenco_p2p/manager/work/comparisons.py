@@ -125,8 +125,11 @@ class Comparisons(ManagerPart):
         log.info("%s compares a frame of %s for Persistent Data", worker.name, job.spec.name)
         scene = rules.scene_key(job)
         self._claims.add_extra(
-            Comparison(worker.id, middle, attempt, scene=scene, is_idle=is_idle, until_ms=until_ms)
-        )
+            Comparison(
+                worker.id, middle, attempt, name=f"{task.name} (test of Persistent Data)",
+                scene=scene, is_idle=is_idle, until_ms=until_ms,
+            )
+        )  # fmt: skip
         assignment = Assignment.with_copied_files(job, task, attempt, job.spec.device_of_frames)
         return structs.replace(assignment, compared_frames=(first, compared))
 

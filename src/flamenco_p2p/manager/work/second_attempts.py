@@ -114,8 +114,9 @@ class SecondAttempts(ManagerPart):
             self._offers[task.attempt] += 1
         attempt = clock.fresh_attempt_id()
         second = SecondAttempt(
-            worker.id, task.key, attempt, first=task.worker, epoch=task.epoch, frames=frames
-        )
+            worker.id, task.key, attempt, name=f"{task.name} (second attempt)", first=task.worker,
+            epoch=task.epoch, frames=frames,
+        )  # fmt: skip
         self._claims.add_extra(second)
         self._logs.append_buffered(task.key, assignment_note(worker.name, attempt))
         return Assignment.with_copied_files(job, task, attempt, job.spec.device_of_frames)

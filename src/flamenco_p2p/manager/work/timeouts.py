@@ -8,6 +8,8 @@ from __future__ import annotations
 import logging
 from dataclasses import dataclass
 
+from msgspec import structs
+
 from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.errors import FarmError, Unknown
 from flamenco_p2p.farm.ids import format_id, format_task_id
@@ -72,6 +74,11 @@ class TaskTimeouts(ManagerPart):
             self._describe(one, now_ms, usual_ms.get((one.task.job, types.get(one.task, "")), 0))
             for one in leases
         ]
+        extras = (one for one in self._claims.extras.values() if one.worker not in absent)
+        running += (  # they have timeouts of their own, so nobody needs to look at them
+            structs.replace(self._describe(one, now_ms, 0), stuck="", is_repetition=True)
+            for one in extras
+        )
         return sorted(running, key=lambda one: (not one.stuck, -one.ran_s, one.worker_id))
 
     def _describe(self, lease: Claim, now_ms: int, usual_ms: int) -> RunningTask:

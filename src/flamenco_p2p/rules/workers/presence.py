@@ -107,7 +107,8 @@ def _absent(
     if tasks and (left_s := absence.requeue_in_s) is not None:
         where = "to another machine" if has_others else "back to the queue"
         when = f"{left_s} s" if left_s < 120 else f"{round(left_s / 60)} min"
-        text += f"; {_tasks_do(tasks, 'move')} {where} in {when}"
+        limit = " at the latest" if has_others else ""  # an idle machine repeats it sooner
+        text += f"; {_tasks_do(tasks, 'move')} {where} in {when}{limit}"
     elif tasks:
         text += f"; {_tasks_do(tasks, 'wait')} for it"
     elif use.is_asleep and state is not MachineState.OFF and not repeated:

@@ -154,7 +154,7 @@ const MAX_SHARES = 8;
 
 /** Return the tasks that have been running for long, stuck ones first. */
 function longestTasks() {
-  const total = runningTasks().filter((task) => task.stuck || task.ran_s >= LONG_S);
+  const total = runningTasks().filter((task) => task.stuck || (task.ran_s >= LONG_S && !task.is_repetition));
   if (!total.length) return '';
   return html`<section class="usage"><h2>Longest running</h2><ul class="running">${repeat(total.slice(0, MAX_RUNNING), (task) => task.task_id, (task) => html`<li>
     <span class="ellipsis">${task.worker_name}</span><a class="ellipsis" href=${taskLogUrl(task)}>${task.job_name} · ${taskLabel(task.name)}</a>

@@ -147,7 +147,7 @@ class MadeFile(Struct, kw_only=True):
 
     Only the machine with the output folder tells these: `saved_as`: the file's path there, if
     another file had its own. `in_video`: this frame was deleted there, as its scene saves a video.
-    `replaced`: a later result was delivered in its place.
+    `replaced`: a later result was delivered in its place. `missing`: it is no longer there.
     """
 
     path: str
@@ -163,6 +163,7 @@ class MadeFile(Struct, kw_only=True):
     saved_as: str | UnsetType = UNSET
     in_video: bool | UnsetType = UNSET
     replaced: bool | UnsetType = UNSET
+    missing: bool | UnsetType = UNSET
 
 
 class MadeFiles(Struct, kw_only=True):

@@ -204,6 +204,9 @@ async def test_an_idle_machine_renders_what_takes_too_long_elsewhere(
     assert again.task == stuck.task
     assert (await farm.manager.dispatch.may_run(quick.worker, again.task)).may_keep_running
     assert await shown_work(farm, quick) == format_task_id(again.task)
+    running = await farm.manager.task_timeouts.running_tasks(clock.now_ms())
+    assert sorted(one.name for one in running) == [stuck.name, f"{stuck.name} (second attempt)"]
+    assert all(one.ran_s < 60 for one in running)
     await quick.ends(again)
     assert not await shown_work(farm, quick)
     assert not (await farm.manager.dispatch.may_run(slow.worker, stuck.task)).may_keep_running

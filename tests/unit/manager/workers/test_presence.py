@@ -32,7 +32,7 @@ async def test_a_frame_waits_for_a_silent_machine_but_not_for_an_ended_program(
     task = await farm.gets(box)
     assert (
         said(farm, box, Contact.SILENT)
-        == "not responding; frame 3 moves to another machine in 55 s"
+        == "not responding; frame 3 moves to another machine in 55 s at the latest"
     )
     assert "no machine is rendering" in farm.manager.state_sync.overview()[0]
     await farm.manager.housekeeping.run_once(clock.now_ms())

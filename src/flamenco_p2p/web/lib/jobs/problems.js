@@ -91,7 +91,7 @@ export function deliveryProblem(job) {
 /**
  * @typedef {{
  *   task_id: string, job_id: string, name: string, job_name: string, worker_id: string, worker_name: string,
- *   ran_s: number, silent_s: number, usual_s?: number, stuck?: string
+ *   ran_s: number, silent_s: number, usual_s?: number, stuck?: string, is_repetition?: boolean
  * }} Running
  */
 
