@@ -9,9 +9,13 @@ from urllib.parse import urljoin
 import pytest
 from playwright.sync_api import BrowserContext, Page, expect
 
+from flamenco_p2p.farm.events import AttemptsMerged
+from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.manager.state_sync import ChangeSet
 from tests.browser.conftest import OpenTab
 from tests.browser.farm import LIMIT_S, Farm, eventually
-from tests.browser.tabs import HeldRequest, Interceptor, follow_link, network, resize
+from tests.browser.tabs import HeldRequest, Interceptor, expect_answer, follow_link, network, resize
+from tests.browser.test_staying_true import run_on_page_state
 from tests.integration.api import requests
 
 
@@ -233,6 +237,17 @@ def test_log_search_steps_through_matches_and_position_other_logs(
     with page.expect_download() as download:
         page.get_by_role("link", name="Download").click()
     assert download.value.suggested_filename == "Fern, wide, render-1,2.txt"
+
+
+def test_attempts_are_loaded_again_after_a_merge(page: Page, jobs: JobUrls) -> None:
+    changes = ChangeSet(JobId(b"j" * 16))
+    changes.add(AttemptsMerged())
+    assert changes.tasks_reset  # which the page gets as `anew`
+    page.goto(f"{jobs.whole}?frame=4")
+    expect(page.locator(".attempts")).to_contain_text("anna")
+    update = "{ now: new Date().toISOString(), job: { id: farm.tasks.job, anew: true } }"
+    with expect_answer(page, "/attempts"):
+        run_on_page_state(page, f"applyUpdate({update}, farm.position)")
 
 
 def test_details_are_requested_only_for_the_frame_that_rests(page: Page, jobs: JobUrls) -> None:

@@ -156,10 +156,19 @@ def test_a_job_is_paused_resumed_moved_cancelled_requeued_and_deleted(farm: Farm
     assert "flamenco-p2p restore" in farm.run("delete", "long").stdout
     assert "long" in farm.run("jobs", "--bin").stdout
     assert "long" not in farm.run("jobs").stdout
+    assert "), deleted." in farm.run("files", "long").stdout
+    assert "There is no job “long”" in farm.run("why", "long", expect=2).stderr
     assert "is restored" in farm.run("restore", "long").stdout
     farm.run("delete", "long")
     farm.run("delete", "long", "--for-good", expect=1)  # the question is not answered
     assert len(farm.answer("delete", "long", "--for-good", "--yes")["jobs"]) == 1
+
+
+def test_a_waiting_command_says_that_its_job_was_deleted(farm: Farm) -> None:
+    with farm.running(*ECHO, "--name", "doomed", "--paused", "--wait") as waiting:
+        read_until(waiting, "0 of 2")
+        farm.run("delete", "doomed")
+        assert "doomed is deleted after" in waiting.communicate(timeout=60)[0]
 
 
 def test_settings_take_effect_in_the_whole_farm_at_once(farm: Farm) -> None:

@@ -40,7 +40,7 @@ _NORMAL_REASONS: Final = frozenset({"soon", "running", "dependencies", "complete
 
 def state_text(job: Job) -> str:
     """Return a job's state; its status if the node is too old to know it."""
-    return str(job.summary.state or job.status)
+    return "deleted" if job.binned_at else str(job.summary.state or job.status)
 
 
 def state_phrase(job: Job) -> str:

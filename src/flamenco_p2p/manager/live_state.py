@@ -151,7 +151,8 @@ class LiveState:
             worker, absence, self.availability.get(worker.id),
             running=[one.name for one in leases if one.suspended_ms is None],
             held=[one.name for one in leases if one.suspended_ms is not None],
-            has_others=job is not None and any(can_work_on(job, one) for one in others),
+            has_others=job is not None and is_schedulable(job)
+            and any(can_work_on(job, one) for one in others),
             repeated=[one.name for one in leases if one.task in repeated],
         )  # fmt: skip
 

@@ -121,7 +121,7 @@ class Manager:
 
         # The queue.
         self.fair_queue = queue = FairQueue(context)
-        self.forecast = Forecast(context, queue, workers.use, sleep)
+        self.forecast = Forecast(context, queue, workers, sleep)
         self.condition_changes = ConditionChanges(context)
         self.pause_tasks = PauseTasks(context)
         self.deadlines = Deadlines(context, self.forecast)

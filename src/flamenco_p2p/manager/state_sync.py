@@ -249,6 +249,8 @@ class ChangeSet:
             case events.AvailabilityChanged(worker=id_):
                 self.workers.add(id_)
                 self.assignments.add(id_)  # its tasks may wait now
+            case events.AttemptsMerged():
+                self.tasks_reset = self.job is not None
             case events.TagChanged():
                 self.tags = True
             case events.SettingsChanged():

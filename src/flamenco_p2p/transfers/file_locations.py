@@ -48,6 +48,7 @@ class NoSource(TemporarilyUnavailable):
             f"{blob.size:,} bytes{more_files}).",
             remedy="Turn on the machine that submitted the job, or submit it again.",
         )
+        self.blob = blob
 
 
 class _Answers(NamedTuple):

@@ -35,6 +35,7 @@ from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.system.background import background
 from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
+from flamenco_p2p.transfers.file_locations import NoSource
 from flamenco_p2p.transfers.shared_storage import SharedStorage
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 
@@ -42,6 +43,7 @@ T = TypeVar("T")
 
 FIRST_REPORT_S: Final = 2.0
 RANGE_TIMEOUT_S: Final = 5.0
+STRANDED_TIMEOUT_S: Final = 2.0
 REPORT_EVERY_S: Final = 20.0
 ROOM_WITHIN_S: Final = 20.0  # then the task is left to other machines
 OPEN_TRIES: Final = 5
@@ -165,10 +167,16 @@ class LocalTaskFiles(TransferPart):
         return not self._blobs.missing(file.blob for file in manifest_files(path))
 
     async def _fetch(
-        self, blobs: Iterable[Blob], on_progress: ReportProgress, *, are_ranges: bool = False
+        self,
+        blobs: Iterable[Blob],
+        on_progress: ReportProgress,
+        *,
+        are_ranges: bool = False,
+        is_stranded: bool = False,
     ) -> None:
         """Download blobs if there is space. Lost ranges are left out: the task renders them.
 
+        `is_stranded`: some are only on machines that are off, as far as the farm knows.
         Raises `DiskShareFull` and the errors of `Downloader.fetch`.
         """
         missing = await self._blobs.in_thread(self._blobs.missing, blobs)
@@ -195,6 +203,8 @@ class LocalTaskFiles(TransferPart):
                     await self._downloader.fetch_available(
                         missing, count, idle_timeout_s=RANGE_TIMEOUT_S
                     )
+                elif is_stranded:  # other jobs should not wait meanwhile
+                    await self._downloader.fetch(missing, count, idle_timeout_s=STRANDED_TIMEOUT_S)
                 else:
                     await self._downloader.fetch(missing, count)
 
@@ -248,7 +258,16 @@ class LocalTaskFiles(TransferPart):
             return results
         ranges = {blob for path, blob in results.items() if is_range_file(path)}
         needed = [blob for path, blob in results.items() if not is_range_file(path)]
-        await self._fetch(needed, on_progress)
+        holders = await self._files.holders_of_dependencies(task)
+        is_stranded = any(map(self._up().isdisjoint, holders))
+        try:
+            await self._fetch(needed, on_progress, is_stranded=is_stranded)
+        except NoSource as error:
+            path = next(path for path, blob in results.items() if blob == error.blob)
+            raise TemporarilyUnavailable(
+                f"No machine that is connected has “{path.rpartition('/')[2]}”.",
+                remedy="Connect the machine that has rendered it.",
+            ) from None
         await self._fetch(ranges, on_progress, are_ranges=True)
         lost = set(await self._blobs.in_thread(self._blobs.missing, ranges))
         return {path: blob for path, blob in results.items() if blob not in lost}

@@ -103,6 +103,7 @@ class TransferService:
 
     def listen(self, bus: EventBus) -> None:
         bus.subscribe(self.delivery.on_event)
+        bus.subscribe(self.result_recovery.on_event)
         bus.subscribe(self.replicator.on_event)
 
     def on_reconnected(self) -> None:

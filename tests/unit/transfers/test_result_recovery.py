@@ -10,9 +10,15 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.errors import TemporarilyUnavailable
+from flamenco_p2p.farm.files import FileLocation, ReplicaState
 from flamenco_p2p.farm.ids import TaskKey
+from flamenco_p2p.farm.journal import Requester, requested_by
 from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.store.reads.journal import Journal, JournalQuery
 from flamenco_p2p.system.disk import delete_file
+from flamenco_p2p.transfers import local_task_files
+from flamenco_p2p.transfers.download import IDLE_TIMEOUT_S
 from tests.unit.manager.small_farm import Task
 from tests.unit.transfers.farm_with_transfers import Member
 
@@ -111,3 +117,44 @@ async def test_a_frame_that_a_backup_lacks_comes_from_the_machine_that_has_it_on
     await anna.run_background_tasks()
     assert await status_of(anna, task) is TaskStatus.COMPLETED
     assert anna.output_files() == {"one.png": FRAME}
+
+
+async def test_a_machine_that_has_only_just_gone_may_still_bring_a_frame(
+    trio: list[Member], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, bert, _ = trio
+    await anna.submit(Task(), Task(after=[1]))
+    task = await bert.render(one=FRAME)
+    await anna.run_background_tasks()
+    await lose_frame(anna)
+    monkeypatch.setattr(anna.farm.manager.workers.files, "check_nodes", lambda _: False)
+    bert.go_offline()  # between two of the manager's checks
+    await anna.run_background_tasks()
+    assert await status_of(anna, task) is TaskStatus.COMPLETED
+
+
+async def test_the_journal_blames_no_person_for_a_lost_frame(trio: list[Member]) -> None:
+    anna, bert, _ = trio
+    await anna.submit(Task(), Task(after=[1]))
+    task = await bert.render(one=FRAME)
+    await anna.run_background_tasks()
+    await lose_frame(anna, bert)
+    with requested_by(Requester("", "anna")):  # as for each request of a node
+        await anna.farm.manager.output_tracking.record_locations(
+            anna.id, [FileLocation(*task, 1, ReplicaState.GONE)], clock.fresh_request_id()
+        )
+    assert await status_of(anna, task) is TaskStatus.QUEUED
+    entries = await Journal(anna.farm.reads).lines(JournalQuery())
+    assert not [one for one in entries if "requeued" in one.what]
+
+
+async def test_a_task_soon_names_the_result_that_is_only_on_a_machine_that_is_off(
+    trio: list[Member], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(local_task_files, "STRANDED_TIMEOUT_S", 0)
+    anna, bert, _ = trio
+    await anna.submit(Task(), Task(after=[1]))
+    await bert.render(one=FRAME)
+    bert.go_offline()
+    with pytest.raises(TemporarilyUnavailable, match=r"that is connected has “one\.png”"):
+        await asyncio.wait_for(anna.render(video=b"a video"), IDLE_TIMEOUT_S / 2)

@@ -36,8 +36,13 @@ def why(*, what: str) -> None:
     """
     try:
         jobs = jobs_in(call_farm(find_job_or_set, what))
-    except NoMatch:
-        task, job = call_farm(find_task, what)
+    except NoMatch as no_job:
+        try:
+            task, job = call_farm(find_task, what)
+        except NoMatch:
+            if "/" in what:
+                raise
+            raise no_job from None
         answer = call_for_result(routes.EXPLAIN_WAITING_TASK, task.id)
         headline, notes = f"{task.name} of {label(job)} {is_or_has(answer.status)}.", []
     else:

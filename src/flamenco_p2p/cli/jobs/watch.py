@@ -33,7 +33,7 @@ from flamenco_p2p.wire.tasks import TaskSummary
 MAX_TASKS: Final = 2000  # each event and each redraw goes through all that are followed
 
 _MIDWAY_POLL_S: Final = 0.05
-_WAIT_NOTICE_AFTER_S: Final = 5.0  # most jobs start sooner, and need no explanation
+_WAIT_NOTICE_AFTER_S: Final = 5.0  # shorter waits, as after a merge, need no explanation
 _LOG_LINES: Final = 12
 _MAX_FAILURES_READ: Final = 30  # most failures of a job have the same cause
 
@@ -59,6 +59,7 @@ class _Watcher:
         self._target = target
         self._display = display
         self._started_s = clock.steady_s()
+        self._busy_s = self._started_s  # when the job last did not wait
         self._has_offered = False
         self._told_deadline = "", 0
         self._seen: set[tuple[str, str]] = set()  # failed tasks with their status
@@ -82,17 +83,19 @@ class _Watcher:
         return self.job.is_finished
 
     async def _load(self, farm: FarmClient) -> None:
-        job, is_late = self.job, clock.steady_s() - self._started_s > _WAIT_NOTICE_AFTER_S
+        job = self.job
         details = await farm.call(routes.FETCH_JOB_DETAILS, job.id)
         job.update_tasks(await self._load_tasks(farm, details))
-        job.status = details.status
-        job.summary = details.summary if details.summary.state else None
+        job.status = "deleted" if details.binned_at else details.status
+        job.summary = details.summary if details.summary.state and not details.binned_at else None
         job.left_s = details.eta.likely_s if details.eta else None
         for task in job.tasks.values():
             is_new = task.status in FAILED_STATUSES and (task.id, task.status) not in self._seen
             if is_new and len(self._seen) < _MAX_FAILURES_READ:
                 await self._report_failure(farm, task)
-        is_waiting = job.state in (JobStatus.QUEUED, JobState.WAITING) and is_late
+        if job.state not in (JobStatus.QUEUED, JobState.WAITING):
+            self._busy_s = clock.steady_s()
+        is_waiting = clock.steady_s() - self._busy_s > _WAIT_NOTICE_AFTER_S
         is_waiting |= job.state == JobState.APPROVAL
         self._display.notice(await why_waiting(farm, job.id) if is_waiting else "")
         await self._report_absences(farm, details)

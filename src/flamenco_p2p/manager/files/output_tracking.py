@@ -17,6 +17,7 @@ from flamenco_p2p.farm.decisions import AnyDecision
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, RequestId, TaskKey
+from flamenco_p2p.farm.journal import requested_by
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.workers.availability import FileAvailability
@@ -73,7 +74,9 @@ class OutputTracking(ManagerPart):
             job=job_id, tasks=tasks, epoch=job.epoch + 1,
             activity="Its results are neither in the output folder nor on any machine",
         )  # fmt: skip
-        if await self._propose(decision):  # else the node repeats its report
+        with requested_by(None):  # the journal would name a person at the node that reports
+            is_accepted = await self._propose(decision)
+        if is_accepted:  # else the node repeats its report
             log.warning("delivered results of %d tasks of “%s” are lost", len(tasks), job.spec.name)
 
     async def _is_lost_after_delivery(self, gone: FileLocation) -> bool:
@@ -82,7 +85,8 @@ class OutputTracking(ManagerPart):
         if found is None or (found[0].state, found[0].epoch) != (TaskState.DONE, gone.epoch):
             return False
         holders = await self._files.locations(gone.job, gone.task)
-        off = [node for node in holders if not self._availability.any_up([node])]
+        # Not by `_availability`, which hears of a lost connection later than the node that reports.
+        off = holders.keys() - {node.id for node in self._nodes() if node.responds}
         patience_s = self._settings.now.lost_after_ms / 1000 or float("inf")
         return self._availability.all_down_for(off, patience_s, clock.steady_s())
 

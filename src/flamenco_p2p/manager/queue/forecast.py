@@ -19,7 +19,7 @@ from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.waiting_jobs import local_time
 from flamenco_p2p.manager.work.claims import Claim
-from flamenco_p2p.manager.workers.availability import WorkerAvailability
+from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.rules.frames.holds import rendered_share
 from flamenco_p2p.rules.jobs.estimates import (
@@ -52,7 +52,7 @@ class Forecast(ManagerPart):
     """Forecasts when jobs are done. `_paces`: each with the frames that were done by then."""
 
     _fair_queue: FairQueue
-    _availability: WorkerAvailability
+    _workers: CapableWorkers
     _scheduler: SleepScheduler
     _earlier_times: dict[JobId, list[TaskDuration]] = field(default_factory=dict)
     _paces: dict[JobId, tuple[int, Pace | None]] = field(default_factory=dict)
@@ -122,7 +122,7 @@ class Forecast(ManagerPart):
                     paused = JobEstimate(why="The farm is paused.")
                     return queue, {job.entry.id: paused for job in queue.jobs}
                 estimates = await asyncio.to_thread(rules.estimate_jobs, queue)
-                estimates |= await self._failing()
+                estimates |= await self._failing() | self._without_files()
                 kept_s = _KEPT_S_PER_JOB * (len(queue.jobs) - _FEW_JOBS)
                 self._last = clock.steady_s() + kept_s, queue, estimates
             return self._last[1:]
@@ -133,6 +133,14 @@ class Forecast(ManagerPart):
             job: estimate
             for job in begun
             if (estimate := failing_estimate(await self._history.failed_in_a_row(job))) is not None
+        }
+
+    def _without_files(self) -> dict[JobId, JobEstimate]:
+        waiting = (job for job in self._live_state.jobs.values() if not job.tally.active)
+        return {
+            job.id: JobEstimate(why=why)
+            for job in filter(is_schedulable, waiting)
+            if (why := self._workers.files.unavailable_reason(job))
         }
 
     async def _queue(self) -> rules.Queue:
@@ -207,7 +215,7 @@ class Forecast(ManagerPart):
 
     def _suits(self, worker: Worker, job: Job) -> bool:
         return can_work_on(job, worker) and (
-            worker.status is WorkerStatus.ASLEEP or self._availability.renders(worker.id, job)
+            worker.status is WorkerStatus.ASLEEP or self._workers.use.renders(worker.id, job)
         )
 
     async def _by_nights(self) -> list[tuple[list[_Night], list[Worker]]]:

@@ -137,6 +137,7 @@ class TaskUpdates(ManagerPart):
             self._workers.files.record_decline(job, worker, activity, is_growing=False)
         elif job and job.spec.checkout and not self._live_state.availability_of(worker).reason:
             self._workers.files.record_decline(job, worker, activity)
+            await self._workers.files.record_needed_results(job, key)
         if cause is ReturnCause.NO_DISK_SPACE and await self._is_impossible_preview(worker, key):
             name = f"“{self._live_state.worker(worker).name}”"
             remark = f"There is no preview video. {activity.replace('This machine', name)}"

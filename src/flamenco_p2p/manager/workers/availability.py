@@ -22,6 +22,7 @@ from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.rules.jobs.retry_policy import NO_STREAK, LosingStreak, losing_streak
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types
 from flamenco_p2p.rules.workers.machine_use import is_own_job, submitter_name
+from flamenco_p2p.store.reads.files import Holders
 from flamenco_p2p.system.background import repeat
 
 PROBATION_CHECK_MS: Final = 5000
@@ -262,6 +263,13 @@ class _Declined(NamedTuple):
     why: str
 
 
+class _Needed(NamedTuple):
+    """The holders of the results that a returned task needs, while its job is in this `state`."""
+
+    state: tuple[int, int]
+    holders: Collection[Holders]
+
+
 class FileAvailability(ManagerPart):
     """Knows which workers can get a job's copied files: where these are, and which nodes are up.
 
@@ -277,6 +285,7 @@ class FileAvailability(ManagerPart):
         self._down_s: dict[NodeId, float] = {}  # since when, as far as this node knows
         self._up_s: dict[NodeId, float] = {}
         self._declined: dict[tuple[JobId, WorkerId], _Declined] = {}
+        self._needed: dict[JobId, _Needed] = {}
         self._checked_s = 0.0
 
     async def load(self) -> None:
@@ -294,6 +303,7 @@ class FileAvailability(ManagerPart):
                 self._wake_ups.wake(WORK_AVAILABLE)
             case events.JobRemoved(job=job):
                 self._locations.pop(job, None)
+                self._needed.pop(job, None)
                 self.forget_declines(job)
 
     async def run(self) -> None:
@@ -340,6 +350,11 @@ class FileAvailability(ManagerPart):
         pause_s = FIRST_BACKOFF_S if before is None else min(2 * before.backoff_s, MAX_BACKOFF_S)
         self._declined[job.id, worker] = _Declined(clock.steady_s() + pause_s, pause_s, why)
 
+    async def record_needed_results(self, job: Job, task: TaskKey) -> None:
+        """Note where the results are that a returned task needs, to explain why its job waits."""
+        holders = await self._files.holders_of_dependencies(task)
+        self._needed[job.id] = _Needed((job.epoch, job.tally.done), holders)
+
     def forget_declines(self, job: JobId) -> None:
         """Let all workers have tasks of a job again, since the reason for returning one is gone."""
         self._declined = {key: entry for key, entry in self._declined.items() if key[0] != job}
@@ -380,9 +395,19 @@ class FileAvailability(ManagerPart):
         """Return why no worker can get the files of a job; "" if one can."""
         locations = self._locations.get(job.id)
         if job.spec.checkout is None or locations is None or self.any_up(locations):
-            return ""
+            return self._stranded_reason(job)
         if not locations:
             return "No machine has its files any more. Submit the job again."
-        known = [f"“{self._names[node]}”" for node in sorted(locations) if node in self._names]
-        names = join_names(known) if known else "the machines that have them"
-        return f"Its files are unavailable: {names} cannot be reached."
+        return f"Its files are unavailable: {self._named(locations)} cannot be reached."
+
+    def _stranded_reason(self, job: Job) -> str:
+        needed = self._needed.get(job.id)
+        if needed is None or job.tally.active or needed.state != (job.epoch, job.tally.done):
+            return ""
+        off = {node for some in needed.holders if not self.any_up(some) for node in some}
+        reason = f"Its next step needs earlier results, but {self._named(off)} cannot be reached."
+        return reason if off else ""
+
+    def _named(self, nodes: Collection[NodeId]) -> str:
+        known = [f"“{self._names[node]}”" for node in sorted(nodes) if node in self._names]
+        return join_names(known) if known else "the machines that have them"

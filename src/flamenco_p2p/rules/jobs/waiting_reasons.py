@@ -103,15 +103,16 @@ def job_waiting_reasons(
     job: Job, ready_types: tuple[str, ...], context: FarmContext
 ) -> tuple[Reason, ...]:
     """Return at least one reason. `ready_types`: of the tasks that could be assigned now."""
+    at_work = [
+        _at_work(worker, assigned[1], context)
+        for worker in context.workers
+        if (assigned := context.task_of_worker.get(worker.id)) and assigned[0].job == job.id
+    ]
     if (job_reason := _job_wide_reason(job, context)) is not None:
-        return (job_reason,)
+        gone = [one for one in at_work if one.code is WorkerCode.OFFLINE]
+        return (job_reason, _running_reason(gone, context)) if gone else (job_reason,)
     reasons = []
     if job.tally.active:
-        at_work = [
-            _at_work(worker, assigned[1], context)
-            for worker in context.workers
-            if (assigned := context.task_of_worker.get(worker.id)) and assigned[0].job == job.id
-        ]
         reasons.append(_running_reason(at_work, context))
         if job.tally.blocked and not job.tally.ready:
             steps = count_noun(job.tally.blocked, "later step")

@@ -42,6 +42,7 @@ PAGE: Final = 500
 JOBS_KEPT: Final = 4
 
 _checkout = msgspec.json.Decoder(Checkout)
+Holders = frozenset[NodeId]
 _Successors = Mapping[NodeId, NodeId | None]
 
 
@@ -178,6 +179,12 @@ class FileReads(Reads):
 
         while page := await self.ask(some_results):
             yield page
+
+    @query
+    def holders_of_dependencies(self, db: sqlite3.Connection, task: TaskKey) -> set[Holders]:
+        """Return the groups of nodes of which a task needs one each, for others' results."""
+        keys = (TaskKey(task.job, no) for no in _dependencies(db, task))
+        return {frozenset(nodes) for key in keys if (nodes := _newest_locations(db, *key))}
 
     @query
     def awaited_tasks(self, db: sqlite3.Connection, job: JobId) -> set[TaskKey]:
@@ -344,9 +351,7 @@ class FileReads(Reads):
         self, db: sqlite3.Connection, job: JobId, task: int = JOB_INPUTS
     ) -> dict[NodeId, ReplicaState]:
         """Return the nodes that have a job's input files, or a task's newest results."""
-        rows = db.execute(FILES["holders"], (job, task)).fetchall()
-        newest = max((epoch for _, epoch, _ in rows), default=0)
-        return {NodeId(n): ReplicaState(how) for n, epoch, how in rows if how and epoch == newest}
+        return _newest_locations(db, job, task)
 
     @query
     def held_and_rendered_twice(self, db: sqlite3.Connection, node: NodeId) -> list[FileLocation]:
@@ -405,6 +410,12 @@ def _present_checkout(text: str, successors: _Successors) -> Checkout:
 def _locations(db: sqlite3.Connection, task: TaskKey, epoch: int) -> tuple[NodeId, ...]:
     rows = db.execute(FILES["holders"], task)
     return tuple(NodeId(node) for node, of, how in rows if of == epoch and how)
+
+
+def _newest_locations(db: sqlite3.Connection, job: JobId, task: int) -> dict[NodeId, ReplicaState]:
+    rows = db.execute(FILES["holders"], (job, task)).fetchall()
+    newest = max((epoch for _, epoch, _ in rows), default=0)
+    return {NodeId(node): ReplicaState(how) for node, epoch, how in rows if how and epoch == newest}
 
 
 def _results(

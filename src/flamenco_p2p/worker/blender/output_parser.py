@@ -47,6 +47,7 @@ _TRACEBACK: Final = re.compile(
 _PART_OF_TRACEBACK: Final = re.compile(
     r"^\s|^$|^During handling of the above|^The above exception was"
 )
+_OWN_LINES: Final = ("The file is open", "Holds: ", "Preparing: ")  # they explain no failure
 _LINES_KEPT: Final = 20
 
 _Message = str | Callable[[re.Match[str]], str]
@@ -135,7 +136,8 @@ class BlenderOutput:
     def parse_line(self, line: str) -> ParsedLine:
         if _STATISTICS.search(line):
             return ParsedLine(progress=_parse_progress(line))
-        self._last_lines.append(line)
+        if not line.startswith(_OWN_LINES):
+            self._last_lines.append(line)
         if saved := _SAVED.search(line):
             self._written += 1
             if self.failure_reason():

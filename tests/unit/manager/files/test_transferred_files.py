@@ -332,6 +332,24 @@ async def test_a_worker_that_returned_a_task_tries_again_when_a_node_comes_up(
     assert await farm.gets(worker) == task
 
 
+async def test_a_step_whose_input_is_on_a_machine_that_is_off_names_that_machine(
+    farm: SmallFarm,
+) -> None:
+    up(farm, HOME, OTHER, THIRD)
+    gone, worker = await farm.worker("gone", node=THIRD), await farm.worker(node=OTHER)
+    job = await job_with_files(farm, Task(), Task(after=[1]))
+    await renders(farm, gone, FRAME)
+    up(farm, HOME, OTHER, down=(THIRD,))
+    back = TaskUpdate(task_status=TaskStatus.QUEUED, activity="A file is missing.")
+    await farm.manager.dispatch.report(worker, await farm.gets(worker), back)
+    _, (reason,) = await farm.manager.job_reports.why_job(job)
+    assert reason.sentence == "Its next step needs earlier results, but “third” cannot be reached."
+    assert (await farm.manager.job_reports.details(job)).eta.why == reason.sentence
+    up(farm, HOME, OTHER, THIRD)
+    _, (reason,) = await farm.manager.job_reports.why_job(job)
+    assert reason.code is Code.SOON
+
+
 async def test_a_re_rendered_frame_replaces_the_earlier_one_of_any_task(
     farm: SmallFarm, tmp_path: Path
 ) -> None:

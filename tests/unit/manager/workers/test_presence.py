@@ -7,7 +7,7 @@ from pathlib import Path
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.ids import NodeId, WorkerId
-from flamenco_p2p.farm.statuses import FarmStatus
+from flamenco_p2p.farm.statuses import FarmStatus, JobStatus
 from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.features.power.records import PowerPlan, PowerState, WhenDone
 from flamenco_p2p.wire.cluster.peer_protocol import EphemeralBatch, encode_ephemeral_state
@@ -41,6 +41,20 @@ async def test_a_frame_waits_for_a_silent_machine_but_not_for_an_ended_program(
     await farm.manager.housekeeping.run_once(clock.now_ms())
     assert await farm.gets(other) == task
     assert said(farm, box, Contact.SILENT) == "off: flamenco-p2p has ended there"
+
+
+async def test_the_frame_of_a_pausing_job_is_not_promised_to_another_machine(
+    farm: SmallFarm,
+) -> None:
+    job = await farm.job(Task(name="render-3"))
+    box, _ = await farm.worker("box", node=BOX), await farm.worker()
+    await farm.gets(box)
+    control = farm.manager.job_control
+    await control.set_job_status(job, JobStatus.PAUSED, "", clock.fresh_request_id())
+    text = said(farm, box, Contact.SILENT)
+    assert text == "not responding; frame 3 moves back to the queue in 55 s"
+    _, (_, cause) = await farm.manager.job_reports.why_job(job)
+    assert cause.sentence == f"box is {text}."
 
 
 async def test_a_frame_that_another_machine_has_begun_has_no_countdown(farm: SmallFarm) -> None:

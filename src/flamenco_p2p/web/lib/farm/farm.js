@@ -64,6 +64,8 @@ export const farm = {
   archivedCount: 0,
   /** Counts complete updates: each one drops jobs that were requested separately. */
   resets: 0,
+  /** Counts changes to many tasks of the open job at once, such as a merge of their attempts. */
+  taskResets: 0,
   /** Counts deletions: an answer requested before one may still contain the deleted thing. */
   deletions: 0,
   /** The farm's log position of this state; empty before the first complete update. */
@@ -176,7 +178,10 @@ export function setThumbnails(thumbnails) {
 function updateTasks(update) {
   const { tasks } = farm;
   if (tasks?.job !== update.id || !tasks) return;
-  if (update.anew) tasks.stale = true;
+  if (update.anew) {
+    tasks.stale = true;
+    farm.taskResets++;
+  }
   tasks.update(update.cells ?? []);
   tasks.setThumbnails(update.stills ?? []);
   for (const number of update.logged ?? []) publish(`logs/${number}`);

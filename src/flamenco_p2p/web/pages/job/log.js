@@ -39,7 +39,7 @@ class JobLog extends Component {
     const cell = task === null ? undefined : farm.tasks?.get(task);
     if (!job || task === null || !cell) return farm.tasks?.isComplete ? html`<p class="nothing">Not started yet.</p>` : '';
     const { attempt } = shown;
-    const attempts = shown.settled ? (cachedGet(`/api/p2p/v1/tasks/${taskId(job.id, task)}/attempts`, cell[STATUS], 4000).data?.attempts ?? []) : [];
+    const attempts = shown.settled ? (cachedGet(`/api/p2p/v1/tasks/${taskId(job.id, task)}/attempts`, `${cell[STATUS]} ${farm.taskResets}`, 4000).data?.attempts ?? []) : [];
     const worker = [...farm.workers.values()].find(({ id }) => id.endsWith(cell[WORKER]) && cell[WORKER]);
     const attemptUrl = (/** @type {string | null} */ id) => withQuery({ task: String(task), frame: null, attempt: id, line: null });
     return html`<p class="tools"><strong>${cell[NAME]}</strong> ${chip(cell[STATUS])} <span class="dim">${worker ? `on ${worker.name}` : ''}</span>

@@ -40,7 +40,7 @@ function taskDetails(job) {
   if (at >= 0 && !frames) return html`<h2>Frame ${frame}</h2><p class="dim small">Machines render it together. It gets clearer with each of their parts.</p>`;
   const isTest = frames === 1 && isInTest(job) && farm.tasks?.tests.includes(cell);
   const status = at < 0 || isTest ? cell[STATUS] : /** @type {any} */ (farm.tasks).statusAt(at);
-  const attempts = settled ? (cachedGet(`/api/p2p/v1/tasks/${id}/attempts`, cell[STATUS]).data?.attempts ?? []) : [];
+  const attempts = settled ? (cachedGet(`/api/p2p/v1/tasks/${id}/attempts`, `${cell[STATUS]} ${farm.taskResets}`).data?.attempts ?? []) : [];
   const waits = settled && ['queued', 'soft-failed'].includes(cell[STATUS]);
   const reason = waits ? cachedGet(`/api/p2p/v1/tasks/${id}/why`, job.updated, 5000).data?.reasons?.[0] : null;
   return html`

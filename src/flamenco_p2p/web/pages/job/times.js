@@ -141,7 +141,7 @@ class JobTimes extends Component {
  * @param {string} job @param {import('../../lib/jobs/tasks.js').Cell} row
  */
 function memoryOf(job, row) {
-  const { attempts = [] } = cachedGet(`/api/p2p/v1/tasks/${taskId(job, row[NO])}/attempts`, row[STATUS]).data ?? {};
+  const { attempts = [] } = cachedGet(`/api/p2p/v1/tasks/${taskId(job, row[NO])}/attempts`, `${row[STATUS]} ${farm.taskResets}`).data ?? {};
   return attempts.findLast((/** @type {any} */ one) => one.outcome === 'completed')?.memory_bytes ?? 0;
 }
 
