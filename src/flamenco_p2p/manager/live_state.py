@@ -74,6 +74,7 @@ class LiveState:
         self.waiting_jobs = WaitingJobs()
         self.versions = JobVersions()
         self.desired_of_sets: dict[str, DesiredState | None] = {}  # for jobs that arrive later
+        self.finished_holds: dict[JobId, int] = {}  # see `HoldOwners.count_finished`
         self.gains: dict[str, float] = {}  # of Persistent Data, by `scene_key`; the oldest first
         self._states = Counter[JobState]()  # of the jobs, as if nobody worked on them
         self._failed: dict[JobId, int] = {}  # jobs that need attention, and since when

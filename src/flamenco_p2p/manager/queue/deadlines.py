@@ -162,7 +162,7 @@ class Deadlines(ManagerPart):
         probes = [one for one in tasks if one.is_probe]
         frames = [one for one in tasks if not one.is_probe]
         waiting = [one for one in frames if one.state is TaskState.WAITING]
-        copied = (await self._history.copies(job))[0] if job.held_frames else 0
+        held = await self._forecast.finished_holds(job) if job.held_frames else 0
         shot = Shot(
             frames=sorted(frame for one in frames for frame in one.frames),
             remaining=[frame for one in waiting for frame in one.frames],
@@ -181,7 +181,7 @@ class Deadlines(ManagerPart):
             chunk=max(len(one.frames) for one in frames),
             start_s=median_low([one.start_s for one in probes if one.start_s] or [0.0]),
             # A frame that is rendered again is never a copy.
-            rendered=rendered_share(structs.replace(job, steps_done=0), copied),
+            rendered=rendered_share(structs.replace(job, steps_done=0), held),
         )  # fmt: skip
         rest = own._replace(steps=min(own.steps, len(shot.remaining)), tasks=len(waiting))
         whole = own._replace(steps=len(shot.frames), tasks=len(frames), running_s=())
@@ -189,7 +189,7 @@ class Deadlines(ManagerPart):
         def play(frame_s: float, anew: bool) -> float:  # noqa: FBT001 -- a callback
             if anew:
                 return end_with(queue, whole, frame_s * shot.rendered)
-            return end_with(queue, rest, frame_s * rendered_share(job, copied))
+            return end_with(queue, rest, frame_s * rendered_share(job, held))
 
         was_on_time = known.state is DeadlineState.ON_TIME
         return await asyncio.to_thread(search, shot, play, left_s, was_on_time=was_on_time)

@@ -104,6 +104,10 @@ class Forecast(ManagerPart):
         groups = await self._by_nights()
         return [one.id for _, workers in groups for one in workers if self._suits(one, job)]
 
+    async def finished_holds(self, job: Job) -> int:
+        copied, _ = await self._history.copies(job)
+        return max(copied, self._live_state.finished_holds.get(job.id, 0))
+
     async def with_priority(self, job: Job, priority: int) -> PriorityOutlook:
         queue, before = await self._estimates()
         if job.id in before and before[job.id].latest_s is not None:
@@ -187,8 +191,7 @@ class Forecast(ManagerPart):
                 own += [TaskDuration(one.steps_ms / 1000, one.steps_done) for one in begun]
                 pace = pace_of(tally, own, earlier.get(job.id, ()))
                 if pace and job.held_frames and (is_reliable(tally) or not earlier.get(job.id)):
-                    copied, _ = await self._history.copies(job)
-                    pace = pace.times(rendered_share(job, copied))
+                    pace = pace.times(rendered_share(job, await self.finished_holds(job)))
                 paces[job.id] = done, pace
 
     async def _pools(self, jobs: Iterable[Job]) -> tuple[dict[JobId, int], list[rules.Period]]:

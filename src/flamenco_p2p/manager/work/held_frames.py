@@ -50,8 +50,10 @@ class HeldFrames(ManagerPart):
 
     async def check(self, _now_ms: int) -> None:
         """Give others the holds of workers that have left their job."""
+        finished = self._live_state.finished_holds = {}
         for queue in map(self._ready_tasks.queue_of, self._live_state.jobs):
             if queue is not None and queue.holds.known:
+                finished[queue.job.id] = queue.holds.count_finished()
                 queue.holds.release_idle({claim.lane for claim in self._claims_of(queue)})
                 if queue.release_unowned():
                     self._wake_ups.wake(WORK_AVAILABLE)

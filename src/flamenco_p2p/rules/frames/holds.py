@@ -71,6 +71,7 @@ class HoldOwners:
 
     def __init__(self) -> None:
         self.known = 0
+        self._has_all = False  # held frames, each as a task
         self._hold_of: dict[int, int] = {}  # by task; a hold is named by its first frame
         self._tasks: dict[int, dict[int, Position]] = {}  # by hold, in the order of their frames
         self._owned: dict[Lane, list[int]] = {}  # the oldest first
@@ -82,7 +83,9 @@ class HoldOwners:
         """Sort tasks, given with their frames, into the reported holds."""
         self.known, self._hold_of, self._tasks = report.found, {}, {}
         spans = sorted(report.spans)
+        self._has_all = sum(last - first for first, last in spans) >= report.found
         for frames, position in sorted(tasks):
+            self._has_all &= len(frames) == 1
             at = bisect_right(spans, frames[0], key=lambda span: span[0]) - 1
             if at >= 0 and frames[-1] <= spans[at][1]:
                 self._hold_of[position[1]] = spans[at][0]
@@ -91,6 +94,11 @@ class HoldOwners:
     def remove(self, task: int) -> None:
         if task in self._hold_of:
             del self._tasks[self._hold_of.pop(task)][task]
+
+    def count_finished(self) -> int:
+        """Return how many held frames are finished, as copies or not; 0 if that is unknown."""
+        left = sum(len(tasks) - 1 for tasks in self._tasks.values() if tasks)
+        return self.known - left if self._has_all else 0
 
     def tasks_with(self, task: int) -> Iterable[Position]:
         """Return the tasks of a task's hold."""
@@ -127,12 +135,15 @@ class HoldOwners:
         self._idle = self._owned.keys() - busy
 
 
-def rendered_share(job: Job, copied: int) -> float:
-    """Return the share of a job's remaining steps that will probably not be copies."""
+def rendered_share(job: Job, finished: int) -> float:
+    """Return the share of a job's remaining steps that will probably not be copies.
+
+    `finished`: of its held frames; some were rendered all the same, as in both parts of a farm.
+    """
     left = job.steps_total - job.steps_done
     if job.hold_finding is HoldFinding.DIFFERS or left < 1:
         return 1.0
-    return min(left, max(1, left - job.held_frames + copied)) / left
+    return min(left, max(1, left - job.held_frames + finished)) / left
 
 
 def hold_summary(job: Job, copied: int, saved_s: float) -> HoldSummary | None:

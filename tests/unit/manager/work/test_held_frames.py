@@ -117,6 +117,15 @@ async def test_copies_are_counted_but_are_no_measure_for_renders(farm: SmallFarm
     assert rendered_share(job, summary.copied) == 0.5
 
 
+async def test_held_frames_that_were_rendered_are_not_expected_as_copies(
+    farm: SmallFarm, workers
+) -> None:
+    for holds in (TWOS, *[None] * 11):
+        job = await farm.shown((await does(farm, workers[0], holds)).job)
+    await farm.manager.held_frames.check(0)
+    assert rendered_share(job, await farm.manager.forecast.finished_holds(job)) >= 0.5
+
+
 async def test_a_difference_requeues_earlier_and_later_copies_under_any_manager(
     farm: SmallFarm, workers
 ) -> None:
