@@ -36,6 +36,7 @@ log = logging.getLogger(__name__)
 AT_ONCE: Final = 6
 MIN_BUNDLED_FILES: Final = 8
 IDLE_TIMEOUT_S: Final = 60.0
+STRANDED_TIMEOUT_S: Final = 5.0  # a worker has other tasks to do
 BUSY: Final = 503
 
 BUNDLES_AT_ONCE: Final = 4
@@ -51,6 +52,7 @@ RETRY_S: Final = 0.25
 class DownloadContext(NamedTuple):
     on_progress: ProgressCallback
     idle_timeout_s: float
+    is_stranded: Callable[[], bool]
     queue: deque[Blob]
 
 
@@ -74,11 +76,13 @@ class Downloader:
         on_progress: ProgressCallback = lambda _: None,
         *,
         idle_timeout_s: float = IDLE_TIMEOUT_S,
+        is_stranded: Callable[[], bool] = lambda: False,
     ) -> None:
         """Download the blobs that are missing here.
 
-        `idle_timeout_s`: how long to look for sources while nothing arrives. Raises `NoSource`,
-        `StorageFull`, `StorageError`.
+        `idle_timeout_s`: how long to look for sources while nothing arrives; only briefly while
+        `is_stranded` says that their holders are off. Raises `NoSource`, `StorageFull`,
+        `StorageError`.
         """
         missing = await asyncio.to_thread(self._missing, wanted)
         size = sum(blob.size for blob in missing)
@@ -90,7 +94,7 @@ class Downloader:
                     for _ in range(BUNDLES_AT_ONCE):
                         group.create_task(self._fetch_bundles(bundles, count))
                 missing = await asyncio.to_thread(self._missing, missing)
-            context = DownloadContext(count, idle_timeout_s, deque(missing))
+            context = DownloadContext(count, idle_timeout_s, is_stranded, deque(missing))
             async with asyncio.TaskGroup() as group:
                 for _ in range(min(AT_ONCE, len(missing))):
                     group.create_task(self._process_queue(context))
@@ -361,11 +365,14 @@ class _BlobDownload:
 
     def _require_progress(self, part: int) -> None:
         """Raise `NoSource` if nothing has arrived for long, unless all sources are busy."""
-        now_s = clock.steady_s()
+        now_s, context = clock.steady_s(), self._context
+        idle_s = now_s - self._last_progress_s
         if self._locations.is_source_busy(self._blob, part):
             self._last_progress_s = now_s
-        elif now_s - self._last_progress_s > self._context.idle_timeout_s:
-            raise NoSource(self._blob, len(self._context.queue))
+        elif idle_s > context.idle_timeout_s or (
+            idle_s > STRANDED_TIMEOUT_S and context.is_stranded()
+        ):
+            raise NoSource(self._blob, len(context.queue))
 
     async def _download_part(self, part: int, source: Peer) -> bool:
         """Download a part; return whether it is complete."""

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Callable, Collection, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
+from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
 from uuid import NAMESPACE_OID, uuid5
@@ -21,7 +22,7 @@ from flamenco_p2p.farm.files import (
     TaskFilesRequest,
     TaskFolders,
 )
-from flamenco_p2p.farm.ids import TaskKey
+from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.files.blobs import workspaces
 from flamenco_p2p.files.blobs.staging import StorageError, StorageFull
 from flamenco_p2p.files.blobs.store import FileChanged
@@ -43,7 +44,6 @@ T = TypeVar("T")
 
 FIRST_REPORT_S: Final = 2.0
 RANGE_TIMEOUT_S: Final = 5.0
-STRANDED_TIMEOUT_S: Final = 2.0
 REPORT_EVERY_S: Final = 20.0
 ROOM_WITHIN_S: Final = 20.0  # then the task is left to other machines
 OPEN_TRIES: Final = 5
@@ -122,7 +122,7 @@ class LocalTaskFiles(TransferPart):
         await self._disk_cache.require_free_disk(tidied=False)
 
     async def _open(self, request: TaskFilesRequest, on_progress: ReportProgress) -> TaskFolders:
-        await self._fetch_inputs(request.manifest, on_progress)
+        await self._fetch_inputs(request, on_progress)
         inputs = await self._add_awaited_results(request, on_progress)
         earlier_results = await self._fetch_earlier_results(request.task, on_progress)
         self._earlier_results[request.attempt] = earlier_results
@@ -152,13 +152,19 @@ class LocalTaskFiles(TransferPart):
             programs_begin=self._workspaces.command_prefix,
         )
 
-    async def _fetch_inputs(self, manifest: Blob, on_progress: ReportProgress) -> None:
+    async def _fetch_inputs(self, request: TaskFilesRequest, on_progress: ReportProgress) -> None:
+        manifest = request.manifest
         if await self._blobs.in_thread(self._has_inputs, manifest):  # as for all but the first task
             return
-        await self._downloader.fetch([manifest])
+        holders = [await self._files.locations(request.task.job)]
+        await self._downloader.fetch([manifest], is_stranded=partial(self._are_off, holders))
         path = self._blobs.path(manifest)
         await self._blobs.in_thread(workspaces.check_manifest, path)
-        await self._fetch((file.blob for file in manifest_files(path)), on_progress)
+        await self._fetch((file.blob for file in manifest_files(path)), on_progress, holders)
+
+    def _are_off(self, holders: Iterable[Collection[NodeId]]) -> bool:
+        """Return whether all nodes of one of these groups are off."""
+        return any(nodes and self._up().isdisjoint(nodes) for nodes in holders)
 
     def _has_inputs(self, manifest: Blob) -> bool:
         if not self._blobs.touch_intact(manifest):
@@ -170,13 +176,13 @@ class LocalTaskFiles(TransferPart):
         self,
         blobs: Iterable[Blob],
         on_progress: ReportProgress,
+        holders: Collection[Collection[NodeId]] = (),
         *,
         are_ranges: bool = False,
-        is_stranded: bool = False,
     ) -> None:
         """Download blobs if there is space. Lost ranges are left out: the task renders them.
 
-        `is_stranded`: some are only on machines that are off, as far as the farm knows.
+        `holders`: for each part of the blobs, the nodes that have it, as far as the farm knows.
         Raises `DiskShareFull` and the errors of `Downloader.fetch`.
         """
         missing = await self._blobs.in_thread(self._blobs.missing, blobs)
@@ -203,10 +209,9 @@ class LocalTaskFiles(TransferPart):
                     await self._downloader.fetch_available(
                         missing, count, idle_timeout_s=RANGE_TIMEOUT_S
                     )
-                elif is_stranded:  # other jobs should not wait meanwhile
-                    await self._downloader.fetch(missing, count, idle_timeout_s=STRANDED_TIMEOUT_S)
                 else:
-                    await self._downloader.fetch(missing, count)
+                    are_off = partial(self._are_off, holders)
+                    await self._downloader.fetch(missing, count, is_stranded=are_off)
 
     async def _add_awaited_results(
         self, request: TaskFilesRequest, on_progress: ReportProgress
@@ -259,9 +264,8 @@ class LocalTaskFiles(TransferPart):
         ranges = {blob for path, blob in results.items() if is_range_file(path)}
         needed = [blob for path, blob in results.items() if not is_range_file(path)]
         holders = await self._files.holders_of_dependencies(task)
-        is_stranded = any(map(self._up().isdisjoint, holders))
         try:
-            await self._fetch(needed, on_progress, is_stranded=is_stranded)
+            await self._fetch(needed, on_progress, holders)
         except NoSource as error:
             path = next(path for path, blob in results.items() if blob == error.blob)
             raise TemporarilyUnavailable(

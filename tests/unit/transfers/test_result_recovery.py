@@ -17,10 +17,11 @@ from flamenco_p2p.farm.journal import Requester, requested_by
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.store.reads.journal import Journal, JournalQuery
 from flamenco_p2p.system.disk import delete_file
-from flamenco_p2p.transfers import local_task_files
+from flamenco_p2p.transfers import download
 from flamenco_p2p.transfers.download import IDLE_TIMEOUT_S
+from flamenco_p2p.transfers.file_locations import NoSource
 from tests.unit.manager.small_farm import Task
-from tests.unit.transfers.farm_with_transfers import Member
+from tests.unit.transfers.farm_with_transfers import Member, ignore_progress
 
 FRAME = b"the first frame"
 
@@ -151,10 +152,23 @@ async def test_the_journal_blames_no_person_for_a_lost_frame(trio: list[Member])
 async def test_a_task_soon_names_the_result_that_is_only_on_a_machine_that_is_off(
     trio: list[Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(local_task_files, "STRANDED_TIMEOUT_S", 0)
+    monkeypatch.setattr(download, "STRANDED_TIMEOUT_S", 0)
     anna, bert, _ = trio
     await anna.submit(Task(), Task(after=[1]))
     await bert.render(one=FRAME)
     bert.go_offline()
     with pytest.raises(TemporarilyUnavailable, match=r"that is connected has “one\.png”"):
         await asyncio.wait_for(anna.render(video=b"a video"), IDLE_TIMEOUT_S / 2)
+
+
+async def test_a_task_is_soon_returned_if_the_machine_with_its_job_has_just_gone(
+    trio: list[Member], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(download, "STRANDED_TIMEOUT_S", 0)
+    anna, bert, _ = trio
+    await anna.submit(Task())
+    _, request = await bert.start_task()
+    anna.go_offline()
+    opening = bert.transfers.task_files.open(request, ignore_progress)
+    with pytest.raises(NoSource):
+        await asyncio.wait_for(opening, IDLE_TIMEOUT_S / 2)

@@ -180,7 +180,7 @@ def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
             "it cannot reach may still be working on them.",
         )
     if context.missing_files_reason:
-        remedy = "Start flamenco-p2p there; the job then continues by itself."
+        remedy = "The job continues by itself when flamenco-p2p runs there and is connected."
         return Reason(Code.NO_FILES, context.missing_files_reason, remedy)
     return None
 
