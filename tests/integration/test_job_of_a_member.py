@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -33,6 +34,14 @@ def test_the_submitting_machine_names_the_folder_of_the_frames(nodes, tmp_path: 
     patiently(lambda: f"Frames: {frames}" in bert.run("jobs", "shot"))
     assert "Frames:" not in anna.run("jobs", "shot")
     assert Farm(data_dir=bert.data_dir).job("shot").folder.is_relative_to(frames)
+
+
+def test_the_submitting_machine_knows_what_has_become_of_its_frames(nodes, tmp_path: Path) -> None:
+    _, bert = nodes
+    bert.run("resume", "shot")
+    patiently(lambda: re.search(r"\.png .* delivered", bert.run("files", "shot")))
+    next(tmp_path.glob("disk/**/*.png")).unlink()
+    assert re.search(r"\.png .* no longer there", bert.run("files", "shot"))
 
 
 def test_terminal_and_scripts_say_why_frames_cannot_be_saved(nodes, tmp_path: Path) -> None:

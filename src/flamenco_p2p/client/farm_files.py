@@ -86,9 +86,17 @@ class FileMethods(BaseClient):
 
     async def job_outputs(self, job: str) -> AsyncGenerator[AnyJson, None]:
         """Yield the results of a job whose files the farm copies."""
+        query: dict[str, str] = {}
         async for page in self.pages(routes.FETCH_JOB_OUTPUTS, job, fresh=True):
+            # The manager has answered, but only the submitting node sees what is in its folder.
+            here = {}
+            if any(output.get("home") for output in page.json["outputs"]):
+                with suppress(FarmSaid):  # the job is too new for it
+                    own = await self._json(routes.FETCH_JOB_OUTPUTS, job, query=query)
+                    here = {(one["path"], one["sha"]): one for one in own["outputs"]}
             for output in page.json["outputs"]:
-                yield output
+                yield here.get((output["path"], output["sha"]), {}) | output
+            query = {"after": page.json.get("next", "")}
 
     async def node_files(self) -> AnyJson:
         """Return how much space the files of jobs take on the node's disk, and for which jobs."""
