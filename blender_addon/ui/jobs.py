@@ -1,5 +1,6 @@
 """Jobs in the panel, and their buttons. Disk, network and file manager are used only in threads."""
 
+import time
 import webbrowser
 from contextlib import suppress
 from functools import partial
@@ -122,6 +123,12 @@ def draw_deadline(layout, width, job):
         draw_button(row, "flamenco_p2p.show_test_frame", "", "IMAGE_DATA", **vars(one))
     if deadline.state == "late":
         draw_button(column, choose, "Remove Deadline", job=job.id, samples=0)
+
+
+def draw_age(layout, job):
+    """Draw the time in a popup, which Blender does not redraw while it is open."""
+    if not job.has_ended:
+        layout.label(text=time.strftime("As of %H:%M:%S"), icon="TIME")
 
 
 def draw_results(layout, job):
@@ -302,6 +309,7 @@ class FLAMENCO_P2P_OT_job_failed(bpy.types.Operator):
             draw_text(self.layout.column(align=True), DIALOG_WIDTH, ended_text(job), "ERROR")
             draw_remedy(self.layout, job)
             draw_deadline(self.layout, DIALOG_WIDTH, job)
+            draw_age(self.layout, job)
 
     def execute(self, _context):
         """Do nothing: the buttons do it."""

@@ -15,7 +15,7 @@ from ..core.submission import FilesMoved, FramesExist, NeedsConsent
 from . import combinations, farm, job_settings, many_files, widgets
 from .checks import Finding, checks, uses_gpu
 from .job_settings import FRAMES, VIDEO_FOLDER, has_scene_output
-from .jobs import draw_newest, draw_row
+from .jobs import draw_age, draw_newest, draw_row
 from .saved_file import moved_files, saved_file
 from .scene_properties import OUTPUTS, draw_conditions
 from .session import session
@@ -82,8 +82,7 @@ class FLAMENCO_P2P_PT_popover(bpy.types.Panel):
         FLAMENCO_P2P_PT_farm.draw(self, context)
         for job in session().watch.view.jobs[:1]:
             draw_newest(self.layout, panel_width(self, context), job)
-            if not job.has_ended:  # Blender does not redraw an open popover
-                self.layout.label(text=time.strftime("As of %H:%M:%S"), icon="TIME")
+            draw_age(self.layout, job)
 
 
 def _draw_findings(layout, width, current):

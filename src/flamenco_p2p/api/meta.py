@@ -43,7 +43,7 @@ async def get_version(request: web.Request, farm: Farm) -> wire.FlamencoVersion:
 
 async def get_farm_status(farm: Farm) -> wire.FarmStatusReport:
     manager = farm.manager
-    headline, jobs = manager.state_sync.overview()
+    headline, jobs = manager.live_state.overview()
     return wire.FarmStatusReport(status=manager.housekeeping.status, headline=headline, jobs=jobs)
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter, defaultdict
-from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
@@ -59,8 +59,8 @@ Otherwise jobs would change between rendering and waiting with every frame.
 
 
 class LiveState:
-    def __init__(self, reads: FarmReads, wake_ups: WakeUps) -> None:
-        self._reads = reads
+    def __init__(self, reads: FarmReads, wake_ups: WakeUps, is_paused: Callable[[], bool]) -> None:
+        self._reads, self._is_paused = reads, is_paused
         self._wake_ups = wake_ups
         self.workers: dict[WorkerId, Worker] = {}
         self._departed: dict[WorkerId, Worker] = {}  # temporary ones; the oldest first
@@ -152,7 +152,7 @@ class LiveState:
             worker, absence, self.availability.get(worker.id),
             running=[one.name for one in leases if one.suspended_ms is None],
             held=[one.name for one in leases if one.suspended_ms is not None],
-            has_others=job is not None and is_schedulable(job)
+            has_others=job is not None and is_schedulable(job) and not self._is_paused()
             and any(can_work_on(job, one) for one in others),
             repeated=[one.name for one in leases if one.task in repeated],
         )  # fmt: skip
@@ -207,7 +207,7 @@ class LiveState:
             return None
         return obstacle(job, self.workers.values())
 
-    def overview(self, *, is_paused: bool) -> tuple[str, dict[JobState, int]]:
+    def overview(self) -> tuple[str, dict[JobState, int]]:
         """Return what the farm does in a sentence, and how many unfinished jobs have each state."""
         states, machines = +self._states, set[WorkerId]()
         for job_id, workers in self.at_work(clock.now_ms()).items():
@@ -217,11 +217,11 @@ class LiveState:
             state = job_state(job, len(workers))
             states[job_state(job, 0)] -= 1
             states[state] += 1
-            if state is JobState.RENDERING or is_paused:
+            if state is JobState.RENDERING or self._is_paused():
                 machines |= workers
         since_ms = clock.now_ms() - FAILURES_SHOWN_MS
         failed = sum(ended_ms > since_ms for ended_ms in self._failed.values())
-        return headline(states, machines, failed, is_paused=is_paused), dict(+states)
+        return headline(states, machines, failed, is_paused=self._is_paused()), dict(+states)
 
     # --- ephemeral state
 

@@ -57,6 +57,7 @@ from flamenco_p2p.manager.workers.sleep_scheduler import MachineWaker, SleepSche
 from flamenco_p2p.rules.files.placement import ExpectedJob, would_render
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.files import FileReads
+from flamenco_p2p.store.reads.history import TaskHistory
 
 
 class ManagerDuty(Protocol):
@@ -101,7 +102,7 @@ class Manager:
         self.settings = settings
         self.wake_ups = WakeUps()
         self.wake_ups.suspend()
-        self.live_state = LiveState(reads, self.wake_ups)
+        self.live_state = LiveState(reads, self.wake_ups, lambda: settings.now.is_paused)
         self.files = FileReads(reads)
         self.context = context = ManagerContext(
             proposer=proposer, reads=reads, files=self.files, live_state=self.live_state,
@@ -134,7 +135,7 @@ class Manager:
         self.failures = Failures(context, workers, self.ready_tasks)
         self.task_updates = TaskUpdates(context, workers, self.failures)
         self.task_timeouts = TaskTimeouts(context, workers, self.failures, queue)
-        self.frame_checks = FrameChecks(thumbnails, context.reads.job)
+        self.frame_checks = FrameChecks(thumbnails, reads.job, TaskHistory(reads).small_tests)
         self.second_attempts = SecondAttempts(context, workers, self.frame_checks, thumbnails)
         self.comparisons = Comparisons(context, workers)
         self.output_tracking = OutputTracking(context, workers.files)

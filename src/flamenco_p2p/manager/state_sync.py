@@ -13,7 +13,6 @@ from msgspec import UNSET, UnsetType, structs
 from flamenco_p2p import clock
 from flamenco_p2p.farm import events
 from flamenco_p2p.farm.ids import JobId, WorkerId, format_id, format_task_id
-from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import LiveState
@@ -32,9 +31,6 @@ MAX_TASK_SUMMARIES: Final = 2000
 
 
 class StateSync(ManagerPart):
-    def overview(self) -> tuple[str, dict[JobState, int]]:
-        return self._live_state.overview(is_paused=self._settings.now.is_paused)
-
     async def full_state(self) -> News:
         """Return everything except the task summaries, which clients request for each job."""
         newest, total = await self._lists.job_ids(JobQuery(order=JobOrder.NEWEST, limit=MAX_JOBS))
@@ -83,7 +79,7 @@ class StateSync(ManagerPart):
             jobs += [job for job in await self._lists.jobs([*others]) if job.deleted_ms is None]
         return News(
             now=rfc3339(clock.now_ms()),
-            headline=self.overview()[0],
+            headline=self._live_state.overview()[0],
             jobs=self._jobs(jobs),
             workers=self._workers(changes.workers | changes.leases),
             work=[self._work_of(id_) for id_ in changes.assignments],
@@ -107,7 +103,7 @@ class StateSync(ManagerPart):
         """Return all workers and tags: there are few enough."""
         return News(
             now=rfc3339(clock.now_ms()),
-            headline=self.overview()[0],
+            headline=self._live_state.overview()[0],
             workers=self._workers(self._live_state.workers),
             work=[self._work_of(id_) for id_ in self._live_state.workers],
             tags=wire_workers.render_tags(self._live_state.tags.values()),

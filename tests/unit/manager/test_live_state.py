@@ -164,13 +164,13 @@ async def test_a_worker_that_has_just_completed_a_job_is_not_at_work(farm: Small
     await farm.job(Task(), Task())
     assert await farm.gets(bert) is not None
     await farm.completes(anna, last)
-    headline, _ = farm.manager.live_state.overview(is_paused=False)
+    headline, _ = farm.manager.live_state.overview()
     assert headline == "Rendering one job on one machine."
 
 
 async def test_the_headline_does_not_hide_a_failure(farm: SmallFarm) -> None:
     def headline() -> str:
-        return farm.manager.live_state.overview(is_paused=False)[0]
+        return farm.manager.live_state.overview()[0]
 
     job, anna = await farm.job(Task()), await farm.worker()
     while (task := await farm.gets(anna)) is not None:

@@ -382,8 +382,11 @@ class _JobFrames:
     bad_workers: set[WorkerId] = field(default_factory=set)
     step: int = 0  # the smallest distance of two frames
     is_film: bool = True  # the pictures of a script need not resemble each other
+    tests: Collection[int] = ()  # tasks of small test frames
 
     def add(self, frame: int, seen: SeenFrame) -> None:
+        if seen.task in self.tests:
+            return
         if frame not in self.frames:
             at = bisect_left(self.order, frame)
             gaps = [abs(frame - one) for one in self.order[max(0, at - 1) : at + 1]]
@@ -477,9 +480,12 @@ class FrameChecks:
     """
 
     def __init__(
-        self, thumbnails: Thumbnails, find_job: Callable[[JobId], Awaitable[Job | None]]
+        self,
+        thumbnails: Thumbnails,
+        find_job: Callable[[JobId], Awaitable[Job | None]],
+        find_tests: Callable[[JobId], Awaitable[Collection[int]]],
     ) -> None:
-        self._find_job = find_job
+        self._find_job, self._find_tests = find_job, find_tests
         self._thumbnails = thumbnails
         self._jobs: OrderedDict[JobId, _JobFrames] = OrderedDict()
         self._loading = asyncio.Lock()
@@ -554,9 +560,9 @@ class FrameChecks:
             async with self._loading:
                 if job_id not in self._jobs:  # else another request was faster
                     known = await self._thumbnails.beginnings(job_id)
-                    found = await self._find_job(job_id)
+                    found, tests = await self._find_job(job_id), await self._find_tests(job_id)
                     # This takes seconds for large jobs.
-                    self._jobs[job_id] = await asyncio.to_thread(_check_all, known, found)
+                    self._jobs[job_id] = await asyncio.to_thread(_check_all, known, found, tests)
         job = self._jobs[job_id]
         self._jobs.move_to_end(job_id)
         kept = self._jobs.values()
@@ -575,8 +581,10 @@ def _known_step(job: Job) -> int:
     return min((after - before for before, after in pairwise(frames)), default=0)
 
 
-def _check_all(thumbnails: Iterable[tuple[Thumbnail, bytes]], of: Job | None) -> _JobFrames:
-    job = _JobFrames()
+def _check_all(
+    thumbnails: Iterable[tuple[Thumbnail, bytes]], of: Job | None, tests: Collection[int]
+) -> _JobFrames:
+    job = _JobFrames(tests=tests)
     if of is not None:
         job.step, job.is_film = _known_step(of), of.spec.type != RUNS_SCRIPT
     for thumbnail, beginning in thumbnails:

@@ -78,6 +78,11 @@ class TaskHistory(Reads):
         return int(count), saved_s
 
     @query
+    def small_tests(self, db: sqlite3.Connection, job: JobId) -> set[int]:
+        """Return the tasks whose pictures are no frames of the film."""
+        return {no for (no,) in db.execute(HISTORY["small_tests"], (job,))}
+
+    @query
     def tasks_for_holds(
         self, db: sqlite3.Connection, job: Job
     ) -> list[tuple[Sequence[int], Position]]:

@@ -16,7 +16,14 @@ SELECT coalesce(completion, ''), coalesce(message, activity)
 -- name: copies
 SELECT total(json_extract(completion, '$.holds.copied')), total(json_extract(completion, '$.holds.saved_s'))
   FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
- WHERE job_id = ? AND instr(completion, '"copied":')
+ WHERE job_id = ? AND instr(completion, '"copied":') AND attempts.attempt_id = (
+       -- Both parts of a split farm may have completed a task.
+       SELECT attempt_id FROM attempts AS done
+        WHERE done.job_id = tasks.job_id AND done.task_no = tasks.task_no
+          AND done.outcome = 'completed' AND done.epoch = tasks.epoch
+        ORDER BY ended_ms, attempt_id LIMIT 1)
+-- name: small_tests
+SELECT task_no FROM tasks WHERE job_id = ? AND name GLOB 'test-*'
 -- name: tasks_for_holds
 SELECT task_no, priority, name, commands FROM tasks CROSS JOIN task_commands USING (job_id, task_no)
  WHERE job_id = ? AND type = 'blender' AND state = 0 AND failed_at = 0 AND epoch <= ?

@@ -50,7 +50,7 @@ class Part:
     def __init__(self, farm: Branch) -> None:
         self.farm = farm
         self._reads = reads = FarmReads(farm.path)
-        self.live_state = LiveState(reads, WakeUps())
+        self.live_state = LiveState(reads, WakeUps(), lambda: False)
         self.settings = Settings(self, reads, platform="linux", own_storage="/jobs")
         self._bus = EventBus()
         context = ManagerContext(

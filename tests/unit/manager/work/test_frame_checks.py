@@ -45,7 +45,7 @@ def thumbnails() -> Thumbnails:
 
 @pytest.fixture
 def checks(thumbnails: Thumbnails) -> FrameChecks:
-    return FrameChecks(thumbnails, lambda _: asyncio.sleep(0))
+    return FrameChecks(thumbnails, lambda _: asyncio.sleep(0), lambda _: asyncio.sleep(0, ()))
 
 
 async def test_earlier_frames_are_read_once_and_checked(
@@ -77,7 +77,9 @@ async def test_distant_frames_and_pictures_of_scripts_are_no_neighbours(
     job = some_job()
     job = structs.replace(job, spec=structs.replace(job.spec, type=job_type, settings=settings))
     thumbnails.beginnings = lambda _: asyncio.sleep(0, [])
-    checks = FrameChecks(thumbnails, lambda _: asyncio.sleep(0, job))
+    checks = FrameChecks(
+        thumbnails, lambda _: asyncio.sleep(0, job), lambda _: asyncio.sleep(0, ())
+    )
     for frames, doubtful in (((16, 32, 48), early), ((31, 33), late)):
         for frame in frames:
             picture = thumbnail(frame, GOOD[::-1] if frame == 32 else GOOD)

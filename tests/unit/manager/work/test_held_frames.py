@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
 import pytest
 
 from flamenco_p2p import clock
@@ -115,6 +119,19 @@ async def test_copies_are_counted_but_are_no_measure_for_renders(farm: SmallFarm
     assert summary.sentence == "2 of 24 frames were holds; saved 3 h 10 min."
     assert len(await TaskHistory(farm.reads).task_durations(job)) == 2
     assert rendered_share(job, summary.copied) == 0.5
+
+
+async def test_a_copy_that_both_parts_of_a_farm_have_made_counts_once(
+    farm: SmallFarm, workers, tmp_path: Path
+) -> None:
+    for holds in (TWOS, COPY):
+        job = await farm.shown((await does(farm, workers[0], holds)).job)
+    with closing(sqlite3.connect(tmp_path / "farm.db")) as db:  # as a merge does
+        db.executescript("""
+            CREATE TEMP TABLE other AS SELECT * FROM attempts;
+            UPDATE other SET attempt_id = randomblob(16), ended_ms = ended_ms + 1;
+            INSERT INTO attempts SELECT * FROM other""")
+    assert await TaskHistory(farm.reads).copies(job) == (1, COPY.saved_s)
 
 
 async def test_held_frames_that_were_rendered_are_not_expected_as_copies(

@@ -316,3 +316,12 @@ async def test_a_second_attempt_that_samples_goes_on(
     await farm.manager.dispatch.report(quick.worker, again.task, update)
     await second_attempts.check(clock.now_ms())
     assert (await farm.manager.dispatch.may_run(quick.worker, again.task)).may_keep_running
+
+
+async def test_small_test_frames_are_no_measure_for_the_others(farm: SmallFarm, machines) -> None:
+    names = "test-1", "render-2", "test-3"
+    job = await farm.job(*(Task(name=name) for name in names), checkout=CHECKOUT)
+    anna = Machine(farm, machines[0], lambda no: GOOD if no == 2 else FrameLook(GOOD, (480, 270)))
+    for _ in names:
+        assert await anna.renders()
+    assert await farm.manager.frame_checks.faults(job) == {}

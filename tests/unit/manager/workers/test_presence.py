@@ -6,10 +6,12 @@ from pathlib import Path
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import Contact, NodeView
+from flamenco_p2p.farm.decisions import ChangeSettings
 from flamenco_p2p.farm.ids import NodeId, WorkerId
 from flamenco_p2p.farm.statuses import FarmStatus, JobStatus
 from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.features.power.records import PowerPlan, PowerState, WhenDone
+from flamenco_p2p.rules.settings.farm_settings import FARM_PAUSED
 from flamenco_p2p.wire.cluster.peer_protocol import EphemeralBatch, encode_ephemeral_state
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
@@ -34,13 +36,21 @@ async def test_a_frame_waits_for_a_silent_machine_but_not_for_an_ended_program(
         said(farm, box, Contact.SILENT)
         == "not responding; frame 3 moves to another machine in 55 s at the latest"
     )
-    assert "no machine is rendering" in farm.manager.state_sync.overview()[0]
+    assert "no machine is rendering" in farm.manager.live_state.overview()[0]
     await farm.manager.housekeeping.run_once(clock.now_ms())
     assert await farm.gets(other) is None
     said(farm, box, Contact.ENDED)
     await farm.manager.housekeeping.run_once(clock.now_ms())
     assert await farm.gets(other) == task
     assert said(farm, box, Contact.SILENT) == "off: flamenco-p2p has ended there"
+
+
+async def test_no_frame_is_promised_to_another_machine_of_a_paused_farm(farm: SmallFarm) -> None:
+    await farm.job(Task(name="render-3"))
+    box, _ = await farm.worker("box", node=BOX), await farm.worker()
+    await farm.gets(box)
+    await farm.replica.propose(ChangeSettings(values={FARM_PAUSED: "true"}))
+    assert "back to the queue" in said(farm, box, Contact.SILENT)
 
 
 async def test_the_frame_of_a_pausing_job_is_not_promised_to_another_machine(
