@@ -255,15 +255,14 @@ def read_tags(raw: Json) -> tuple[Tag, ...]:
 
 
 def read_tasks(raw: Json) -> tuple[Task, ...]:
-    """Return a job's tasks in the order of their frames, without those for small test frames."""
+    """Return the tasks of a job's frames in their order; all tasks if it renders no frames."""
     rows = [
         (Task(name, status), re.match(r"-?\d+", frames))
         for _, name, kind, status, _, _, _, _, frames, *_ in raw.get("cells") or ()
         if kind != PAUSE_TASK_TYPE and not name.startswith(TEST_TASK_PREFIX)
     ]
-    by_frame = iter(sorted((int(first[0]), at) for at, (_, first) in enumerate(rows) if first))
-    # Tasks without frames, such as a bake and a video, keep their places.
-    return tuple(rows[next(by_frame)[1]][0] if first else task for task, first in rows)
+    by_frame = sorted((int(first[0]), at) for at, (_, first) in enumerate(rows) if first)
+    return tuple([rows[at][0] for _, at in by_frame] or [task for task, _ in rows])
 
 
 def read_job(raw: Json) -> Job:

@@ -147,8 +147,8 @@ def draw_results(layout, job):
 
 def _draw_name(layout, job, progress=""):
     """Draw a job's name and the buttons for its status; return their row."""
-    row = layout.row()
-    row.label(text=job.title, icon=STATUS_ICONS.get(job.status, "SORTTIME"))
+    row, status = layout.row(), "queued" if job.state == "waiting" else job.status
+    row.label(text=job.title, icon=STATUS_ICONS.get(status, "SORTTIME"))
     right = row.row(align=True)
     right.alignment = "RIGHT"
     if progress:
@@ -207,7 +207,7 @@ class FLAMENCO_P2P_OT_change_job(bpy.types.Operator):
     def execute(self, _context):
         if self.wish in (ALLOW_CPU, "continue", DISMISS):
             return _change_job(self, FarmClient.act, self.wish)
-        return _change_job(self, FarmClient.set_status, self.wish, "changed in Blender")
+        return _change_job(self, FarmClient.set_status, self.wish, "asked for in Blender")
 
 
 class FLAMENCO_P2P_OT_repair_job(bpy.types.Operator):

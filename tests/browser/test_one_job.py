@@ -245,9 +245,14 @@ def test_attempts_are_loaded_again_after_a_merge(page: Page, jobs: JobUrls) -> N
     assert changes.tasks_reset  # which the page gets as `anew`
     page.goto(f"{jobs.whole}?frame=4")
     expect(page.locator(".attempts")).to_contain_text("anna")
-    update = "{ now: new Date().toISOString(), job: { id: farm.tasks.job, anew: true } }"
-    with expect_answer(page, "/attempts"):
-        run_on_page_state(page, f"applyUpdate({update}, farm.position)")
+    # The other part of the farm gets all data anew.
+    for news in (
+        "job: { id: farm.tasks.job, anew: true }",
+        "anew: true, jobs: [...farm.jobs.values()]",
+    ):
+        with expect_answer(page, "/attempts"):
+            update = f"{{ now: new Date().toISOString(), {news} }}"
+            run_on_page_state(page, f"applyUpdate({update}, farm.position)")
 
 
 def test_details_are_requested_only_for_the_frame_that_rests(page: Page, jobs: JobUrls) -> None:

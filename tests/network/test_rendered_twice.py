@@ -78,3 +78,4 @@ def test_a_machine_whose_own_picture_has_lost_is_not_listed_with_a_copy(
         return re.findall(r"(?m)^(\d)\.frame .*bert", anna.run("files", job))
 
     studio.wait(lambda: frames_on_bert() == ["2"], "bert has only frame 2", LONG_S)
+    assert re.search(r"frame 1 .* anna", anna.run("tasks", job))

@@ -14,7 +14,7 @@ def test_test_frames_do_not_count_as_frames_of_the_job() -> None:
         [4, "preview-video", "ffmpeg", "queued", 0, 1, "", 0, ""],
     ]
     tasks = read_tasks({"cells": rows})
-    assert [task.name for task in tasks] == ["render-1-8", "preview-video"]
+    assert [task.name for task in tasks] == ["render-1-8"]
 
 
 def test_the_state_and_the_progress_of_a_job_are_those_of_the_farm() -> None:

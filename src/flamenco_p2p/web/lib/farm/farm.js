@@ -96,6 +96,7 @@ export function applyUpdate(update, position) {
   if (update.anew) reset();
   if (update.node) for (const records of [farm.workers, farm.work]) records.clear(); // the first update lists all of them
   if (update.anew) farm.archivedCount = update.older ?? 0;
+  if (update.anew || update.node) farm.taskResets++; // a merge may have been missed
   if (update.page) farm.pageVersion = update.page;
   if (update.headline !== undefined && update.headline !== farm.headline) {
     farm.headline = update.headline;

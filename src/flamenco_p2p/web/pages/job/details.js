@@ -16,6 +16,9 @@ import { afterMenu } from '../jobs/actions.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
 
+/** A job that has had a test stores it as false, so that frames that are added later get none. */
+const TEST_FIRST = 'test_first';
+
 /** @param {Job} job */
 export function jobDetails(job) {
   const settings = Object.entries(job.settings).filter(([, value]) => value !== '' && value !== null);
@@ -40,7 +43,7 @@ export function jobDetails(job) {
       ${row('ID', html`<code>${job.id}</code>`)}
     </dl></section>
     <section><h2>Settings</h2><p class="dim small">The job was made from these values. To render what is left with others, set overrides; to change anything else, submit the job again.</p>
-      <dl>${settings.map(([name, value]) => row(titleCase(name), html`<code>${String(value)}</code>${name === 'frames' ? html` <more-frames .job=${job}></more-frames>` : ''}`))}</dl></section>
+      <dl>${settings.map(([name, value]) => row(titleCase(name), html`<code>${String(name === TEST_FIRST || value)}</code>${name === 'frames' ? html` <more-frames .job=${job}></more-frames>` : ''}`))}</dl></section>
     <section ?hidden=${!Object.keys(job.metadata).length}><h2>Metadata</h2><dl>${Object.entries(job.metadata).map(([name, value]) => row(name, value))}</dl></section>
   </div>`;
 }
