@@ -218,6 +218,26 @@ def test_a_choice_before_submitting_holds_for_the_whole_set(start: Start, system
     eventually(lambda: system.calls == ["PowerOff"])
 
 
+def test_a_choice_holds_for_a_job_that_arrives_while_the_machine_decides(
+    start: Start, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, jobs = start("anna", when_done="sleep", worker=True), []
+
+    async def submit_meanwhile() -> str:
+        if not jobs:
+            jobs.append(await asyncio.to_thread(anna.api.made_to_measure, ECHO, **LATER))
+        return ""
+
+    anna.run("when-done", "stay-on")
+    first = anna.api.made_to_measure(ECHO, **LATER)
+    eventually(lambda: anna.farm.power._is_due)
+    monkeypatch.setattr(anna.farm.power, "_submission_reason", submit_meanwhile)
+    anna.api.set_job(first, "paused").says(204)
+    eventually(lambda: jobs)
+    anna.rounds()
+    assert anna.farm.power.plan.once == "stay-on"
+
+
 def test_an_open_blender_is_not_shut_down(start: Start, system: System) -> None:
     anna = start("anna", when_done="shut-down")
     system.programs = [Mock(cmdline=lambda: ["blender"], **{"name.return_value": "Blender.exe"})]

@@ -179,7 +179,7 @@ class PowerService:
                 await (await self._own_machine()).stay_awake()
         elif not (self._is_due or self._was_woken()):
             return
-        elif why := await self._submission_reason():
+        elif (why := await self._submission_reason()) or self._has_work():  # it has just arrived
             self._enter(PowerState.ON, why)
         elif action is WhenDone.STAY_ON:
             self._stay_on()
