@@ -251,8 +251,8 @@ def placeholders_text(request: JobRequest) -> str:
         with suppress(OSError):  # it is missing, and is rendered
             if not path.stat().st_size:
                 empty.append(f"“{path.name}”")
-    verb, them = ("are", "them") if empty[1:] else ("is", "it")
-    why = f"{join_names(empty)} {verb} empty, but skipped, as Overwrite is off."
+    verb, them = ("were", "them") if empty[1:] else ("was", "it")
+    why = f"{join_names(empty)} {verb} empty, and {verb} skipped, as Overwrite is off."
     return f"{why} Delete {them}, and render again." if empty else ""
 
 

@@ -40,7 +40,10 @@ def test_the_submitting_machine_knows_what_has_become_of_its_frames(nodes, tmp_p
     _, bert = nodes
     bert.run("resume", "shot")
     patiently(lambda: re.search(r"\.png .* delivered", bert.run("files", "shot")))
-    next(tmp_path.glob("disk/**/*.png")).unlink()
+    frame = next(tmp_path.glob("disk/**/*.png"))
+    frame.write_bytes(b"")
+    assert re.search(r"\.png .* changed since", bert.run("files", "shot"))
+    frame.unlink()
     assert re.search(r"\.png .* no longer there", bert.run("files", "shot"))
 
 

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 import time
 import zipfile
 from collections.abc import AsyncIterator, Mapping, Sequence
@@ -82,7 +81,7 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
 def _add_places(
     farm: Farm, job: JobId, folder_id: str, outputs: Sequence[MadeFile]
 ) -> dict[tuple[str, str], frozenset[Blob]]:
-    """Mark delivered results that were renamed, moved or deleted in the folder here. Blocks.
+    """Mark delivered results that were renamed, changed or deleted in the folder here. Blocks.
 
     Return what is there instead of results, by their path and hash.
     """
@@ -96,12 +95,17 @@ def _add_places(
         usual = delivered_path(output.path, os_name())
         if (path := paths.get((usual, output.sha), usual)) != output.path:
             output.saved_as = path
-        if not os.path.lexists(folder / path):
+        try:
+            size = (folder / path).stat().st_size
+        except OSError:
             if is_frame_of_video(path):
                 output.in_video = True
             else:
                 output.missing = True
-        elif path in present and Blob(output.sha, output.size) not in present[path]:
+            continue
+        if size not in {output.size, *(blob.size for blob in present.get(path, ()))}:
+            output.changed = True
+        if path in present and Blob(output.sha, output.size) not in present[path]:
             instead[output.path, output.sha] = present[path]
     return instead
 

@@ -71,6 +71,8 @@ def _status_text(result: MadeFile) -> str:
         return "no longer there"
     if result.replaced:
         return "replaced since"
+    if result.changed:
+        return "changed since"
     return "in the video" if result.in_video else "delivered" if result.home else "pending"
 
 

@@ -148,6 +148,7 @@ class MadeFile(Struct, kw_only=True):
     Only the machine with the output folder tells these: `saved_as`: the file's path there, if
     another file had its own. `in_video`: this frame was deleted there, as its scene saves a video.
     `replaced`: a later result was delivered in its place. `missing`: it is no longer there.
+    `changed`: it has another size than any delivered file of its name.
     """
 
     path: str
@@ -164,6 +165,7 @@ class MadeFile(Struct, kw_only=True):
     in_video: bool | UnsetType = UNSET
     replaced: bool | UnsetType = UNSET
     missing: bool | UnsetType = UNSET
+    changed: bool | UnsetType = UNSET
 
 
 class MadeFiles(Struct, kw_only=True):

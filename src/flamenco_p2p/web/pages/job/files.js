@@ -82,7 +82,7 @@ function outputSummary({ outputs, home, folder, trouble }, isVideo) {
     ${delivered && home ? html`<span class="dim">Later jobs may have replaced files there.</span>` : ''}
     ${files && !home ? html`<span class="dim">In a terminal: <code>flamenco-p2p fetch</code>.</span>` : ''}
     ${undelivered && home && !home.online ? html`<span>${home.name} cannot be reached. The remaining files are delivered when it is back.</span>` : ''}</p>
-    <p class="dim small" ?hidden=${!files || safe >= files}>${counted(files - safe, 'file')} ${files - safe === 1 ? 'is' : 'are'} still on one machine only.</p>
+    <p class="dim small" ?hidden=${!files || safe >= files}>Of ${counted(files - safe, 'file')}, the farm knows only one copy so far.</p>
     <p class="fails" ?hidden=${!trouble}>${withCode(trouble)}</p>`;
 }
 
@@ -90,7 +90,7 @@ function outputSummary({ outputs, home, folder, trouble }, isVideo) {
 const outputRow = (one) => html`<li><a class="ellipsis" href=${one.url} title=${one.saved_as ?? one.path} target="_blank" rel="noopener">${(one.saved_as ?? one.path).split('/').at(-1)}</a>
   <span class="small dim ellipsis">${one.path.split('/').slice(0, -1).join('/')}</span>
   <span class="small dim">${formatSize(one.size)}</span>
-  <span class="small dim ellipsis">${one.missing ? 'no longer there' : one.replaced ? 'replaced since' : one.in_video ? 'in the video' : one.home ? 'delivered' : `on ${joinNames(one.holders.map(nodeName)) || 'a machine that cannot be reached'}`}</span></li>`;
+  <span class="small dim ellipsis">${one.missing ? 'no longer there' : one.replaced ? 'replaced since' : one.changed ? 'changed since' : one.in_video ? 'in the video' : one.home ? 'delivered' : `on ${joinNames(one.holders.map(nodeName)) || 'a machine that cannot be reached'}`}</span></li>`;
 
 /** @param {string} node */
 const nodeName = (node) => farm.cluster?.nodes.find(({ id }) => id === node)?.name ?? 'a removed machine';
