@@ -56,6 +56,7 @@ def test_after_a_split_nothing_is_running_replaced_or_credited_wrongly(
     studio.wait((tmp_path / "frames/2.frame").exists, "bert's frame is delivered", LONG_S)
 
     assert "replaced" not in anna.run("files", job)
+    assert re.search(r"(?m)^1\.frame .* another version delivered", anna.run("files", job))
     assert re.search(r"frame 2 .* bert", anna.run("tasks", job))
     studio.wait(lambda: "running" not in anna.run("attempts", f"{job}/2"), "her attempt has ended")
 

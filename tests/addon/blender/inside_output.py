@@ -115,7 +115,7 @@ def test_without_overwrite_only_missing_frames_are_rendered():
     (folder / "shot_0002.png").touch()  # a placeholder, as Blender makes
     frames = submit().settings["frames"]
     assert frames.replace(" ", "") == "1,3", frames
-    assert module("session").session().placeholders.startswith("“shot_0002.png” is empty")
+    assert module("session").session().placeholders.startswith("“shot_0002.png” was empty")
     for number in (1, 2, 3):
         (folder / f"shot_000{number}.png").write_text("rendered")
     assert "All frames are there already" in refused()

@@ -53,7 +53,7 @@ def test_without_overwrite_existing_frames_are_left_out(tmp_path: Path) -> None:
     assert missing.settings["frames"] == "1, 2, 4"
     for frame in (1, 2, 4):
         (tmp_path / f"shot_000{frame}.png").write_text("rendered")
-    with pytest.raises(FarmError, match=r"“shot_0003.png” is empty, .* Delete it, and render"):
+    with pytest.raises(FarmError, match=r"“shot_0003.png” was empty, .* Delete it, and render"):
         request_for_missing(ELSEWHERE, request(tmp_path, overwrite=False))
     (tmp_path / "shot_0003.png").write_text("rendered")
     with pytest.raises(FarmError, match="All frames are there already"):

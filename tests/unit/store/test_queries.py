@@ -101,6 +101,7 @@ WHOLE_JOBS_ALLOWED = {
     "deadlines.other_attempts": "with `frame_tasks`",
     "deadlines.predecessors": "once for each round of probes",
     "deadlines.restarted_frames": "only when a person accepts fewer samples",
+    "history.done_twice": "only for the details of a completed job that was changed",
     "history.small_tests": "once for a job whose frames the manager compares",
     "history.any_done": "stops at the first; else only if many tasks failed and none succeeded",
     "history.tries_of_type": "only while no task of the job is completed, which soon ends it",

@@ -68,7 +68,9 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
         for one, output in zip(shown, page.outputs, strict=True):
             # Both parts of a split farm may have rendered a frame; either result is the job's own.
             there = other.get((output.path, output.sha))
-            if there and not there & await files.versions(one.result.task, output.path):
+            if there and there & await files.versions(one.result.task, output.path):
+                output.other_version = True
+            elif there:
                 output.replaced = True
     if not after:
         page.total = (await files.count_results(job_id)).files

@@ -67,13 +67,15 @@ async def _first_outputs(farm: FarmClient, job: str, limit: int | None) -> list[
 
 
 def _status_text(result: MadeFile) -> str:
-    if result.missing:
-        return "no longer there"
-    if result.replaced:
-        return "replaced since"
-    if result.changed:
-        return "changed since"
-    return "in the video" if result.in_video else "delivered" if result.home else "pending"
+    facts = {
+        "no longer there": result.missing,
+        "replaced since": result.replaced,
+        "changed since": result.changed,
+        "another version delivered": result.other_version,
+        "in the video": result.in_video,
+        "delivered": result.home,
+    }
+    return next((text for text, holds in facts.items() if holds), "pending")
 
 
 def _location_lines(job: Job, job_files: JobFiles) -> Iterator[str]:

@@ -78,6 +78,11 @@ class TaskHistory(Reads):
         return int(count), saved_s
 
     @query
+    def done_twice(self, db: sqlite3.Connection, job: JobId) -> list[str]:
+        """Return the names of the tasks that both parts of a split farm have completed."""
+        return [name for (name,) in db.execute(HISTORY["done_twice"], (job,))]
+
+    @query
     def small_tests(self, db: sqlite3.Connection, job: JobId) -> set[int]:
         """Return the tasks whose pictures are no frames of the film."""
         return {no for (no,) in db.execute(HISTORY["small_tests"], (job,))}

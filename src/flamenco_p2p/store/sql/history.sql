@@ -22,6 +22,9 @@ SELECT total(json_extract(completion, '$.holds.copied')), total(json_extract(com
         WHERE done.job_id = tasks.job_id AND done.task_no = tasks.task_no
           AND done.outcome = 'completed' AND done.epoch = tasks.epoch
         ORDER BY ended_ms, attempt_id LIMIT 1)
+-- name: done_twice
+SELECT name FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
+ WHERE job_id = ? AND outcome = 'completed' GROUP BY attempts.task_no HAVING count(*) > 1
 -- name: small_tests
 SELECT task_no FROM tasks WHERE job_id = ? AND name GLOB 'test-*'
 -- name: tasks_for_holds

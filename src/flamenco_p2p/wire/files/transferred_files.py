@@ -148,7 +148,8 @@ class MadeFile(Struct, kw_only=True):
     Only the machine with the output folder tells these: `saved_as`: the file's path there, if
     another file had its own. `in_video`: this frame was deleted there, as its scene saves a video.
     `replaced`: a later result was delivered in its place. `missing`: it is no longer there.
-    `changed`: it has another size than any delivered file of its name.
+    `changed`: it has another size than any delivered file of its name. `other_version`: the folder
+    has what the other part of a split farm has made in the same task.
     """
 
     path: str
@@ -166,6 +167,7 @@ class MadeFile(Struct, kw_only=True):
     replaced: bool | UnsetType = UNSET
     missing: bool | UnsetType = UNSET
     changed: bool | UnsetType = UNSET
+    other_version: bool | UnsetType = UNSET
 
 
 class MadeFiles(Struct, kw_only=True):

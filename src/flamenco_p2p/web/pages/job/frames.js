@@ -128,7 +128,7 @@ const MAX_SHOWN = 12;
 function suspiciousFrames() {
   const { tasks } = farm;
   if (!tasks?.thumbnails.size) return new Map();
-  const version = `${tasks.thumbnails.size} ${farm.jobs.get(tasks.job)?.updated}`;
+  const version = `${tasks.thumbnails.size} ${farm.jobs.get(tasks.job)?.updated} ${farm.taskResets}`;
   const { data } = cachedGet(`/api/p2p/v1/jobs/${tasks.job}/doubtful-frames`, version);
   return new Map((data?.frames ?? []).map((/** @type {{frame: number, fault: string}} */ { frame, fault }) => [frame, fault]));
 }
