@@ -73,6 +73,7 @@ class Picture:
     height: int
     pixels: bytes
     after: int = 0
+    final_s: float = 0.0  # until then, a newer one may arrive without another step; 0: that is over
 
 
 @dataclass(frozen=True)

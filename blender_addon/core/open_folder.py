@@ -6,7 +6,7 @@ import os
 import re
 import subprocess
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -49,11 +49,17 @@ def open_folder(path: str) -> None:
         ) from error
 
 
-def newest_frame(folder: str, pattern: str = "") -> str:
+def newest_frame(folder: str, pattern: str = "", results: Sequence[Mapping[str, Any]] = ()) -> str:
     """Return the last saved picture in a folder or below it; "" if there is none.
 
     `pattern`: the path of a job's frames, with `#` for digits, if other frames are there, too.
+    `results`: the job's files, if the farm delivers them: its other versions fit the pattern.
     """
+    own = {
+        str(one.get("saved_as") or one["path"]).rpartition("/")[2]
+        for one in results
+        if one.get("home") and not one.get("replaced")
+    }
     name_of_frames = re.compile(
         re.sub("#+", "[0-9]+", re.escape(os.path.basename(pattern)).replace(r"\#", "#"))  # noqa: PTH119
     )
@@ -62,7 +68,8 @@ def newest_frame(folder: str, pattern: str = "") -> str:
         if pattern:
             folders.clear()
         for name in filter(name_of_frames.match, names):
-            if os.path.splitext(name)[1].lower() in PICTURES:  # noqa: PTH122 -- many names
+            is_picture = os.path.splitext(name)[1].lower() in PICTURES  # noqa: PTH122 -- many names
+            if is_picture and (name in own or not results):
                 path = os.path.join(place, name)  # noqa: PTH118
                 with suppress(OSError):
                     newest = max(newest, (os.stat(path).st_mtime, path))  # noqa: PTH116

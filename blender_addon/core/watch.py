@@ -32,6 +32,7 @@ VIEWED_FOR_S = 3.0  # the panel counts as visible for this long after it was dra
 VIEWED_PAUSE_S, HIDDEN_PAUSE_S = 1.0, 5.0
 SLOW_REFRESH_EVERY_S = 15.0  # for job types, tags and graphics cards
 SEARCH_EVERY_S = 60.0
+PICTURE_DELAY_S = 6.0  # a picture arrives later than its frame
 MAX_DETAILED_WORKERS = 12
 INCOMPATIBLE = FarmError(
     "The add-on does not match the farm's version.",
@@ -278,7 +279,7 @@ def _with_details(client: FarmClient, job: Job, known_job: Job | None, *, newest
         and job.has_ended
         and state_of(job) == state_of(known_job)
         and not known_job.missing
-        and (not newest or known_job.picture is not None)  # it arrives later than its frame
+        and (not newest or _is_final(known_job.picture))
     ):
         return replace(known_job, version=job.version)
     try:
@@ -302,14 +303,22 @@ def _with_details(client: FarmClient, job: Job, known_job: Job | None, *, newest
 
 
 def _picture(client: FarmClient, job: Job, known_job: Job | None) -> Picture | None:
-    """Return the newest picture; it is only requested again after another step."""
-    known = None if known_job is None else known_job.picture
-    if not job.steps or (known is not None and known.after == job.steps):
-        return known
-    try:
-        return read_picture(client.newest_picture(job.id, pixels=True), job.steps) or known
-    except FarmError:
-        return known
+    """Return the newest picture; it is only requested again for a while after another step."""
+    known, now_s = None if known_job is None else known_job.picture, time.monotonic()
+    final_s = now_s + PICTURE_DELAY_S
+    if known is not None and known.after == job.steps:
+        if _is_final(known):
+            return known
+        final_s = known.final_s if now_s < known.final_s else 0.0
+    with suppress(FarmError):
+        pixmap = client.newest_picture(job.id, pixels=True) if job.steps else b""
+        if (found := read_picture(pixmap, job.steps)) is not None:
+            return replace(found, final_s=final_s)
+    return known
+
+
+def _is_final(picture: Picture | None) -> bool:
+    return picture is not None and not picture.final_s
 
 
 def _with_files(client: FarmClient, job: Job) -> Job:

@@ -15,6 +15,7 @@ from ..core.formatting import ended_text, job_strip, job_text, short_job_text, t
 from ..core.growing_image import is_one_image
 from ..core.open_folder import newest_frame, open_folder
 from ..core.remedies import ALLOW_CPU, DISMISS, REQUEUE, remedy_for
+from ..core.remote_node import RESULTS_FOLDER
 from ..core.set_rows import first_late, leading
 from . import widgets
 from .job_settings import OUTPUT_PATH, VIDEO_FOLDER
@@ -377,8 +378,15 @@ class FLAMENCO_P2P_OT_show_frame(bpy.types.Operator):
         pattern = str(known.get(OUTPUT_PATH, ""))
 
         def find():
-            if folder and not known.get(VIDEO_FOLDER) and (newest := newest_frame(folder, pattern)):
-                return newest
+            if folder and not known.get(VIDEO_FOLDER):
+                results = []
+                if known and not listed.metadata.get(
+                    RESULTS_FOLDER
+                ):  # else the add-on fetches them
+                    with suppress(FarmError):
+                        results = [*current.client.outputs(job)]
+                if newest := newest_frame(folder, pattern, results):
+                    return newest
             path = pictures / f"newest-{job}.jpg"
             path.write_bytes(current.client.newest_picture(job))
             return str(path) if path.stat().st_size else ""

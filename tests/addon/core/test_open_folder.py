@@ -54,3 +54,11 @@ def test_a_video_is_above_the_folder_of_its_frames() -> None:
         "video_folder": "{outputs}",
     }
     assert frames_folder(settings, "/film") == "/film"
+
+
+def test_frames_of_other_versions_in_the_same_folder_are_not_shown(tmp_path: Path) -> None:
+    for saved_s, name in enumerate(("0001.png", "0002.png", "0001 (farm).png")):
+        (tmp_path / name).touch()
+        os.utime(tmp_path / name, (saved_s, saved_s))
+    own = [{"path": "0001.png", "home": True}, {"path": "0002.png", "home": True, "replaced": True}]
+    assert newest_frame(str(tmp_path), "####", own) == str(tmp_path / "0001.png")

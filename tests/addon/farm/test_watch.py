@@ -136,6 +136,25 @@ def test_the_newest_picture_has_blenders_pixel_format(watch: Watch, farm: Farm) 
     assert above[0] > 240 > 10 > above[2]
 
 
+def test_a_picture_that_arrives_after_its_frame_is_shown(
+    watch: Watch, farm: Farm, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("blender_addon.core.watch.PICTURE_DELAY_S", 600)
+    farm.submit(submitter=ME)
+    worker = farm.worker()
+    task = worker.gets()["uuid"]
+    worker.completes(task)
+    for value in (0, 255):
+        file, path = io.BytesIO(), f"/worker/task/{task}/output-produced"
+        Image.new("RGB", (40, 20), (value,) * 3).save(file, "PNG")
+        worker.call("POST", path, raw=file.getvalue(), headers={"Content-Type": "image/png"}).says(
+            202
+        )
+        eventually(
+            lambda value=value: (one := watch.refresh().jobs[0].picture) and one.pixels[0] == value
+        )
+
+
 def test_a_failure_that_is_dismissed_elsewhere_leaves_the_panel(watch: Watch, farm: Farm) -> None:
     worker, job = farm.worker(), farm.submit(submitter=ME)["id"]
     while farm.job(job)["status"] != "failed":
