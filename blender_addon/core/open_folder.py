@@ -55,11 +55,9 @@ def newest_frame(folder: str, pattern: str = "", results: Sequence[Mapping[str, 
     `pattern`: the path of a job's frames, with `#` for digits, if other frames are there, too.
     `results`: the job's files, if the farm delivers them: its other versions fit the pattern.
     """
-    own = {
-        str(one.get("saved_as") or one["path"]).rpartition("/")[2]
-        for one in results
-        if one.get("home") and not one.get("replaced")
-    }
+    delivered = (one for one in results if one.get("home") and not one.get("replaced"))
+    paths = [Path(one.get("saved_as") or one["path"]) for one in delivered]
+    own = {path.name: path.parts for path in paths}
     name_of_frames = re.compile(
         re.sub("#+", "[0-9]+", re.escape(os.path.basename(pattern)).replace(r"\#", "#"))  # noqa: PTH119
     )
@@ -69,7 +67,8 @@ def newest_frame(folder: str, pattern: str = "", results: Sequence[Mapping[str, 
             folders.clear()
         for name in filter(name_of_frames.match, names):
             is_picture = os.path.splitext(name)[1].lower() in PICTURES  # noqa: PTH122 -- many names
-            if is_picture and (name in own or not results):
+            is_own = name in own and Path(place, name).parts[-len(own[name]) :] == own[name]
+            if is_picture and (is_own or not results):
                 path = os.path.join(place, name)  # noqa: PTH118
                 with suppress(OSError):
                     newest = max(newest, (os.stat(path).st_mtime, path))  # noqa: PTH116

@@ -380,12 +380,12 @@ class FLAMENCO_P2P_OT_show_frame(bpy.types.Operator):
         def find():
             if folder and not known.get(VIDEO_FOLDER):
                 results = []
-                if known and not listed.metadata.get(
-                    RESULTS_FOLDER
-                ):  # else the add-on fetches them
+                if known and not listed.metadata.get(RESULTS_FOLDER):  # a node delivers them
                     with suppress(FarmError):
                         results = [*current.client.outputs(job)]
-                if newest := newest_frame(folder, pattern, results):
+                # Without results, a test frame cannot be told from the last version's frames.
+                is_unsure = not results and listed is not None and listed.awaits_approval
+                if not is_unsure and (newest := newest_frame(folder, pattern, results)):
                     return newest
             path = pictures / f"newest-{job}.jpg"
             path.write_bytes(current.client.newest_picture(job))

@@ -62,3 +62,4 @@ def test_frames_of_other_versions_in_the_same_folder_are_not_shown(tmp_path: Pat
         os.utime(tmp_path / name, (saved_s, saved_s))
     own = [{"path": "0001.png", "home": True}, {"path": "0002.png", "home": True, "replaced": True}]
     assert newest_frame(str(tmp_path), "####", own) == str(tmp_path / "0001.png")
+    assert not newest_frame(str(tmp_path), "####", [{"path": "test/0001.png", "home": True}])

@@ -55,7 +55,7 @@ class JobTimes extends Component {
     const frameCard = (/** @type {string} */ what, /** @type {number} */ at, settled = true) => {
       const [frame, row] = [frames[at], tasks.rows[tasks.frames.rows[at]]];
       const picture = tasks.thumbnails.get(frame);
-      const took = seconds[at] ? `${formatDuration(seconds[at])} on ${names.get(row[WORKER]) ?? 'a removed machine'}` : 'not done yet';
+      const took = seconds[at] ? `${formatDuration(seconds[at])} on ${names.get(row[WORKER]) ?? 'a removed machine'}` : row[STATUS] === 'completed' ? 'done, without a render time' : 'not done yet';
       const memory = settled && seconds[at] ? memoryOf(tasks.job, row) : 0;
       return html`<li><button @click=${() => showFrame(frame)}>${thumbnail(picture ? { job_id: tasks.job, frame, task: row[NO], at: picture } : undefined)}
         <span><span class="dim">${what}</span><strong>Frame ${frame}</strong><span>${took}${memory ? `, ${formatSize(memory)} of memory` : ''}</span></span></button></li>`;
