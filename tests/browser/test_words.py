@@ -60,6 +60,7 @@ def test_the_terminal_says_frame_and_machine(node: NodeInAThread) -> None:
         render(farm, name)
     anna.gets()
     assert in_terminal(node.url, "why", "rendering").count("anna: ") == 1
+    assert re.search(r"in \d+ parts of the job", in_terminal(node.url, "errors", "stopped"))
     jobs = ("failed", "stopped", "rendering", "waiting")
     commands = [
         *((name,) for name in ("status", "jobs", "workers", "running", "journal")),

@@ -99,8 +99,8 @@ def errors(*, job: Job) -> None:
         times = "Once" if error.count == 1 else f"{error.count} times"
         text = error.failure or error.text or error.example.message
         print_line(text or "No message.")
-        tasks = f" in the tasks {error.task_numbers}" if error.tasks > 1 else ""
-        print_line(f"  {times} on {workers}{tasks}; last {ago(error.last)}")
+        parts = f", in {error.tasks:,} parts of the job" if error.tasks > 1 else ""
+        print_line(f"  {times} on {workers}{parts}; last {ago(error.last)}")
         if repair := error.repair:
             print_line(f"  {repair.label}: flamenco-p2p repair {short_id(job.id)}")
         elif error.remedy:
