@@ -53,7 +53,7 @@ def newest_frame(folder: str, pattern: str = "", results: Sequence[Mapping[str, 
     """Return the last saved picture in a folder or below it; "" if there is none.
 
     `pattern`: the path of a job's frames, with `#` for digits, if other frames are there, too.
-    `results`: the job's files, if the farm delivers them: its other versions fit the pattern.
+    `results`: the job's own files, if known. Frames of its other versions fit the pattern, too.
     """
     delivered = (one for one in results if one.get("home") and not one.get("replaced"))
     paths = [Path(one.get("saved_as") or one["path"]) for one in delivered]

@@ -263,9 +263,10 @@ class LocalTaskFiles(TransferPart):
             return results
         ranges = {blob for path, blob in results.items() if is_range_file(path)}
         needed = [blob for path, blob in results.items() if not is_range_file(path)]
-        holders = await self._files.holders_of_dependencies(task)
         try:
-            await self._fetch(needed, on_progress, holders)
+            if missing := await self._blobs.in_thread(self._blobs.missing, needed):
+                holders = await self._files.holders_of_dependencies(task)
+                await self._fetch(missing, on_progress, holders)
         except NoSource as error:
             path = next(path for path, blob in results.items() if blob == error.blob)
             raise TemporarilyUnavailable(

@@ -99,12 +99,14 @@ def _add_places(
             output.saved_as = path
         try:
             size = (folder / path).stat().st_size
-        except OSError:
+        except (FileNotFoundError, NotADirectoryError):
             if is_frame_of_video(path):
                 output.in_video = True
             else:
                 output.missing = True
             continue
+        except OSError:  # it may be there, but locked or unreadable
+            size = output.size
         if size not in {output.size, *(blob.size for blob in present.get(path, ()))}:
             output.changed = True
         if path in present and Blob(output.sha, output.size) not in present[path]:

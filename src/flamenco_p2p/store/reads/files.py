@@ -182,7 +182,7 @@ class FileReads(Reads):
 
     @query
     def holders_of_dependencies(self, db: sqlite3.Connection, task: TaskKey) -> set[Holders]:
-        """Return the groups of nodes of which a task needs one each, for others' results."""
+        """Return the nodes that have the results of each task on which a task depends."""
         keys = (TaskKey(task.job, no) for no in _dependencies(db, task))
         return {frozenset(nodes) for key in keys if (nodes := _newest_locations(db, *key))}
 
