@@ -56,7 +56,7 @@ def test_after_a_split_nothing_is_running_replaced_or_credited_wrongly(
     studio.wait((tmp_path / "frames/2.frame").exists, "bert's frame is delivered", LONG_S)
 
     assert "replaced" not in anna.run("files", job)
-    assert re.search(r"(?m)^1\.frame .* another version delivered", anna.run("files", job))
+    assert re.search(r"(?m)^1\.frame .* delivered \(rendered twice\)", anna.run("files", job))
     assert re.search(r"frame 2 .* bert", anna.run("tasks", job))
     studio.wait(lambda: "running" not in anna.run("attempts", f"{job}/2"), "her attempt has ended")
 
@@ -80,3 +80,33 @@ def test_a_machine_whose_own_picture_has_lost_is_not_listed_with_a_copy(
 
     studio.wait(lambda: frames_on_bert() == ["2"], "bert has only frame 2", LONG_S)
     assert re.search(r"frame 1 .* anna", anna.run("tasks", job))
+
+
+def test_frames_that_lack_the_overrides_of_the_other_part_are_rendered_again(
+    make_studio: Callable[..., Studio], tmp_path: Path
+) -> None:
+    studio, job, hers, his = split_during_two_frames(make_studio, tmp_path)
+    anna, bert = studio.machines
+    anna.run("override", job, "samples=8")
+    for frame in (1, 2):
+        (his / f"end {frame}").touch()
+    path = f"/api/v3/jobs/{job}"
+    studio.wait(lambda: bert.get(path)["status"] == "completed", "bert has done all", LONG_S)
+    for frame in (1, 2):
+        (his / f"end {frame}").unlink()
+        (hers / f"end {frame}").touch()
+    studio.wait(lambda: anna.get(path)["status"] == "completed", "anna has done all", LONG_S)
+    for frame in (1, 2):
+        (hers / f"end {frame}").unlink()
+    studio.lan.heal()
+    studio.wait(lambda: "lacked the new overrides" in anna.run("jobs", job), "requeued")
+    assert anna.get(path)["status"] != "completed"
+
+    for frame in (1, 2):
+        (hers / f"end {frame}").touch()
+        (his / f"end {frame}").touch()
+
+    def delivered() -> list[str]:
+        return re.findall(r"(?m)^(\d)\.frame .* delivered +(?:anna|bert)", anna.run("files", job))
+
+    studio.wait(lambda: delivered() == ["1", "2"], "the folder has the frames that count", LONG_S)

@@ -109,6 +109,12 @@ class ThumbnailStored(Struct, frozen=True, kw_only=True):
     at_ms: int
 
 
+class ThumbnailsCopied(Struct, frozen=True, kw_only=True):
+    """The manager has got thumbnails that another manager had stored."""
+
+    job: JobId
+
+
 class FarmStatusChanged(Struct, frozen=True, kw_only=True):
     status: FarmStatus
 
@@ -134,6 +140,12 @@ class TrustedNetworkAdded(Struct, frozen=True, kw_only=True):
 
 class AttemptsMerged(Struct, frozen=True, kw_only=True):
     """Attempts have arrived from another branch of history. For the shares of the farm."""
+
+
+class ChangedJobMerged(Struct, frozen=True, kw_only=True):
+    """Rows of a job with new overrides or requeued tasks have arrived from another branch."""
+
+    job: JobId
 
 
 class LevelRaised(Struct, frozen=True, kw_only=True):
@@ -166,11 +178,13 @@ Event = (
     | ResultsUndelivered
     | LastRendered
     | ThumbnailStored
+    | ThumbnailsCopied
     | FarmStatusChanged
     | FarmIdAdded
     | NodeChanged
     | TrustedNetworkAdded
     | AttemptsMerged
+    | ChangedJobMerged
     | LevelRaised
     | StateHashAgreed
     | LifeCycle

@@ -33,3 +33,6 @@ SETS: Final = 12
 """Jobs can belong to a set."""
 DEADLINES = SETS  # and have a time by which they should be done
 HOLDS = SETS  # held frames can be copies
+
+OUTDATED_RESULTS: Final = 13
+"""Attempts record which changes of their job they include, as those of another branch may not."""

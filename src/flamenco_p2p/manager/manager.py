@@ -28,6 +28,7 @@ from flamenco_p2p.manager.files.output_tracking import OutputTracking
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.housekeeping import Housekeeping
 from flamenco_p2p.manager.jobs.control import JobControl, JobRemoval
+from flamenco_p2p.manager.jobs.outdated_results import OutdatedResults
 from flamenco_p2p.manager.jobs.reports import JobReports, Repairs
 from flamenco_p2p.manager.jobs.rerendering import Rerendering
 from flamenco_p2p.manager.jobs.submission import JobSubmitter
@@ -158,6 +159,7 @@ class Manager:
         self.job_submission = JobSubmitter(context, compiler, self.condition_changes)
         self.rerendering = Rerendering(context, compiler)
         self.job_control = JobControl(context)
+        self.outdated_results = OutdatedResults(context)
         self.job_reports = JobReports(
             context, self.ready_tasks, workers.files, sleep, workers.use, queue, self.forecast,
             self.provider,
@@ -185,6 +187,7 @@ class Manager:
             lambda _: one_blender.check(),
             lambda _: self.output_tracking.check(clock.steady_s()),
             self.deadlines.check,
+            self.outdated_results.check,
         )
         self.housekeeping = Housekeeping(context, removal, self.machines, checks)
         self.ephemeral_state = EphemeralState(
@@ -199,7 +202,7 @@ class Manager:
             workers.files, workers.probation, self.presence, self.worker_history,
             self.ready_tasks, claims, images, log_notes, self.frame_checks, self.second_attempts,
             self.comparisons, self.pause_tasks, shaman, removal, self.provider,
-            self.ephemeral_state,
+            self.outdated_results, self.ephemeral_state,
         )  # fmt: skip
         for listener in listeners:
             bus.subscribe(listener.on_event)
@@ -262,6 +265,7 @@ class Manager:
         self.frame_checks.reset()
         self.second_attempts.reset()
         self.comparisons.reset()
+        self.outdated_results.reset()
         self.workers.probation.reset()
         self.live_state.desired_of_sets.clear()
         if self.settings.access.locks:

@@ -20,8 +20,8 @@ from flamenco_p2p.farm.activity import FAILED, Cause
 from flamenco_p2p.farm.decisions import Envelope
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TaskKey, WorkerId
-from flamenco_p2p.farm.jobs import NO_CONDITIONS, Conditions, Job, JobSpec, Tally, Task
-from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS, TYPED_FIELDS
+from flamenco_p2p.farm.jobs import NO_CONDITIONS, Conditions, Job, JobSpec, Overrides, Tally, Task
+from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS, OUTDATED_RESULTS, TYPED_FIELDS
 from flamenco_p2p.farm.statuses import (
     AttemptOutcome,
     DesiredState,
@@ -364,6 +364,11 @@ class UnitOfWork:
     def begin_round(self, job: JobRow) -> None:
         """Start a new round of a job, so that an earlier failure no longer counts."""
         job.since = max(self.time_or_epoch(job.epoch), job.since + 1, job.given_up + 1)
+
+    def note_overrides(self, job: JobRow, new: Overrides) -> None:
+        """Record the time if a job is about to get other overrides."""
+        if self.level >= OUTDATED_RESULTS and new != job.overrides:
+            job.overridden_ms = max(job.overridden_ms + 1, self.place_ms)
 
     def stop(self, task: TaskRow, state: TaskState) -> None:
         """Record that a person has canceled or failed the task."""

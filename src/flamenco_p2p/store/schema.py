@@ -190,6 +190,7 @@ class Jobs(Table, table="jobs"):
     holds: bool | UnsetType = f.merged(f.json_text(bool, UNSET), greatest, level=12)
     hold_finding = f.merged(Kind("INTEGER", 0, HoldFinding, int), greatest, level=12)
     held_frames = f.merged(INTEGER, greatest, level=12)
+    overridden_ms = f.merged(TIME, greatest, level=13)  # when its overrides last got other values
 
     warnings: tuple[str, ...] = f.merged(f.json_text(tuple[str, ...], ()), greatest, level=8)
     complete = f.merged(FLAG, greatest)  # all its tasks are stored
@@ -254,6 +255,8 @@ class Tasks(Table, table="tasks"):
     activity = _last_change.field(TEXT)
     repeats_test = _last_change.field(FLAG, level=10)
 
+    revision = f.merged(INTEGER, greatest, level=13)  # grows when tasks that used it must run again
+
     # Its lease; after a merge, these follow from its attempts.
     worker = f.unmerged(f.optional(WORKER), column="worker_id")
     attempt = f.unmerged(f.optional(ATTEMPT), column="attempt_id")
@@ -281,6 +284,8 @@ class Attempts(Table, table="attempts"):
     epoch = _start.field(INTEGER)
     worker_id = _start.field(WORKER)
     started_ms = _start.field(TIME)
+    overridden_ms = _start.field(TIME, level=13)  # the job's, at the start
+    input_revisions = _start.field(INTEGER, level=13)  # the sum for the tasks that it depends on
 
     _end = Group(row_merge.merge_attempt_end)
     ended_ms = _end.field(f.optional(TIME))

@@ -196,12 +196,14 @@ def _no_message(
     | farm.NodeChanged
     | farm.TrustedNetworkAdded
     | farm.AttemptsMerged
+    | farm.ChangedJobMerged
     | farm.LevelRaised
     | farm.StateHashAgreed
     | farm.SettingsChanged
     | farm.FileLocationChanged
     | farm.ResultsUndelivered
     | farm.ThumbnailStored
+    | farm.ThumbnailsCopied
     | farm.AvailabilityChanged,
 ) -> tuple[Message, ...]:
     return ()  # mypy refuses a new kind of event until it is listed here or rendered above

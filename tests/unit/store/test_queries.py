@@ -25,6 +25,7 @@ GROWS = {
 }  # fmt: skip
 # Queries that may read a whole table, and why that is never much.
 SCANS_ALLOWED = {
+    "history.merged_lately": "once for a new manager, within an hour of a merge",
     "reads.submitters": "the newest thousand jobs, when a node starts",
     "lists.job_names": "all jobs, once when the farm's data is loaded",
     "reads.newest_settings": "the newest thousand jobs, when one is submitted",
@@ -101,7 +102,8 @@ WHOLE_JOBS_ALLOWED = {
     "deadlines.other_attempts": "with `frame_tasks`",
     "deadlines.predecessors": "once for each round of probes",
     "deadlines.restarted_frames": "only when a person accepts fewer samples",
-    "history.done_twice": "only for the details of a completed job that was changed",
+    "history.lacking_": "after a merge, for the jobs that took part",
+    "tasks.input_revisions": "for a task with dependencies, in a job with requeued tasks",
     "history.small_tests": "once for a job whose frames the manager compares",
     "history.any_done": "stops at the first; else only if many tasks failed and none succeeded",
     "history.tries_of_type": "only while no task of the job is completed, which soon ends it",

@@ -15,8 +15,8 @@ from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import DismissFailure
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
 from flamenco_p2p.farm.levels import FAIR_FAILURES
-from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.farm.text import join_names, list_some
+from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
+from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.features.provider.manager import ProviderRequests
 from flamenco_p2p.manager.context import ManagerPart, find_job, find_task
@@ -78,22 +78,14 @@ class JobReports(ManagerPart):
 
     async def _remarks(self, job: Job) -> list[str]:
         remarks = [version_remark(job, self._live_state.workers.values()), late_remark(job)]
+        if job.status is JobStatus.COMPLETED and job.desired is DesiredState.CANCELED:
+            remarks.append("It was canceled, but a machine that had not heard of that finished it.")
         is_script = job.spec.type == RUNS_SCRIPT  # people can stop it before more work is lost
         if is_script and job.spec.checkout is not None:
             remarks.append(await self._remark_on_files(job))
         if job.status is JobStatus.COMPLETED or is_script:
             remarks += await self._history.completion_remarks(job.id)
-        if job.status is JobStatus.COMPLETED and (job.spec.overrides or job.epoch > 1):
-            remarks.append(await self._remark_on_split(job))
         return list(dict.fromkeys(filter(None, remarks)))
-
-    async def _remark_on_split(self, job: Job) -> str:
-        if not (names := await self._history.done_twice(job.id)):
-            return ""
-        return (
-            f"While the farm was split, both parts did {list_some(names)}. If the job was changed "
-            "meanwhile, the output folder and downloads may differ; then re-render these."
-        )
 
     async def _remark_on_files(self, job: Job) -> str:
         remedy = "Begin each path with sys.argv[-1], which differs for each item."

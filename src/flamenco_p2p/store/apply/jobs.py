@@ -232,7 +232,9 @@ def set_job_tag(work: UnitOfWork, decision: jd.SetJobTag) -> None:
 
 
 def set_overrides(work: UnitOfWork, decision: jd.SetOverrides) -> None:
-    _set_registers(work, work.job(decision.job), work.stamp, overrides=decision.overrides)
+    job = work.job(decision.job)
+    work.note_overrides(job, decision.overrides)
+    _set_registers(work, job, work.stamp, overrides=decision.overrides)
 
 
 def set_outlook(work: UnitOfWork, decision: jd.SetOutlook) -> None:

@@ -241,8 +241,10 @@ class _Merge:
         self._db.executemany(MERGE["last_holder"], sorted(affected["attempts"]))
         with_results = affected["attempts"] | affected["results"] | affected["holdings"]
         self._db.executemany(FILES["derive_away"], sorted(with_results))
-        for job_id in sorted(self._jobs):
-            self._work.mark_dirty(self._work.job(job_id), refresh_tasks=True)
+        for job in map(self._work.job, sorted(self._jobs)):
+            self._work.mark_dirty(job, refresh_tasks=True)
+            if job.complete and (job.overridden_ms or job.epoch > 1):
+                self._work.emit(events.ChangedJobMerged(job=job.id))
 
     def _update_leases(self) -> None:
         """Derive the leases from the open attempts.

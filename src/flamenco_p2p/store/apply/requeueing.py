@@ -7,8 +7,9 @@ from collections.abc import Iterable
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, TaskKey
-from flamenco_p2p.farm.levels import TYPED_FIELDS
+from flamenco_p2p.farm.levels import OUTDATED_RESULTS, TYPED_FIELDS
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskState
+from flamenco_p2p.rules.jobs.approval import PAUSE
 from flamenco_p2p.rules.jobs.rerendering import PackedTask
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.store import schema
@@ -124,6 +125,7 @@ def restart_frames(work: UnitOfWork, decision: jd.RestartFrames) -> None:
         raise Conflict("The job has just ended.", remedy="Look at it again.")
     rows = work.db.execute(queries("deadlines")["restarted_frames"], (job.id,))
     frames = tuple(no for (no,) in rows)
+    work.note_overrides(job, decision.overrides)
     job.set(work.stamp, overrides=decision.overrides, outlook=decision.outlook)
     job.set_activity(decision.activity)
     again = jd.RequeueTasks(job=job.id, tasks=frames, epoch=job.epoch + 1, activity=job.activity)
@@ -152,11 +154,19 @@ def requeue_with_dependents(
         if task.attempt is not None:
             work.end_lease(task, AttemptOutcome.CANCELED, decision.activity)
         _reset_task(work, task, decision.epoch)
+        task.revision = _next_revision(work, task.type, task.revision)
         task.set_activity(decision.activity, decision.cause)
         work.save_task(task)
         if was_done:
             pending.extend(work.hold_dependents(task))
     return len(seen)
+
+
+def _next_revision(work: UnitOfWork, task_type: str, revision: int = 0) -> int:
+    """Return a time, since two branches must not arrive at the same number."""
+    if work.level < OUTDATED_RESULTS or task_type == PAUSE:  # a pause has no results
+        return revision
+    return max(revision + 1, work.place_ms)
 
 
 def extend_job(work: UnitOfWork, decision: jd.ExtendJob) -> None:
@@ -207,6 +217,7 @@ def _insert_task(work: UnitOfWork, job: JobRow, task: PackedTask, epoch: int) ->
     work.insert(
         TaskRow, job_id=job.id, no=no, name=name, type=type_, priority=priority, steps=steps,
         since=epoch, epoch=epoch, updated_ms=work.now_ms, ready=1,
+        revision=_next_revision(work, type_),
     )  # fmt: skip
     work.insert(schema.TaskCommands, job_id=job.id, task_no=no, commands=commands)
     job.n_total += 1

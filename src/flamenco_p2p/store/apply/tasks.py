@@ -15,7 +15,7 @@ from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, OutputFile, ReplicaState, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment
-from flamenco_p2p.farm.levels import DEVICE_NEEDS, SEVERAL_TASKS
+from flamenco_p2p.farm.levels import DEVICE_NEEDS, OUTDATED_RESULTS, SEVERAL_TASKS
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState, WorkerStatus
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.rules.jobs.status import too_many_failed
@@ -67,9 +67,13 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
 def begin_attempt(
     work: UnitOfWork, task: TaskRow, attempt: AttemptId, worker: WorkerId, started_ms: int
 ) -> None:
+    revisions = 0
+    if work.level >= OUTDATED_RESULTS and task.before and task.job.epoch > 1:
+        (revisions,) = work.db.execute(TASKS["input_revisions"], task.key).fetchone()
     work.insert(
         schema.Attempts, job_id=task.job_id, task_no=task.no, attempt_id=attempt, epoch=task.epoch,
-        worker_id=worker, started_ms=started_ms,
+        worker_id=worker, started_ms=started_ms, overridden_ms=task.job.overridden_ms,
+        input_revisions=revisions,
     )  # fmt: skip
 
 

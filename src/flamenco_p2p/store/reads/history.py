@@ -18,6 +18,7 @@ from flamenco_p2p.farm import job_reports as reports
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
+from flamenco_p2p.farm.levels import OUTDATED_RESULTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState
 from flamenco_p2p.rules.errors import normalize_message
 from flamenco_p2p.rules.frames.holds import Position, first_epoch
@@ -30,8 +31,9 @@ from flamenco_p2p.rules.queue.shares import HISTORY_S, SLOT_S, Ledger, PastWork,
 from flamenco_p2p.rules.queue.waiting import FrameGate, Unfinished, task_frames
 from flamenco_p2p.rules.workers import timeline
 from flamenco_p2p.store.database import queries
+from flamenco_p2p.store.farm_state import meta_value
 from flamenco_p2p.store.reads.farm import Reads, query
-from flamenco_p2p.store.rows import JobRow
+from flamenco_p2p.store.rows import JobRow, level_of
 from flamenco_p2p.wire.tasks import stored_completion
 
 HISTORY = queries("history")
@@ -78,9 +80,25 @@ class TaskHistory(Reads):
         return int(count), saved_s
 
     @query
-    def done_twice(self, db: sqlite3.Connection, job: JobId) -> list[str]:
-        """Return the names of the tasks that both parts of a split farm have completed."""
-        return [name for (name,) in db.execute(HISTORY["done_twice"], (job,))]
+    def outdated(self, db: sqlite3.Connection, job: JobId) -> tuple[list[int], list[int]]:
+        """Return the tasks with a result or a running attempt that lacks a change of the job.
+
+        First those that lack its overrides, then those that lack new results of other tasks.
+        """
+        if level_of(db) < OUTDATED_RESULTS:
+            return [], []
+        return (
+            [no for (no,) in db.execute(HISTORY["lacking_overrides"], (job,))],
+            [no for (no,) in db.execute(HISTORY["lacking_inputs"], (job,))],
+        )
+
+    @query
+    def merged_lately(self, db: sqlite3.Connection, since_ms: int) -> list[JobId]:
+        """Return the changed jobs that may have been in the last merge, if that was since then."""
+        if level_of(db) < OUTDATED_RESULTS or (meta_value(db, "events_merged_ms") or 0) < since_ms:
+            return []
+        index = meta_value(db, "events_merged_index")
+        return [JobId(job) for (job,) in db.execute(HISTORY["merged_lately"], (index,))]
 
     @query
     def small_tests(self, db: sqlite3.Connection, job: JobId) -> set[int]:

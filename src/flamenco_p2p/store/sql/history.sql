@@ -22,9 +22,25 @@ SELECT total(json_extract(completion, '$.holds.copied')), total(json_extract(com
         WHERE done.job_id = tasks.job_id AND done.task_no = tasks.task_no
           AND done.outcome = 'completed' AND done.epoch = tasks.epoch
         ORDER BY ended_ms, attempt_id LIMIT 1)
--- name: done_twice
-SELECT name FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
- WHERE job_id = ? AND outcome = 'completed' GROUP BY attempts.task_no HAVING count(*) > 1
+-- name: lacking_overrides
+-- Results from before the change stay, unless their task was requeued after it.
+SELECT DISTINCT task_no FROM jobs CROSS JOIN attempts USING (job_id)
+ CROSS JOIN tasks USING (job_id, task_no)
+ WHERE job_id = ? AND jobs.overridden_ms > 0 AND attempts.overridden_ms < jobs.overridden_ms
+   AND attempts.epoch = tasks.epoch
+   AND (ended_ms IS NULL
+        OR outcome = 'completed' AND max(ended_ms, tasks.since) > jobs.overridden_ms)
+-- name: lacking_inputs
+SELECT DISTINCT attempts.task_no FROM (
+       SELECT dependencies.task_no AS no, sum(revision) AS revisions
+         FROM tasks CROSS JOIN dependencies
+           ON dependencies.job_id = tasks.job_id AND dependencies.before_no = tasks.task_no
+        WHERE tasks.job_id = ?1 AND revision > 0 GROUP BY dependencies.task_no)
+ CROSS JOIN attempts ON attempts.job_id = ?1 AND attempts.task_no = no
+ CROSS JOIN tasks USING (job_id, task_no, epoch)
+ WHERE input_revisions < revisions AND (ended_ms IS NULL OR outcome = 'completed')
+-- name: merged_lately
+SELECT job_id FROM jobs WHERE mod >= ? AND complete = 1 AND (overridden_ms > 0 OR epoch > 1)
 -- name: small_tests
 SELECT task_no FROM tasks WHERE job_id = ? AND name GLOB 'test-*'
 -- name: tasks_for_holds

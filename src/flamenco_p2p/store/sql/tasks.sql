@@ -93,3 +93,7 @@ ON CONFLICT (job_id, task_no, path) DO UPDATE
  WHERE excluded.epoch > outputs.epoch
 -- name: outputs
 SELECT path, epoch FROM outputs WHERE job_id = ? AND task_no = ? ORDER BY path
+-- name: input_revisions
+SELECT coalesce(sum(revision), 0) FROM dependencies CROSS JOIN tasks
+    ON tasks.job_id = dependencies.job_id AND tasks.task_no = dependencies.before_no
+ WHERE dependencies.job_id = ? AND dependencies.task_no = ?

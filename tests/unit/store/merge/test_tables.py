@@ -24,6 +24,7 @@ from flamenco_p2p.farm.jobs import JobEdit
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule, Tag
 from flamenco_p2p.store.payloads import pack, unpack
+from flamenco_p2p.store.reads.history import TaskHistory
 from tests.unit.store.branches import Branch, replicated_rows
 from tests.unit.store.in_memory_farm import FarmOnPaper, packed, spec
 from tests.unit.store.recalculation import look_at
@@ -391,3 +392,77 @@ def test_the_later_note_is_kept_beside_other_edits(
     for one, other in ((anna, bert), (bert, anna)):
         merged = one.join(other, other.known).job_record(job)
         assert (merged.note, merged.priority) == (last, 7)
+
+
+# --- results that lack a change of the other part
+
+FILM = [(), (), (), (1, 2, 3)]
+
+
+def outdated(branch, job):
+    return TaskHistory.outdated.__wrapped__(None, branch.reader, job)
+
+
+def test_frames_are_outdated_if_they_were_finished_after_overrides_that_they_lack(farm, split):
+    job, hers, his = farm.job(FILM, overrides={"samples": 8}), farm.worker(), farm.worker()
+    anna, bert = split()
+    bert.render(job, 1, worker=his)
+    anna.advance_clock_to(bert)
+    anna.decide(jd.SetOverrides(job=job, overrides={"samples": 64}))
+    anna.render(job, 2, 3, worker=hers)
+    bert.advance_clock_to(anna)
+    bert.render(job, 2, worker=his)
+    assert outdated(anna, job) == outdated(bert, job) == ([], [])
+    heal(anna, bert)
+    assert outdated(anna, job) == outdated(bert, job) == ([2], [])
+    anna.requeue_tasks(job, 2)
+    anna.render(job, 2, 4, worker=his)
+    assert outdated(anna, job) == ([], [])
+
+
+def test_a_running_frame_is_outdated_by_other_overrides_but_not_by_the_same_ones(farm, split):
+    changed, same = farm.job(), farm.job()
+    workers = farm.worker(), farm.worker()
+    anna, bert = split()
+    for job, worker, overrides in zip((changed, same), workers, ({"samples": 8}, {}), strict=True):
+        bert.assign(job, 1, worker)
+        anna.decide(jd.SetOverrides(job=job, overrides=overrides))
+    heal(anna, bert)
+    assert (outdated(anna, changed), outdated(anna, same)) == (([1], []), ([], []))
+
+
+@pytest.mark.parametrize("anna_has_a_video", [True, False])
+def test_a_video_is_outdated_if_each_part_has_rerendered_a_frame(farm, split, anna_has_a_video):
+    job, hers, his = farm.job(FILM), farm.worker(), farm.worker()
+    farm.render(job, 1, 2, 3, 4, worker=hers)
+    anna, bert = split()
+    anna.requeue_tasks(job, 1)
+    anna.render(job, *(1, 4)[: 1 + anna_has_a_video], worker=hers)
+    bert.advance_clock_to(anna)
+    bert.requeue_tasks(job, 2)
+    bert.render(job, 2, 4, worker=his)
+    assert outdated(anna, job) == outdated(bert, job) == ([], [])
+    heal(anna, bert)
+    assert outdated(anna, job) == ([], [4])
+    anna.requeue_tasks(job, 4)
+    anna.render(job, 4, worker=hers)
+    assert outdated(anna, job) == ([], [])
+
+
+def test_work_that_both_parts_did_alike_is_not_outdated(farm, split):
+    job, hers, his = farm.job(FILM), farm.worker(), farm.worker()
+    farm.render(job, 1, worker=hers)
+    farm.requeue_tasks(job, 1)
+    farm.decide(jd.SetOverrides(job=job, overrides={"samples": 8}))
+    anna, bert = split()
+    anna.render(job, 1, 2, 3, 4, worker=hers)
+    bert.render(job, 1, 2, 3, 4, worker=his)
+    heal(anna, bert)
+    assert outdated(anna, job) == ([], [])
+
+
+def test_attempts_at_an_unchanged_job_are_sent_in_a_form_that_released_versions_read(farm, split):
+    job, worker = farm.job(FILM, overrides={"samples": 8}), farm.worker()
+    anna, _ = split()
+    anna.render(job, 1, 2, 3, 4, worker=worker)
+    assert max(one.level for payload in anna.payloads(anna.known) for one in unpack(payload)) == 9
