@@ -11,8 +11,8 @@ import io
 import logging
 import struct
 from collections import OrderedDict, defaultdict
-from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from collections.abc import AsyncIterator, Iterable, Sequence
+from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -24,7 +24,7 @@ from PIL import Image
 from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
-from flamenco_p2p.farm.events import LastRendered, ThumbnailStored
+from flamenco_p2p.farm.events import LastRendered, ThumbnailsCopied, ThumbnailStored
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.files.artifacts.store import ArtifactFolder, PartWriter, append, require_space
 from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, FrameLook
@@ -345,6 +345,19 @@ class Thumbnails(PartWriter):
         self._written += len(record)
         if self._written > _TIDY_EVERY_BYTES:
             self._enforce_budget()
+
+    @asynccontextmanager
+    async def announcing_copies(self, jobs: Iterable[JobId]) -> AsyncIterator[None]:
+        """Publish the thumbnails of these jobs that are copied here meanwhile."""
+        before = {job: {*await self.of_job(job)} for job in jobs}
+        yield
+        for job, known in before.items():
+            if new := sorted({*await self.of_job(job)} - known, key=lambda one: one.at_ms):
+                stored = (
+                    ThumbnailStored(key=TaskKey(job, task), frame=frame, at_ms=at_ms)
+                    for frame, task, at_ms in new
+                )
+                self._bus.publish([ThumbnailsCopied(job=job), *stored])
 
     async def of_job(self, job: JobId) -> list[Thumbnail]:
         """Return the thumbnails of a job, sorted by frame."""

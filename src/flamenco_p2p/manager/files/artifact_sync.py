@@ -9,8 +9,8 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from itertools import islice
 from typing import Final, NamedTuple
@@ -83,14 +83,21 @@ class ArtifactSync:
 
     async def receive(self, pieces: Sequence[wire.PartChunk]) -> list[int]:
         """Append pieces that another node sends; return the parts' sizes, or `CANNOT_STORE`."""
-        sizes = await self.parts.append_pieces(pieces)
-        for piece in pieces:
-            part = wire.parse_part_path(piece.path)
-            if part is not None and piece.data:
-                await self.previews.add_replicated(part)
-                if self.replicator.is_managing:
-                    self.replicator.enqueue(part)
-        return sizes
+        parts = [wire.parse_part_path(piece.path) for piece in pieces if piece.data]
+        async with self._copying(*filter(None, parts)):
+            return await self.parts.append_pieces(pieces)
+
+    @asynccontextmanager
+    async def _copying(self, *parts: wire.ArtifactPart) -> AsyncIterator[None]:
+        """Register what is copied into these parts. The manager tells pages of new pictures."""
+        is_managing = self.replicator.is_managing
+        jobs = {part.job for part in parts if is_managing and wire.is_thumbnails_part(part)}
+        async with self.thumbnails.announcing_copies(jobs):
+            yield
+        for part in parts:
+            await self.previews.add_replicated(part)
+            if is_managing:
+                self.replicator.enqueue(part)
 
     # --- collecting
 
@@ -130,13 +137,13 @@ class ArtifactSync:
 
     async def _fetch(self, member: Member, missing: wire.StoredPart) -> None:
         part, at = missing
-        async for data in self._peers.read(member.url, part, at, wire.MAX_PIECES_BYTES):
-            piece = wire.PartChunk(wire.format_part_path(part), at, data)
-            (size,) = await self.parts.append_pieces([piece])
-            at += len(data)
-            if size < at:
-                return  # the disk is full, or the part was deleted
-        await self.previews.add_replicated(part)
+        async with self._copying(part):
+            async for data in self._peers.read(member.url, part, at, wire.MAX_PIECES_BYTES):
+                piece = wire.PartChunk(wire.format_part_path(part), at, data)
+                (size,) = await self.parts.append_pieces([piece])
+                at += len(data)
+                if size < at:
+                    return  # the disk is full, or the part was deleted
         self.replicator.enqueue(part)
 
     # --- fetching for readers

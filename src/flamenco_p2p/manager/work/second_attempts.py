@@ -21,7 +21,7 @@ from msgspec import UNSET, Struct
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskChanged
+from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskChanged, ThumbnailsCopied
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import UseSecondAttempt
@@ -552,7 +552,7 @@ class FrameChecks:
 
         return rules.Neighbours(*map(neighbours, job.sides(frame)))
 
-    def on_event(self, event: JobRemoved) -> None:
+    def on_event(self, event: JobRemoved | ThumbnailsCopied) -> None:
         self._jobs.pop(event.job, None)
 
     async def _load(self, job_id: JobId) -> _JobFrames:

@@ -12,6 +12,7 @@ import msgspec
 import pytest
 
 from flamenco_p2p import clock, routes
+from flamenco_p2p.farm.events import ThumbnailsCopied
 from flamenco_p2p.farm.ids import NodeId, TaskKey, format_id
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
@@ -248,6 +249,18 @@ async def test_a_new_manager_collects_missing_files_and_replicates_them(
     (berta.files.folder(JOB) / "previews").rename(berta.files.root / "lost")
     await carl.replication.replicator.replicate()
     assert await berta.stored_parts() == had
+
+
+async def test_the_manager_announces_thumbnails_of_another_part_of_the_farm_once(farm, farm_state):
+    anna, berta, _ = farm
+    await anna.thumbnails.add(TASK, 7, b"picture")
+    farm_state.elect(berta)
+    events = []
+    berta.bus.subscribe(events.append)
+    await berta.replication.collect_from_members()
+    await anna.replication.replicator.replicate()
+    copied, stored = events
+    assert (copied, stored.key, stored.frame) == (ThumbnailsCopied(job=JOB), TASK, 7)
 
 
 async def test_a_longer_copy_replaces_the_managers_own(

@@ -8,6 +8,8 @@ import random
 import pytest
 from msgspec import json, structs
 
+from flamenco_p2p.event_bus import EventBus
+from flamenco_p2p.farm.events import ThumbnailsCopied
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.files.artifacts.previews import Thumbnail, format_look
 from flamenco_p2p.manager.work import second_attempts
@@ -55,6 +57,14 @@ async def test_earlier_frames_are_read_once_and_checked(
     await checks.add([(TaskKey(JOB, 5), 5, thumbnail(4))], ANNA)
     assert await checks.faults(JOB) == {}
     assert thumbnails.read == [JOB]
+
+
+async def test_frames_are_checked_anew_when_those_of_another_manager_arrive(checks):
+    await checks.add([(TaskKey(JOB, 5), 5, thumbnail(4))], ANNA)
+    bus = EventBus()
+    bus.subscribe(checks.on_event)
+    bus.publish([ThumbnailsCopied(job=JOB)])
+    assert await checks.faults(JOB) == {5: "black"}
 
 
 async def test_the_jobs_used_last_stay_in_memory(

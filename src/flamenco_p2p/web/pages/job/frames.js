@@ -128,7 +128,9 @@ const MAX_SHOWN = 12;
 function suspiciousFrames() {
   const { tasks } = farm;
   if (!tasks?.thumbnails.size) return new Map();
-  const version = `${tasks.thumbnails.size} ${farm.jobs.get(tasks.job)?.updated} ${farm.taskResets}`;
+  let times = 0; // changes with each thumbnail that is added or replaced
+  for (const at of tasks.thumbnails.values()) times += at % 1e9;
+  const version = `${times} ${farm.jobs.get(tasks.job)?.updated} ${farm.taskResets}`;
   const { data } = cachedGet(`/api/p2p/v1/jobs/${tasks.job}/doubtful-frames`, version);
   return new Map((data?.frames ?? []).map((/** @type {{frame: number, fault: string}} */ { frame, fault }) => [frame, fault]));
 }
