@@ -122,7 +122,7 @@ const JOB_TYPE = {
     },
     {
       key: "test_first", type: "bool", required: false, visible: "hidden",
-      description: "Whether to render test frames first (the first, the middle and the last one), then wait for approval",
+      description: "Whether to render test frames first (the first, the middle and the last one), then wait for approval. A job that has test frames stores it as false, so that added frames get no test",
     },
     {
       key: "test_percentage", type: "int32", required: false, visible: "hidden", propargs: { min: 0, max: 100 },

@@ -78,7 +78,8 @@ def progress_text(job: Job) -> str:
     count = counted(job.total, job.noun)
     if job.status == "completed":
         return count
-    rest = "later steps remain" if job.state == "waiting" and job.done == job.total > 0 else ""
+    is_idle = job.state in ("waiting", "paused")
+    rest = "later steps remain" if is_idle and job.done == job.total > 0 else ""
     return ", ".join(filter(None, (f"{job.done:,} of {count}", job.failures or rest)))
 
 

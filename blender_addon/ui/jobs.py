@@ -32,6 +32,7 @@ STATUS_ICONS = {
 }
 PICTURE = 4.5  # height in rows
 MAX_WARNINGS = 3
+SHOWN_FRAME = "flamenco_p2p_shown"  # marks the images that a button has loaded
 WIDE = 260  # pixels; then there is room for text beside the picture
 CHANGE = "flamenco_p2p.change_job"
 PAUSE, RESUME, CANCEL = "paused", "queued", "cancel-requested"
@@ -403,8 +404,16 @@ def _show_image(path):
     if editor is None:
         show_message("Open an Image Editor to see the frame", "WARNING")
         return
-    editor.image = bpy.data.images.load(path, check_existing=True)
-    editor.image.reload()
+    before, count = editor.image, len(bpy.data.images)
+    editor.image = image = bpy.data.images.load(path, check_existing=True)
+    image.reload()
+    if len(bpy.data.images) > count:
+        image[SHOWN_FRAME] = True
+    # Else each frame that was looked at would stay in the artist's file, and be missed later.
+    if before not in (None, image) and before.get(SHOWN_FRAME):
+        users = bpy.data.user_map(subset=[before])[before]
+        if not before.use_fake_user and all(isinstance(one, bpy.types.Screen) for one in users):
+            bpy.data.images.remove(before)
 
 
 def _find_image_editor():

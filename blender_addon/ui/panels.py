@@ -12,6 +12,7 @@ from ..core.frames import count_frames
 from ..core.growing_image import IMAGE_JOB_TYPE
 from ..core.remedies import earlier_versions, job_to_speed_up, jobs_to_help
 from ..core.submission import FilesMoved, FramesExist, NeedsConsent
+from ..core.watch import MAX_JOBS
 from . import combinations, farm, job_settings, many_files, widgets
 from .checks import Finding, checks, uses_gpu
 from .job_settings import FRAMES, VIDEO_FOLDER, has_scene_output
@@ -264,6 +265,9 @@ class FLAMENCO_P2P_PT_jobs(OutputProperties, bpy.types.Panel):
                 draw_newest(self.layout, width, job)
             else:
                 draw_row(self.layout, width, job, needs_help=job in need_help)
+        if len(jobs) >= MAX_JOBS:
+            text = f"Blender lists your {MAX_JOBS} newest jobs; the farm's page has all"
+            draw_text(self.layout.column(align=True), width, text)
 
 
 class FLAMENCO_P2P_PT_versions(OutputProperties, bpy.types.Panel):

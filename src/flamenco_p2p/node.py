@@ -281,8 +281,9 @@ class _Node:
         config, cluster = self.config, self.cluster
         checks = cluster.data_loss, cluster.consistency_check
         self.missing_nodes = MissingNodes(
-            cluster.status.other_nodes, self.reads, self.manager.files, config.host
-        )
+            cluster.status.other_nodes, self.reads, self.manager.files,
+            lambda job: self.manager.live_state.versions.number(job), config.host,
+        )  # fmt: skip
         watched = (*checks, *self.integrations.parts, self.transfers, self.missing_nodes)
         farm = Farm(
             manager=self.manager,

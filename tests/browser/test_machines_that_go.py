@@ -36,7 +36,7 @@ WORKERS = "/api/v3/worker-mgt/workers"
 TIMEOUT_S = 40
 MOVES = r"; “sleep” moves to another machine in \d+ s at the latest"
 SILENT = "not responding"
-WAKES = "(; the farm tries to wake it when needed)?"
+WAKES = "(; if it is asleep, the farm tries to wake it when needed)?"
 NO_NETWORK = "This machine is not connected to a network"
 ENDED = "off: flamenco-p2p has ended there"
 

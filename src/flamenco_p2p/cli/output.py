@@ -28,7 +28,6 @@ _INCOMPLETE_ENDING: Final = re.compile(r"(\x1b(\[[0-9;]{0,20})?|\r)\Z")
 _RESET_COLOUR: Final = "\x1b[0m"
 
 _PROGRESS_INTERVAL_S: Final = 5.0
-_SHORT_ID_LENGTH: Final = 13  # characters: the millisecond of its creation
 
 
 def escape_controls(text: str) -> str:
@@ -128,11 +127,6 @@ def print_result(answer: Any, text: str) -> None:
 def count_text(number: int, noun: str) -> str:
     """Return, for example, `1 job` or `1,200 jobs`."""
     return f"{number:,} {noun}{'s' * (number != 1)}"
-
-
-def short_id(some_id: str) -> str:
-    """Return the beginning of an id, long enough to be unique in practice."""
-    return some_id[:_SHORT_ID_LENGTH]
 
 
 def duration(seconds: float) -> str:

@@ -18,12 +18,13 @@ from flamenco_p2p.cli.farm_requests import call_node
 from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
 from flamenco_p2p.cli.jobs.progress import JobProgress, display
 from flamenco_p2p.cli.jobs.watch import follow
-from flamenco_p2p.cli.output import duration, print_json, print_line, print_note, short_id
+from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
 from flamenco_p2p.cli.summary import why_waiting
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused
+from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.results import wait_for_results

@@ -16,9 +16,10 @@ from flamenco_p2p.cli import summary
 from flamenco_p2p.cli.farm_requests import as_result, call_farm, select
 from flamenco_p2p.cli.jobs.conditions import waiting_lines
 from flamenco_p2p.cli.options import farm_options
-from flamenco_p2p.cli.output import age_text, print_line, print_lines, short_id
+from flamenco_p2p.cli.output import age_text, print_line, print_lines
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import count_noun
@@ -37,10 +38,7 @@ _STALE_AFTER_S: Final = 3.0
 _MAX_JOBS: Final = 200
 _MAX_SHOWN: Final = 10
 _MAX_EXPLAINED: Final = 3  # the oldest waiting jobs
-_PROVISIONAL: Final = (
-    "The farm is provisional: it continues without the nodes that are missing. Changes that only "
-    "they know are unavailable until one of them is back. Start them again; rendering continues."
-)
+_PROVISIONAL: Final = "The farm is provisional until a missing machine is back. Rendering goes on."
 _SEALED: Final = (
     "The farm is sealed: it is being merged into a larger one. This takes seconds; there is "
     "nothing to do."

@@ -34,7 +34,6 @@ from flamenco_p2p.cli.output import (
     print_json,
     print_line,
     print_note,
-    short_id,
 )
 from flamenco_p2p.cli.set_submission import parse_each, report_set
 from flamenco_p2p.cli.summary import failure_lines, speed_up_lines, why_waiting
@@ -44,6 +43,7 @@ from flamenco_p2p.client import answers
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused, single_error
+from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.lookup import TypedConditions, title
 from flamenco_p2p.library.members import Members

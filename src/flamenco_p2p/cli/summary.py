@@ -7,9 +7,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from flamenco_p2p import routes
-from flamenco_p2p.cli.output import short_id
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.workers import MachineState
@@ -60,7 +60,7 @@ def progress_text(job: Job) -> str:
         return f"{job.steps_completed} of {job.steps_total} steps"
     return job_summary.progress_text(
         summary.done, summary.total, summary.noun, summary.failures,
-        is_done=summary.state == JobState.DONE, is_waiting=summary.state == JobState.WAITING,
+        is_done=summary.state == JobState.DONE, state=summary.state,
     )  # fmt: skip
 
 

@@ -29,6 +29,7 @@ from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.devices import PROCESSOR, describe_cycles
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import MachineState, UseSetting
 from flamenco_p2p.library.lookup import find_tag_id
@@ -117,7 +118,7 @@ def _worker_row(worker: Worker, work: str) -> dict[str, str | Text]:
     times = worker.sleep_schedule
     is_silent = state_of(worker) == MachineState.NOT_RESPONDING  # then only its timeout is known
     return {
-        "machine": output.short_id(worker.id),
+        "machine": short_id(worker.id),
         "name": worker.name,
         "status": _status_text(worker),
         "works on": work,
@@ -210,7 +211,7 @@ def tags(context: click.Context, /) -> None:
     for tag in as_result({"tags": call_farm(FarmClient.tags)}, WorkerTagList).tags:
         tagged = call(routes.FETCH_WORKERS, query={"tag": tag.id or ""}).workers
         names = ", ".join(one.name for one in tagged)
-        rows.append((output.short_id(tag.id or ""), tag.name, names, tag.description or ""))
+        rows.append((short_id(tag.id or ""), tag.name, names, tag.description or ""))
     no_tags = "There are no tags. Create one: flamenco-p2p tags create NAME"
     print_table(("tag", "name", "workers", "description"), rows, no_tags)
 

@@ -59,6 +59,11 @@ def format_id(some_id: bytes) -> str:
     return f"{h[:8]}-{h[8:12]}-{h[12:16]}-{h[16:20]}-{h[20:]}"
 
 
+def short_id(some_id: str) -> str:
+    """Return the beginning of an id: the millisecond of its creation, unique in practice."""
+    return some_id[:13]
+
+
 def parse_id(text: str) -> bytes | None:
     return bytes.fromhex(text.replace("-", "")) if _UUID.fullmatch(text) else None
 

@@ -313,7 +313,7 @@ class AsyncJob(JobFields):
         reasons = await self._reasons()
         files = await self._members.call(lambda farm: farm.job_files(self.id))
         said = [f"{one.sentence} {one.remedy or ''}".rstrip() for one in reasons]
-        trouble = as_record(files, JobFiles).delivery_trouble(is_done=self.is_finished)
+        trouble = as_record(files, JobFiles).delivery_trouble(self.id, is_done=self.is_finished)
         return [*filter(None, (*said, trouble))]
 
     # Steering it

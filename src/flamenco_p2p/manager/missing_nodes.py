@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from flamenco_p2p.farm.cluster import Contact, NodeView
-from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.farm.ids import JobId, NodeId
 from flamenco_p2p.rules.cluster.network_interfaces import select_interfaces, why_unreachable
 from flamenco_p2p.rules.files.placement import awaited_machine_note
 from flamenco_p2p.store.reads.farm import FarmReads
@@ -29,6 +29,7 @@ class MissingNodes:
     _others: Callable[[], Sequence[NodeView]]
     _reads: FarmReads
     _files: FileReads
+    _version_of: Callable[[JobId], int]
     _host: str  # where this node listens
     disconnected: str = ""  # a sentence while this machine has no network
     problem: str = ""  # a line for each node that results wait for
@@ -53,10 +54,12 @@ class MissingNodes:
         return all(one.loopback for one in select_interfaces(found, self._host))
 
     async def _waiting_results(self, missing: Mapping[NodeId, str]) -> str:
-        jobs: dict[str, list[str]] = {}
+        jobs: dict[str, dict[JobId, str]] = {}
         for job_id, node in (await self._files.jobs_to_deliver()).items():
             if node is None or node not in missing:
                 continue
             if (job := await self._reads.job(job_id)) and not job.is_deleted:
-                jobs.setdefault(missing[node], []).append(job.spec.name)
+                version = self._version_of(job_id)
+                title = f"{job.spec.name} v{version}" if version else job.spec.name
+                jobs.setdefault(missing[node], {})[job_id] = title
         return "\n".join(awaited_machine_note(*one) for one in jobs.items())

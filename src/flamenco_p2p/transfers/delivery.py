@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence, Set
 from pathlib import Path
@@ -18,7 +19,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.events import AttemptsMerged, ResultsUndelivered
 from flamenco_p2p.farm.files import Blob, Checkout, FileLocation, OutputFile, ReplicaState
-from flamenco_p2p.farm.ids import JobId, TaskKey, format_id
+from flamenco_p2p.farm.ids import JobId, TaskKey, format_id, short_id
 from flamenco_p2p.files import output_folder
 from flamenco_p2p.files.output_folder import delete_video_frames, find_delivered, has_video_frames
 from flamenco_p2p.rules.files.file_names import delivered_path
@@ -44,7 +45,7 @@ RECOVER_EVERY_S: Final = 30.0  # the farm's data may arrive long after the start
 def _how_to_get(job: JobId) -> str:
     return (
         "press “Download all” in the job's Files on the page, or run "
-        f"`flamenco-p2p fetch {format_id(job)} FOLDER`"
+        f"`flamenco-p2p fetch {short_id(format_id(job))} FOLDER`"
     )
 
 
@@ -157,6 +158,9 @@ class Delivery(TransferPart):
         self._check_all_at_s = clock.steady_s() + CHECK_EVERY_S
         await self._claim_output_folders()
         self._lost_folders = await asyncio.to_thread(self._output_folders.lost_folders)
+        for job, path in [*self._renamed.items()]:
+            if not await asyncio.to_thread(os.path.exists, path):  # the artist has dealt with it
+                self._renamed.pop(job, None)
         seen: set[tuple[TaskKey, int]] = set()
         async for page in self._files.undelivered_pages(submitting_node=self._node):
             await self._deliver_page(page)

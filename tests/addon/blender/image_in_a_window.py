@@ -11,6 +11,7 @@ import time
 from pathlib import Path
 
 import bpy
+from flamenco_p2p_addon.ui.jobs import SHOWN_FRAME, _show_image
 from flamenco_p2p_addon.ui.render_image import Finished, Growing
 from flamenco_p2p_addon.ui.session import session
 
@@ -72,6 +73,16 @@ def begin_beside_a_slow_panel():
     bpy.types.STATUSBAR_HT_header.append(draw)
 
 
+def look_at_frames():
+    """Show a file and then the job's frame, with the button: only the last one stays loaded."""
+    _show_image(str(SEEN.with_name("saved.png")))
+    yield lambda: session().watch.keep_fresh() or session().watch.view.jobs[0].folder
+    job = session().watch.view.jobs[0]
+    click(bpy.ops.flamenco_p2p.show_frame, job=job.id, folder=job.folder)
+    yield lambda: "saved.png" not in bpy.data.images
+    seen["frames shown"] = sum(SHOWN_FRAME in image for image in bpy.data.images)
+
+
 def steps():
     """Yield the condition to wait for before each next step."""
     bpy.context.preferences.view.show_splash = False
@@ -99,6 +110,7 @@ def steps():
     yield lambda: Finished.has_begun and not Finished.is_registered
     screenshot("finished")
     bpy.data.images["Render Result"].save_render(str(SEEN.with_name("saved.png")))
+    yield from look_at_frames()
 
     endless.use_module = True
     first = Growing.work

@@ -46,7 +46,7 @@ def test_a_healthy_farm_has_three_status_lines() -> None:
     ("changes", "line"),
     [
         ({"manager": None}, "Manager: none can be reached"),
-        ({"provisional": True}, "unavailable until one of them is back"),
+        ({"provisional": True}, "provisional until a missing machine is back"),
         ({"sealed": True}, "merged into a larger one"),
         ({"age_s": 70.0}, "The manager reported this 1 min ago"),
         ({"notes": ["dora is missing."]}, "dora is missing."),

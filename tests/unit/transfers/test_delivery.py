@@ -275,8 +275,9 @@ async def test_all_results_follow_as_soon_as_the_folder_is_mended(
     assert not anna.transfers.problem
 
 
-async def test_people_learn_that_results_have_other_names(
-    farm: SmallFarm, trio: list[Member]
+@pytest.mark.parametrize("is_deleted", [False, True])
+async def test_people_learn_of_other_names_until_they_fetch_or_delete_the_results(
+    farm: SmallFarm, trio: list[Member], is_deleted: bool
 ) -> None:
     anna, bert, _ = trio
     job = await anna.submit()
@@ -286,7 +287,11 @@ async def test_people_learn_that_results_have_other_names(
     await anna.transfers.delivery.deliver()
     assert "one (farm).png" in anna.transfers.problem_of(job)
     assert f"results of “{(await farm.shown(job)).spec.name}”" in anna.transfers.problem
-    await anna.transfers.delivery.forget_lost_folder(job)
+    if is_deleted:
+        await asyncio.to_thread((anna.frames / "one (farm).png").unlink)
+        await anna.transfers.delivery.deliver()
+    else:
+        await anna.transfers.delivery.forget_lost_folder(job)
     assert not anna.transfers.problem
 
 

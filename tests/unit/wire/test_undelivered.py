@@ -12,7 +12,7 @@ def files(delivered: int, *, online: bool, **more: str) -> dict:
 
 
 def delivery_trouble(answer: dict, *, is_done: bool = True) -> str:
-    return as_record(answer, JobFiles).delivery_trouble(is_done=is_done)
+    return as_record(answer, JobFiles).delivery_trouble("0123-4567-89ab-cdef", is_done=is_done)
 
 
 def test_results_that_wait_name_their_machine_and_the_remedy() -> None:

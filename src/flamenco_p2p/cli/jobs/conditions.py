@@ -11,10 +11,11 @@ import click
 from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.farm_requests import call, call_farm
 from flamenco_p2p.cli.options import condition_options, farm_options, job_argument
-from flamenco_p2p.cli.output import exit_if_json, print_line, print_lines, short_id
+from flamenco_p2p.cli.output import exit_if_json, print_line, print_lines
 from flamenco_p2p.cli.summary import deadline_lines, label, state_phrase
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.text import count_noun, is_or_has, list_some
 from flamenco_p2p.library.lookup import TypedConditions
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES

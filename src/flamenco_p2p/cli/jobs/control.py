@@ -28,7 +28,6 @@ from flamenco_p2p.cli.output import (
     print_line,
     print_note,
     print_result,
-    short_id,
 )
 from flamenco_p2p.cli.summary import label, set_progress_text, state_phrase
 from flamenco_p2p.cli.tables import print_table
@@ -37,6 +36,7 @@ from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Conflict, FarmError, Refused
+from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import is_or_has, join_names, list_some
 from flamenco_p2p.library.lookup import ListedSet, find_job, find_job_or_set, find_tag_id, jobs_in

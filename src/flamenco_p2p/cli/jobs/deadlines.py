@@ -15,7 +15,7 @@ from flamenco_p2p import routes
 from flamenco_p2p.cli.farm_requests import call, call_farm
 from flamenco_p2p.cli.jobs.conditions import local_text
 from flamenco_p2p.cli.options import complete_job, farm_options
-from flamenco_p2p.cli.output import exit_if_json, print_line, print_lines, print_note, short_id
+from flamenco_p2p.cli.output import exit_if_json, print_line, print_lines, print_note
 from flamenco_p2p.cli.summary import deadline_lines, label
 from flamenco_p2p.cli.target import target_node
 from flamenco_p2p.client.base_client import as_record
@@ -23,6 +23,7 @@ from flamenco_p2p.client.errors import suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.deadlines import Deadline, DeadlineState
 from flamenco_p2p.farm.errors import FarmError, Refused
+from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.library.lookup import ListedSet, deadline_for_api, find_job_or_set, jobs_in
 from flamenco_p2p.library.target import local_node_token

@@ -18,6 +18,7 @@ from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.library import lookup
 from flamenco_p2p.library.results import FetchCount, fetch_job
 from flamenco_p2p.rules.files.file_names import safe_checkout_path
@@ -46,7 +47,7 @@ def files(*, job: str | None) -> None:
     job_files = as_result(answer | {"results": results}, JobFiles)
     output.print_lines(f"{label(found)}, {state_text(found)}.", *_location_lines(found, job_files))
     if job_files.outputs:
-        output.print_lines(job_files.delivery_trouble())
+        output.print_lines(job_files.delivery_trouble(found.id))
         nodes = {node.id: node.name for node in call(routes.GET_CLUSTER).nodes}
         rows = [
             (one.saved_as or one.path, size_text(one.size), _status_text(one),
@@ -71,7 +72,7 @@ def _status_text(result: MadeFile) -> str:
         "no longer there": result.missing,
         "replaced since": result.replaced,
         "changed since": result.changed,
-        "another version delivered": result.other_version,
+        "delivered (rendered twice)": result.other_version,
         "in the video": result.in_video,
         "delivered": result.home,
     }
@@ -96,7 +97,7 @@ def _location_lines(job: Job, job_files: JobFiles) -> Iterator[str]:
     elif outputs.files and outputs.delivered == outputs.files:
         yield "Its results were fetched. The farm keeps them as long as it has space."
     else:
-        command = f"flamenco-p2p fetch {output.short_id(job.id)}"
+        command = f"flamenco-p2p fetch {short_id(job.id)}"
         yield f"The farm keeps its results until you fetch them: `{command}`."
 
 
@@ -113,7 +114,7 @@ def _print_disk_usage(usage: NodeFiles) -> None:
         output.print_line(f"Uploading to other machines at {size_text(upload_rate)}/s.")
     output.print_lines(usage.trouble or "")
     rows = [
-        (output.short_id(one.job_id), one.name, size_text(one.inputs_bytes),
+        (short_id(one.job_id), one.name, size_text(one.inputs_bytes),
          size_text(one.results_bytes),
          "until space is needed: others have copies" if one.spare else "while the job needs it")
         for one in usage.kept

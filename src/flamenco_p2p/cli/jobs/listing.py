@@ -29,13 +29,12 @@ from flamenco_p2p.cli.output import (
     print_line,
     print_lines,
     print_note,
-    short_id,
 )
 from flamenco_p2p.cli.tables import coloured, print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.ids import MAX_TASK_NUMBER
+from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, short_id
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.library.lookup import (
@@ -151,7 +150,7 @@ async def _collect_report(farm: FarmClient, job_id: str, token: str) -> AnyJson:
     has_errors = job.summary.failures or (job.eta and job.eta.is_failing)
     return details | {
         "output": "" if path.startswith(OUTPUTS_REFERENCE) else path,
-        "delivery_trouble": files.delivery_trouble(is_done=job.status == "completed"),
+        "delivery_trouble": files.delivery_trouble(job.id, is_done=job.status == "completed"),
         "errors": (await farm.job_errors(job.id))["errors"] if has_errors else [],
         "machine_time": await farm.machine_time(job.id),
         "doubtful_frames": await farm.doubtful_frames(job.id),

@@ -15,7 +15,7 @@ from rich.text import Text
 
 from flamenco_p2p.cli.output import duration, print_note
 from flamenco_p2p.cli.tables import STYLES, console
-from flamenco_p2p.farm.job_reports import JobState, JobSummary
+from flamenco_p2p.farm.job_reports import JobSummary
 from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.jobs.job_summary import progress_text
 from flamenco_p2p.submit.following import FINAL_STATUSES, job_title
@@ -71,8 +71,7 @@ class JobProgress:
         failures = self.summary.failures if self.summary else ""
         if self.summary and self.summary.noun != "task":
             done, total, noun = self.summary.done, self.summary.total, self.summary.noun
-            is_waiting = self.state == JobState.WAITING
-            return progress_text(done, total, noun, failures, is_done=False, is_waiting=is_waiting)
+            return progress_text(done, total, noun, failures, is_done=False, state=self.state)
         counts = self.counts()
         return progress_text(counts["completed"], counts.total(), "task", failures, is_done=False)
 

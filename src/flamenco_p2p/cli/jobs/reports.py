@@ -9,13 +9,14 @@ import click
 
 from flamenco_p2p import routes
 from flamenco_p2p.cli.farm_requests import call, call_farm, call_for_result, find_task
-from flamenco_p2p.cli.options import complete_job, farm_options, job_argument
-from flamenco_p2p.cli.output import ago, duration, print_line, print_lines, short_id
+from flamenco_p2p.cli.options import complete_job, farm_options
+from flamenco_p2p.cli.output import ago, duration, print_line, print_lines
 from flamenco_p2p.cli.summary import label, reason_text, state_phrase
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.text import is_or_has
 from flamenco_p2p.library.lookup import NoMatch, find_job, find_job_or_set, jobs_in
 from flamenco_p2p.rules.jobs.job_sets import set_state
@@ -46,8 +47,7 @@ def why(*, what: str) -> None:
         answer = call_for_result(routes.EXPLAIN_WAITING_TASK, task.id)
         headline, notes = f"{task.name} of {label(job)} {is_or_has(answer.status)}.", []
     else:
-        state = set_state([one.summary.state for one in jobs])
-        job = next(one for one in jobs if one.summary.state == state)
+        job = _leading(jobs)
         answer = call_for_result(routes.EXPLAIN_WAITING_JOB, job.id)
         if answer.status != job.status:  # it has changed in between
             job = call(routes.FETCH_JOB, job.id)
@@ -69,10 +69,17 @@ def why(*, what: str) -> None:
     print_lines(*notes)
 
 
+def _leading(jobs: list[Job]) -> Job:
+    """Return the first job whose state is that of the whole set."""
+    state = set_state([one.summary.state for one in jobs])
+    return next(one for one in jobs if one.summary.state == state)
+
+
 def _further_causes(job: Job, reasons: list[WaitingReason]) -> list[str]:
     """Return why results are not delivered, or why machines lack a program."""
     if job.status == "completed":
-        return [as_record(call_farm(FarmClient.job_files, job.id), JobFiles).delivery_trouble()]
+        files = as_record(call_farm(FarmClient.job_files, job.id), JobFiles)
+        return [files.delivery_trouble(job.id)]
     if any(one.code in _LACKS_PROGRAM for one in reasons):
         with suppress(FarmError):  # an older node
             machines = call(routes.FETCH_UPDATE).machines
@@ -82,10 +89,15 @@ def _further_causes(job: Job, reasons: list[WaitingReason]) -> list[str]:
 
 
 @click.command()
-@job_argument
+@click.argument("name", metavar="JOB", shell_complete=complete_job)
 @farm_options
-def errors(*, job: Job) -> None:
+def errors(*, name: str) -> None:
     """List the errors of JOB, causes first."""
+    jobs = jobs_in(call_farm(find_job_or_set, name))
+    job = _leading(jobs)
+    if len(jobs) > 1 and (failed := [one for one in jobs if _has_errors(one)]):
+        job = _leading(failed)
+        print_line(f"Errors occurred in {len(failed)} of {len(jobs)} jobs. In {label(job)}:")
     answer = call_for_result(routes.FETCH_JOB_ERRORS, job.id)
     if not answer.errors:
         details = call(routes.FETCH_JOB_DETAILS, job.id)
@@ -106,6 +118,10 @@ def errors(*, job: Job) -> None:
         elif error.remedy:
             print_line(f"  {error.remedy}")
         print_line(f"  flamenco-p2p attempts {error.example.task_id}")
+
+
+def _has_errors(job: Job) -> bool:
+    return bool(call(routes.FETCH_JOB_ERRORS, job.id).errors)
 
 
 @click.command()

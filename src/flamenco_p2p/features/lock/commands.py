@@ -12,12 +12,13 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.cli import output
 from flamenco_p2p.cli.farm_requests import call, call_farm, call_for_result
 from flamenco_p2p.cli.options import farm_options, yes_option
-from flamenco_p2p.cli.output import confirm, print_line, print_note, short_id
+from flamenco_p2p.cli.output import confirm, print_line, print_note
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable
+from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.features.lock import rules, wire
 from flamenco_p2p.features.lock.records import LinkRole

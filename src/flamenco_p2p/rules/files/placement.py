@@ -7,14 +7,14 @@ the first one takes a replica. If nodes disagree about who is online, there may 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple
 
 from msgspec import Struct
 
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.files import FETCH_REMEDY
-from flamenco_p2p.farm.ids import NodeId, TagId
+from flamenco_p2p.farm.ids import JobId, NodeId, TagId, format_id, short_id
 from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.text import list_some
@@ -118,8 +118,8 @@ def would_render(job: ExpectedJob, worker: Worker, availability: Availability) -
     )
 
 
-def awaited_machine_note(machine: str, jobs: Sequence[str]) -> str:
-    names = list_some([f"“{name}”" for name in dict.fromkeys(jobs)])
-    return (
-        f"Results of {names} are not delivered yet, as {machine} cannot be reached. {FETCH_REMEDY}"
-    )
+def awaited_machine_note(machine: str, titles: Mapping[JobId, str]) -> str:
+    names = list_some([f"“{title}”" for title in dict.fromkeys(titles.values())])
+    first, *others = titles
+    remedy = FETCH_REMEDY.format(job="JOB" if others else short_id(format_id(first)))
+    return f"Results of {names} are not delivered yet, as {machine} cannot be reached. {remedy}"

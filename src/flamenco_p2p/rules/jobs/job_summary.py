@@ -120,13 +120,14 @@ def _count_cameras(settings: bytes) -> int:
 
 
 def progress_text(
-    done: int, total: int, noun: str, failures: str, *, is_done: bool, is_waiting: bool = False
+    done: int, total: int, noun: str, failures: str, *, is_done: bool, state: str = ""
 ) -> str:
     """Return "102 of 120 frames, 2 failed", or "120 frames" when the job is done."""
     nouns = noun if total == 1 else f"{noun}s"
     if is_done:
         return f"{total:,} {nouns}"
-    rest = "later steps remain" if is_waiting and done == total > 0 else ""  # such as the video
+    is_idle = state in (JobState.WAITING, JobState.PAUSED)
+    rest = "later steps remain" if is_idle and done == total > 0 else ""  # such as the video
     return ", ".join(filter(None, (f"{done:,} of {total:,} {nouns}", failures or rest)))
 
 

@@ -112,7 +112,7 @@ def _absent(
     elif tasks:
         text += f"; {_tasks_do(tasks, 'wait')} for it"
     elif use.is_asleep and state is not MachineState.OFF and not repeated:
-        text += "; the farm tries to wake it when needed"
+        text += "; if it is asleep, the farm tries to wake it when needed"
     return MachinePresence(state, text)
 
 

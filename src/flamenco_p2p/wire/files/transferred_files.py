@@ -9,7 +9,14 @@ from msgspec import UNSET, Meta, Struct, UnsetType
 from flamenco_p2p.farm import files as farm_files
 from flamenco_p2p.farm import ids
 from flamenco_p2p.farm.files import FETCH_REMEDY, MAX_BLOB_BYTES, Blob
-from flamenco_p2p.farm.ids import NodeId, TaskKey, format_id, format_task_id, parse_task_id
+from flamenco_p2p.farm.ids import (
+    NodeId,
+    TaskKey,
+    format_id,
+    format_task_id,
+    parse_task_id,
+    short_id,
+)
 from flamenco_p2p.wire.files.checkout_manifest import check_manifest_size
 from flamenco_p2p.wire.json import BadBody
 from flamenco_p2p.wire.submissions import WantedWay
@@ -123,7 +130,7 @@ class JobFiles(Struct, frozen=True, kw_only=True):
     outputs: JobOutputs | UnsetType = UNSET
     trouble: str | UnsetType = UNSET
 
-    def delivery_trouble(self, *, is_done: bool = True) -> str:
+    def delivery_trouble(self, job: str, *, is_done: bool = True) -> str:
         """Return why results are not where they belong; "" if they are, or are on their way."""
         home, outputs = self.home, self.outputs
         if self.trouble or not (is_done and home and outputs):
@@ -133,7 +140,8 @@ class JobFiles(Struct, frozen=True, kw_only=True):
         text = f"{waiting} of its {outputs.files} results are not delivered yet"
         if home.online:
             return f"{text}. If that lasts, `flamenco-p2p status` on {home.name} says why."
-        return f"{text}, as {home.name or 'their machine'} cannot be reached. {FETCH_REMEDY}"
+        remedy = FETCH_REMEDY.format(job=short_id(job))
+        return f"{text}, as {home.name or 'their machine'} cannot be reached. {remedy}"
 
 
 class MadeFile(Struct, kw_only=True):

@@ -233,7 +233,8 @@ class _Video:
         if not frames.found:
             raise CommandFailed(f"There are no frames at {self._pattern}.")
         if frames.missing:
-            await self._context.remark(f"The video lacks the frames {frames.missing}.")
+            noun = "frame" if frames.missing.isdigit() else "the frames"
+            await self._context.remark(f"The video lacks {noun} {frames.missing}.")
         return frames.found
 
     def _with_renamed(self, frames: VideoFrames, outputs: str) -> VideoFrames:

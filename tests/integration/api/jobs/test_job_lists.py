@@ -14,10 +14,10 @@ from flamenco_p2p import clock
 from flamenco_p2p.cli.hints import typed_command
 from flamenco_p2p.cli.jobs import watch
 from flamenco_p2p.cli.jobs.progress import JobProgress, LineDisplay
-from flamenco_p2p.cli.output import short_id
 from flamenco_p2p.cli.summary import state_phrase
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.wire.jobs import Job
 from tests.integration.api.requests import V3, Farm
 from tests.integration.api.shapes import JOB, TASK_SUMMARY, fits

@@ -166,3 +166,12 @@ def test_a_set_stays_paused_for_the_next_manager(tmp_path):
         farm.jobs.clear()  # or closing deletes the job
     with NodeInAThread(tmp_path) as node, closing(Farm(node.url)) as farm:
         assert farm.submit(set=MEMBER)["status"] == "paused"
+
+
+def test_the_errors_of_a_set_are_those_of_a_failed_job_which_is_named(own_farm, run):
+    submit_set(own_farm, "red", "blue", "green")
+    worker = own_farm.worker()
+    worker.does()
+    worker.fails(worker.gets()["uuid"])
+    for name in ("last", "chair"):
+        assert run("errors", name).startswith("Errors occurred in 1 of 3 jobs. In chair blue")

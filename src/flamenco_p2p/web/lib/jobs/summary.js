@@ -43,7 +43,7 @@ export function percent(job) {
 /** Return "102 of 120 frames, 2 failed", or "120 frames" when the job is done. @param {Job} job */
 export function progressText(job) {
   const { state, done, total, noun, failures } = summaryOf(job);
-  const rest = failures || (state === 'waiting' && total > 0 && done === total ? 'later steps remain' : '');
+  const rest = failures || (['waiting', 'paused'].includes(state) && total > 0 && done === total ? 'later steps remain' : '');
   return isWhole(job) ? counted(total, noun) : `${formatNumber(done)} of ${counted(total, noun)}${rest ? `, ${rest}` : ''}`;
 }
 

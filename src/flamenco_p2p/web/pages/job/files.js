@@ -90,7 +90,7 @@ function outputSummary({ outputs, home, folder, trouble }, isVideo) {
 const outputRow = (one) => html`<li><a class="ellipsis" href=${one.url} title=${one.saved_as ?? one.path} target="_blank" rel="noopener">${(one.saved_as ?? one.path).split('/').at(-1)}</a>
   <span class="small dim ellipsis">${one.path.split('/').slice(0, -1).join('/')}</span>
   <span class="small dim">${formatSize(one.size)}</span>
-  <span class="small dim ellipsis">${one.missing ? 'no longer there' : one.replaced ? 'replaced since' : one.changed ? 'changed since' : one.other_version ? 'another version delivered' : one.in_video ? 'in the video' : one.home ? 'delivered' : `on ${joinNames(one.holders.map(nodeName)) || 'a machine that cannot be reached'}`}</span></li>`;
+  <span class="small dim ellipsis">${one.missing ? 'no longer there' : one.replaced ? 'replaced since' : one.changed ? 'changed since' : one.other_version ? 'delivered (rendered twice)' : one.in_video ? 'in the video' : one.home ? 'delivered' : `on ${joinNames(one.holders.map(nodeName)) || 'a machine that cannot be reached'}`}</span></li>`;
 
 /** @param {string} node */
 const nodeName = (node) => farm.cluster?.nodes.find(({ id }) => id === node)?.name ?? 'a removed machine';
