@@ -187,7 +187,6 @@ class Manager:
             lambda _: one_blender.check(),
             lambda _: self.output_tracking.check(clock.steady_s()),
             self.deadlines.check,
-            self.outdated_results.check,
         )
         self.housekeeping = Housekeeping(context, removal, self.machines, checks)
         self.ephemeral_state = EphemeralState(
@@ -213,6 +212,7 @@ class Manager:
             group.create_task(self.housekeeping.run())
             group.create_task(self.ephemeral_state.run())
             group.create_task(self.machine_waker.run())
+            group.create_task(self.outdated_results.run())
             group.create_task(self.shaman.run())
             group.create_task(self.workers.files.run())
 

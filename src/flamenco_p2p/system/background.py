@@ -34,14 +34,25 @@ async def background(
                 task.cancel()
 
 
-async def repeat(work: Callable[[], Awaitable[None]], pause_s: float, what: str) -> None:
-    """Do some work again and again until cancelled. An error is logged; the next round retries."""
+async def repeat(
+    work: Callable[[], Awaitable[None]],
+    pause_s: float,
+    what: str,
+    wake: asyncio.Event | None = None,
+) -> None:
+    """Do some work again and again until cancelled. An error is logged; the next round retries.
+
+    `wake` ends a pause early.
+    """
     while True:
         try:
             await work()
         except Exception:
             log.exception("%s failed", what)
-        await clock.aligned_sleep(pause_s)
+        if wake is None:
+            await clock.aligned_sleep(pause_s)
+        elif await clock.aligned_wait(wake, pause_s):
+            wake.clear()
 
 
 async def run_cancellable(

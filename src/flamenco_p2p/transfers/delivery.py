@@ -26,6 +26,7 @@ from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES, is_image, is_video
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.store.reads.files import PAGE, JobResult, JobWithFiles, UndeliveredResults
+from flamenco_p2p.system.background import repeat
 from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.file_locations import NoSource
 
@@ -382,18 +383,10 @@ class ResultRecovery(TransferPart):
 
     def on_event(self, _event: AttemptsMerged) -> None:
         """Look soon: other pictures may count now than those that were delivered."""
-        self._merged.set()
+        asyncio.get_running_loop().call_later(CHECK_SOON_S, self._merged.set)  # more rows follow
 
     async def run(self) -> None:
-        while True:
-            try:
-                await self.recover()
-            except Exception:  # try again in the next round
-                log.exception("looking for missing results failed")
-            await clock.wait_for(self._merged, RECOVER_EVERY_S)
-            if self._merged.is_set():
-                await asyncio.sleep(CHECK_SOON_S)  # a merge has several steps
-                self._merged.clear()
+        await repeat(self.recover, RECOVER_EVERY_S, "looking for missing results", self._merged)
 
     async def recover(self) -> None:
         jobs = await self._files.jobs_with_files()

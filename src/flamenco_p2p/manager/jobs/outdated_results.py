@@ -6,18 +6,25 @@ and a video may lack frames that were re-rendered there.
 
 from __future__ import annotations
 
+import asyncio
+import logging
 from dataclasses import dataclass, field
 from typing import Final
 
 from msgspec import msgpack
 
-from flamenco_p2p.farm.errors import Conflict
+from flamenco_p2p import clock
+from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import ChangedJobMerged
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_decisions import ExtendJob
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
 from flamenco_p2p.manager.context import ManagerPart
+from flamenco_p2p.system.background import repeat
 
+log = logging.getLogger(__name__)
+
+RETRY_S: Final = 5.0
 RECENT_MS: Final = 60 * 60 * 1000
 NO_TASKS: Final = msgpack.encode(((), ()))
 LACKS_OVERRIDES: Final = "Frames were requeued, as a separated machine lacked the new overrides"
@@ -27,25 +34,33 @@ LACKS_INPUTS: Final = "The last steps were requeued, as a separated machine lack
 @dataclass(eq=False)
 class OutdatedResults(ManagerPart):
     _merged: set[JobId] = field(default_factory=set)
-    _is_new_manager: bool = True
+    _is_new_manager: bool = False
+    _wake: asyncio.Event = field(default_factory=asyncio.Event)
 
     def reset(self) -> None:
         """The last manager may have been stopped right after a merge."""
         self._merged, self._is_new_manager = set(), True
+        self._wake.set()
 
     def on_event(self, event: ChangedJobMerged) -> None:
+        """Act at once: until then the job may seem to be done."""
         if self.is_managing:
             self._merged.add(event.job)
+            self._wake.set()
 
-    async def check(self, now_ms: int) -> None:
+    async def run(self) -> None:
+        await repeat(self.check, RETRY_S, "looking for outdated results", self._wake)
+
+    async def check(self) -> None:
         if self._is_new_manager:
-            self._merged.update(await self._history.merged_lately(now_ms - RECENT_MS))
             self._is_new_manager = False
-        for job_id in sorted(self._merged):
-            self._merged.remove(job_id)  # more rows may arrive meanwhile
+            self._merged.update(await self._history.merged_lately(clock.now_ms() - RECENT_MS))
+        for job_id in sorted(self._merged) if self.is_managing else ():
+            self._merged.discard(job_id)  # more rows may arrive meanwhile
             try:
                 await self._requeue(job_id)
-            except Conflict:  # the job has changed meanwhile
+            except FarmError as error:  # the job or the manager has changed meanwhile
+                log.debug("%s", error)
                 self._merged.add(job_id)
 
     async def _requeue(self, job_id: JobId) -> None:
