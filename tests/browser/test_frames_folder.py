@@ -103,3 +103,17 @@ def test_a_finished_job_says_why_frames_are_missing_in_its_folder(
     expect(problems).to_contain_text("No problems in this job.")
     expect(summary).not_to_contain_text("cannot be delivered")
     assert (folder / "0001.png").read_bytes() == PICTURE
+
+
+def test_the_files_tab_says_what_has_become_of_a_delivered_frame(page, node, tmp_path):
+    job, frame = deliver_frame(node, tmp_path / "renders"), tmp_path / "renders/0001.png"
+    row = page.locator("job-files li", has_text="0001.png")
+    eventually(frame.exists)
+    for act, words in (
+        (frame.stat, "delivered"),
+        (lambda: frame.write_bytes(b"painted over"), "changed since"),
+        (frame.unlink, "no longer there"),
+    ):
+        act()
+        page.goto(f"{node.url}/jobs/{job}?tab=files")
+        expect(row).to_contain_text(words)

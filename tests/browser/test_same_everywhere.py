@@ -71,6 +71,8 @@ FARMS = {
     "submit A 7; anna works": "Nothing to render. A: done, 1 frame",
     "submit A 1-10; anna begins; anna finishes": f"One job is waiting, {IDLE} "
     "A: waiting, 10 of 10 frames, later steps remain",  # its video
+    "submit A 1-10; anna begins; anna finishes; A paused": "One job is paused, and nothing else is "
+    "to be rendered. A: paused, 10 of 10 frames, later steps remain",
     "submit A 1-10; anna works; A requeueing": f"One job is waiting, {IDLE} "
     "A: waiting, 0 of 10 frames",
     "submit A 1-10; anna begins; anna fails": f"One job is waiting, {IDLE} "

@@ -79,7 +79,7 @@ class JobReports(ManagerPart):
     async def _remarks(self, job: Job) -> list[str]:
         remarks = [version_remark(job, self._live_state.workers.values()), late_remark(job)]
         if job.status is JobStatus.COMPLETED and job.desired is DesiredState.CANCELED:
-            remarks.append("It was canceled, but finished anyway, as by a separated machine.")
+            remarks.append("It was canceled, but finished anyway, perhaps by a separated machine.")
         is_script = job.spec.type == RUNS_SCRIPT  # people can stop it before more work is lost
         if is_script and job.spec.checkout is not None:
             remarks.append(await self._remark_on_files(job))
