@@ -204,6 +204,21 @@ def test_people_and_programs_keep_it_on_and_a_warning_can_be_cancelled(
     assert not system.calls
 
 
+def test_cancelling_a_warning_leaves_the_plans_for_the_next_queue_alone(
+    start: Start, system: System, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(service, "WARNING_S", 600)
+    anna = start("anna", when_done="sleep")
+    anna.end_a_queue()
+    anna.says("within a minute")
+    ben = start("ben", anna, when_done="sleep")  # switched on after the queue
+    eventually(lambda: "ben sleeps when the next queue" in anna.run("when-done").output)
+    anna.says("within a minute")
+    assert "anna stays on" in anna.run("when-done", "--cancel").output
+    assert ben.farm.power.plan.action == "sleep"
+    assert not system.calls
+
+
 def test_a_choice_before_submitting_holds_for_the_whole_set(start: Start, system: System) -> None:
     anna = start("anna", when_done="sleep", worker=True)
     system.programs = [Mock(cmdline=lambda: ["blender", "-b"], **{"name.return_value": "blender"})]

@@ -11,7 +11,7 @@ from flamenco_p2p.cli.options import complete_worker, farm_options
 from flamenco_p2p.cli.output import print_json, print_line, wants_json
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.farm.errors import Refused, Unknown
-from flamenco_p2p.features.power.records import PowerChange, WhenDone
+from flamenco_p2p.features.power.records import PowerChange, PowerState, WhenDone
 from flamenco_p2p.features.power.rules import VERBS
 from flamenco_p2p.wire.farm_info import ClusterNode
 
@@ -41,9 +41,12 @@ def when_done(
     nodes = [_find(nodes, name) for name in names] or sorted(nodes, key=lambda one: one.name)
     choice, rows, problems = WhenDone(action or WhenDone.STAY_ON), [], []
     change = PowerChange(setting=choice) if always else PowerChange(once=choice)
+    has_warning = any(one.online and one.power.state is PowerState.WARNING for one in nodes)
     for node in nodes:
         plan = node.power
-        if (action or (cancel and plan.text)) and (names or node.online):
+        # Cancelling a warning must not keep the machines on that wait for the next queue.
+        is_cancelled = cancel and (plan.is_due if has_warning else plan.text)
+        if (action or is_cancelled) and (names or node.online):
             try:
                 plan = call(routes.CHANGE_WHEN_DONE, node.id, body=change)
             except FarmSaid as error:
