@@ -172,7 +172,7 @@ def test_a_path_with_the_cameras_name_is_not_guessed(
 import runpy, unittest
 r.filepath, scene.timeline_markers[0].camera = "//{{camera_name}}/#", scene.camera
 with unittest.TestCase().assertRaisesRegex(ValueError, "markers"):
-    runpy.run_path("{SCRIPTS.as_posix()}/held_files.py")["_paths"](scene, 1)
+    runpy.run_path("{SCRIPTS.as_posix()}/held_frames.py")["_paths"](scene, 1)
 """
     save(forked_embedded, tmp_path, attempt)
 
@@ -180,7 +180,7 @@ with unittest.TestCase().assertRaisesRegex(ValueError, "markers"):
 def test_only_graphics_cards_may_differ_a_little(program: BlenderProgram, tmp_path: Path) -> None:
     comparisons = f"""
 import runpy, types
-KeptFrame = runpy.run_path("{SCRIPTS.as_posix()}/held_files.py")["KeptFrame"]
+KeptFrame = runpy.run_path("{SCRIPTS.as_posix()}/held_frames.py")["KeptFrame"]
 load = lambda name: types.SimpleNamespace(**runpy.run_path("{SCRIPTS.as_posix()}/" + name))
 def kept(energy, engine):
     r.engine, scene.objects["Light"].data.energy = "CYCLES", energy

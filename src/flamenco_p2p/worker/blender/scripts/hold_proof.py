@@ -33,7 +33,7 @@ _EVENTS_OUTSIDE_RENDERS = (
 )
 _STILL_IMAGES = ("FILE", "GENERATED", "TILED")
 _SEED = "cycles.seed"
-# These choose the files of a frame, and `held_files` sees them only as they are in the open frame.
+# These choose the files of a frame, and `held_frames` sees them only as in the open frame.
 _FILE_SETTINGS = ("override_node_format", "use_multiview", "use_node_format", "use_nodes")
 
 # What drivers may read besides custom properties and those that can be animated.
