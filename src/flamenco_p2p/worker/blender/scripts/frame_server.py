@@ -176,16 +176,17 @@ class _Session:
         # Where frames depend on others, one of them tells too little about Persistent Data.
         is_timed = batch is None and not (replay or self._simulates or self._remembers)
         timing = _calls.timing_preparation(scene, is_wanted=is_timed)
-        holds = self._holds_for(request.get("holds"))
+        holds = self._holds_for(scene, request.get("holds"))
         with batch or timing, _calls.reporting_sequence_gaps(scene):
             return self._render_frames(scene, frames, batch, replay=replay, holds=holds)
 
-    def _holds_for(self, order: dict[str, Any] | None) -> Any:
+    def _holds_for(self, scene: Any, order: dict[str, Any] | None) -> Any:
         if order is None:
             return None
         if self._holds is None or self._holds.order["round"] != order["round"]:
             self._forget_holds()
-            self._holds = _load("held_frames.py").HeldFrames(order, functools.cache(_load))
+            load = functools.cache(_load)
+            self._holds = load("held_frames.py").HeldFrames(order, scene, load, _outputs)
             if self._simulates or self._remembers:
                 self._holds.give_up("a simulation or a script may depend on earlier frames")
         self._holds.order = order
@@ -260,7 +261,7 @@ class _Session:
         left = [one for one in frames if not _command_line.skips_existing(scene, one)]
         count = len(left)
         while left and (batch is None or batch.goes_on):
-            if holds and holds.copy(scene, left[0], _outputs.paths_of_render(scene)):
+            if holds and holds.copy(left[0]):
                 count, left = count - 1, left[1:]
                 if batch is not None:
                     batch.end_frame(is_last=False)
@@ -271,7 +272,7 @@ class _Session:
                 end_answer("The frame itself begins.")
             is_alone = needs_earlier or _calls.wants_preview(scene)
             run = left[:1] if is_alone else _calls.first_run(scene, left)
-            run, began_s = holds.first_run(scene, run) if holds else run, time.perf_counter()
+            run, began_s = holds.first_run(run) if holds else run, time.perf_counter()
             hair = self._hair_as_in_an_animation(scene) if not subframe else nullcontext()
             with hair, holds.watching_render() if holds else nullcontext():
                 saved = _calls.render_run(scene, run, render_frames, batch)
@@ -283,7 +284,7 @@ class _Session:
                 _calls.save_preview(scene, self._last)
                 if holds:
                     flush_output()
-                    holds.add_render(scene, self._last, seconds, _outputs.paths_of_render(scene))
+                    holds.add_render(self._last, seconds)
             if batch is not None:
                 batch.end_run(is_whole=saved == len(run))
         return count - len(left)

@@ -40,12 +40,15 @@ _LAST_HASHES = re.compile(r"#+(?=[^#/\\]*$)")
 # Graphics cards add up samples in any order. Both are relative to white, or to a brighter value.
 _LARGEST_NOISE, _MEAN_NOISE = 0.02, 0.0005
 
+_Load = Callable[[str], Any]  # returns a script, by its path from this folder
+
 
 class HeldFrames:
     """The holds of one job in the open file. `order`: see `farm.holds.HoldOrder`."""
 
-    def __init__(self, order: dict[str, Any], load: Callable[[str], Any]) -> None:
-        self.order, self._load = order, load
+    def __init__(self, order: dict[str, Any], scene: Any, load: _Load, outputs: Any) -> None:
+        self.order, self._scene, self._load = order, scene, load
+        self._paths_of_render = outputs.paths_of_render
         self._frames = (one for start, end in order["frames"] for one in range(start, end + 1))
         self._last_hold = [next(self._frames)]
         self._hold_of: dict[int, list[int]] = {}
@@ -56,25 +59,25 @@ class HeldFrames:
         self._copies = self._next_check = 0
         self._needs_fixed_seed = self._differs = self._has_given_up = False
 
-    def copy(self, scene: Any, frame: int, saving: Any) -> bool:
-        """Save a frame as a copy, if possible. `saving`: a context with the paths of a render."""
+    def copy(self, frame: int) -> bool:
+        """Save a frame as a copy, if possible."""
         if self.order["is_checked"]:
             self._next_check = max(self._next_check, _SECOND_CHECK)
         kept = self._source_of(frame)
         if kept is None or not self._proof.is_complete or self._copies >= self._next_check:
             return False
-        with self._or_give_up(), saving:
-            lines = kept.copy_to(scene, frame)
+        with self._or_give_up(), self._paths_of_render(self._scene):
+            lines = kept.copy_to(self._scene, frame)
             _say(f"Frame {frame} is a copy of frame {kept.frame}: the picture is held.", *lines)
             self._copies += 1
             self._report(copied=1, saved_s=round(kept.seconds, 2))
         return not self._has_given_up
 
-    def first_run(self, scene: Any, run: list[int]) -> list[int]:
+    def first_run(self, run: list[int]) -> list[int]:
         """Return the first frames that one call may render: a frame of a hold is alone."""
         if len(run) > 1:
             with self._or_give_up():
-                self._search(scene)
+                self._search()
         held = (at for at, frame in enumerate(run) if frame in self._hold_of)
         return run[: max(1, next(held, len(run)))]
 
@@ -82,14 +85,14 @@ class HeldFrames:
         is_due = self._holds and not self._proof.is_complete  # costly, so only after a find
         return self._proof.watching_render() if is_due else nullcontext()
 
-    def add_render(self, scene: Any, frame: int, seconds: float, saving: Any) -> None:
+    def add_render(self, frame: int, seconds: float) -> None:
         """Search on after a call that has ended with this frame; keep or compare its files."""
         self._budget_s += _SEARCH_SHARE * seconds
         with self._or_give_up():
-            self._search(scene)
+            self._search()
             if frame in self._hold_of:
-                with saving:
-                    self._keep(KeptFrame(scene, frame, seconds, self._load))
+                with self._paths_of_render(self._scene):
+                    self._keep(KeptFrame(self._scene, frame, seconds, self._load))
         # Each task tells of a difference, as the one that has found it may never be completed.
         self._report(**{"finding": _DIFFERS} if self._differs else {})
 
@@ -104,8 +107,7 @@ class HeldFrames:
     def _keep(self, new: KeptFrame) -> None:
         source, first = self._source_of(new.frame), self._hold_of[new.frame][0]
         self._differs = source is not None  # also if the comparison itself fails
-        if source is not None and source.looks_like(new):
-            self._differs = False
+        self._differs = source is not None and not source.looks_like(new)
         if first in self._kept or len(self._kept) == _KEPT_HOLDS:
             self._kept.pop(first if first in self._kept else next(iter(self._kept))).delete()
         self._kept[first] = new
@@ -118,11 +120,11 @@ class HeldFrames:
             self._next_check = max(_SECOND_CHECK, 2 * self._copies)
             self._report(finding=_CHECKED)
 
-    def _search(self, scene: Any) -> None:
+    def _search(self) -> None:
         """Compare further frames with the one before, while there is time."""
         if self._has_given_up:
             return
-        proof = self._proof = self._proof or self._load("hold_proof.py").HoldProof(scene)
+        proof = self._proof = self._proof or self._load("hold_proof.py").HoldProof(self._scene)
         began_s = time.thread_time()  # a busy or suspended machine searches just as far
         while not proof.obstacle and time.thread_time() - began_s < self._budget_s:
             hold = self._last_hold
@@ -170,7 +172,7 @@ class KeptFrame:
     Anything that is not known to give Blender's own files raises an error; the frame is rendered.
     """
 
-    def __init__(self, scene: Any, frame: int, seconds: float, load: Callable[[str], Any]) -> None:
+    def __init__(self, scene: Any, frame: int, seconds: float, load: _Load) -> None:
         self.frame, self.seconds = frame, seconds
         self._metadata = load("../../../files/image_metadata.py")
         self._is_exact = not load("render_devices.py").count_cards(scene)
