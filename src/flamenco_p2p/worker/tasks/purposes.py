@@ -57,8 +57,7 @@ class _Frame(Struct):
     holds: HoldReport = HoldReport()
 
     def result(self, peak_bytes: int) -> dict[str, object]:
-        fields = completion_fields(peak_bytes, self.remarks, self.stopwatch.result())
-        return fields | ({"holds": self.holds} if self.holds else {})
+        return completion_fields(peak_bytes, self.remarks, self.stopwatch.result(), self.holds)
 
 
 class Batch(Purpose, CommandContext):

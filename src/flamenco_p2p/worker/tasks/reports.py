@@ -31,6 +31,7 @@ from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import OutputFile, StorageUnfit
+from flamenco_p2p.farm.holds import HoldReport
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.rules.units import describe_duration
 from flamenco_p2p.store.local import OutboxStore, StoredUpdate, Update
@@ -279,12 +280,13 @@ class TaskReports:
 
 
 def completion_fields(
-    peak_bytes: int, remarks: Sequence[str], times: TaskTimes | None
+    peak_bytes: int, remarks: Sequence[str], times: TaskTimes | None, holds: HoldReport
 ) -> dict[str, object]:
     """Return the facts of a completed task as fields of a report. `times`: None if unknown."""
     message = completion_message(peak_bytes, remarks)
-    fields: dict[str, object] = {"activity": message, "memory_bytes": peak_bytes}
-    return fields | ({"remarks": remarks} if remarks else {}) | ({"times": times} if times else {})
+    optional = {"remarks": remarks, "times": times, "holds": holds}
+    given = {name: value for name, value in optional.items() if value}
+    return {"activity": message, "memory_bytes": peak_bytes, **given}
 
 
 def _json(body: dict[str, Any]) -> bytes:

@@ -100,13 +100,12 @@ class Purpose:
         await self._report_commands(batch=())
 
     async def _report_commands(self, batch: Sequence[object]) -> None:
-        run = self.run
+        run, commands, times = self.run, self.run.commands, self.run.stopwatch.result()
         await run.reports.completed(
-            completion_fields(run.memory.peak_bytes, run.commands.remarks, run.stopwatch.result()),
-            outputs=[] if run.files else list(run.commands.outputs),
+            completion_fields(run.memory.peak_bytes, commands.remarks, times, commands.holds),
+            outputs=[] if run.files else list(commands.outputs),
             batch=batch,
             preparation=run.stopwatch.preparation,
-            holds=run.commands.holds,
         )
 
     async def report_failure(self, why: str) -> None:
