@@ -59,7 +59,7 @@ def done_by(*, job: str, time: tuple[str, ...], samples: int | None) -> None:
         remedy = f"List them with: flamenco-p2p done-by {short_id(found.id)}"
         raise Refused("Each job of a set has its own offer.", remedy=remedy)
     if samples:
-        call_farm(_accept, found.id, samples)
+        call(routes.ACCEPT_SAMPLES, found.id, body=AcceptedSamples(samples=samples))
     if time:
         change = {"done_by": deadline_for_api(" ".join(time))}
         unfinished = [one for one in jobs if one.status not in ENDED_STATUSES]
@@ -83,10 +83,6 @@ def _due(job: Job) -> str:
     """Say how the time was understood: "8h" is a duration, and "8:00" may be tomorrow."""
     due = job.conditions and job.conditions.done_by
     return f"{label(job)} is due at {local_text(due)}." if due else ""
-
-
-async def _accept(farm: FarmClient, job: str, samples: int) -> None:
-    await farm.call(routes.ACCEPT_SAMPLES, job, body=AcceptedSamples(samples=samples))
 
 
 def _compared_lines(job: str, deadline: Deadline) -> Iterator[str]:
@@ -151,6 +147,6 @@ def _ask(job: str, command: str) -> None:
                 print_line(f"It keeps its samples. To drop the deadline: {command} none")
                 return
             with suppress_status(HTTPStatus.CONFLICT):
-                call_farm(_accept, job, deadline.offered)
+                call(routes.ACCEPT_SAMPLES, job, body=AcceptedSamples(samples=deadline.offered))
                 continue
         print_note("That offer is no longer open.")
