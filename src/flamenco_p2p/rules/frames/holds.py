@@ -19,7 +19,7 @@ from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.rules.frames.frame_grammar import read_ranges
 
-JOB_TYPES: Final = ("simple-blender-render", "bake-then-render")
+JOB_TYPES: Final = ("simple-blender-render", "bake-then-render")  # they render frames of a scene
 _KEPT_HOLDS: Final = 3  # by each Blender
 _MOST_MISSES: Final = 3
 

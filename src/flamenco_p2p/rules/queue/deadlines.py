@@ -17,6 +17,7 @@ from flamenco_p2p.farm.job_reports import JobSummary
 from flamenco_p2p.farm.jobs import Job, Overrides
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState
 from flamenco_p2p.farm.text import count_noun
+from flamenco_p2p.rules.frames.holds import JOB_TYPES
 from flamenco_p2p.rules.jobs.approval import is_in_review
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
@@ -24,7 +25,6 @@ from flamenco_p2p.rules.queue.waiting import time_text
 from flamenco_p2p.rules.units import describe_duration
 
 _FEWEST_TASKS: Final = 5  # a smaller job is nearly done once it is measured
-_JOB_TYPES: Final = ("simple-blender-render", "bake-then-render")
 _SETS_SAMPLES: Final = re.compile(r"(^|cycles\.|taa_render_)samples$")
 _NO_VALUE: Final = "Starting again with fewer samples would not be in time either."
 _NOT_YET: Final = "While it waits, the farm cannot measure whether it is done in time."
@@ -98,10 +98,10 @@ def with_machine_times(
 
 def samples_of(job: Job) -> int:
     """Return a job's samples; 0 if the farm cannot offer fewer."""
-    own = (
-        json.decode(job.spec.settings).get("scene_samples") if job.spec.type in _JOB_TYPES else None
-    )
-    if not isinstance(own, int) or own < 1 or job.tally.total < _FEWEST_TASKS:
+    if job.spec.type not in JOB_TYPES or job.tally.total < _FEWEST_TASKS:
+        return 0
+    own = json.decode(job.spec.settings).get("scene_samples")
+    if not isinstance(own, int) or own < 1:
         return 0
     given = (value for name, value in job.spec.overrides.items() if _SETS_SAMPLES.search(name))
     return [own, *(one for one in given if isinstance(one, int) and one > 0)][-1]
@@ -134,10 +134,10 @@ def outlook_of(job: Job) -> DeadlineOutlook | None:
     """Return what is known about a job's present deadline; None if it has none, or has ended."""
     if not (done_by_ms := job.conditions.done_by_ms) or job.status in ENDED_STATUSES:
         return None
-    known = job.outlook
-    if known and (known.done_by_ms, known.samples) == (done_by_ms, samples_of(job)):
+    known, samples = job.outlook, samples_of(job)
+    if known and (known.done_by_ms, known.samples) == (done_by_ms, samples):
         return known
-    return DeadlineOutlook(done_by_ms=done_by_ms, samples=samples_of(job))
+    return DeadlineOutlook(done_by_ms=done_by_ms, samples=samples)
 
 
 def is_measured_now(job: Job) -> bool:
