@@ -150,19 +150,18 @@ def search(shot: Shot, play: PlayQueue, left_s: float, *, was_on_time: bool) -> 
         return Finding(DeadlineState.ON_TIME if was_on_time else DeadlineState.MEASURING)
     model = _Model(shot)
     end_s = play(model.frame_s(shot.samples) * model.weight(shot.remaining), False)
+    state = DeadlineState.ON_TIME if end_s <= left_s else DeadlineState.LATE
     if end_s <= left_s * (1 if was_on_time else _SAFE):
         found = Finding(DeadlineState.ON_TIME)
     elif shot.samples in shot.tried and end_s <= _CLOSE * left_s:
-        state = DeadlineState.ON_TIME if end_s <= left_s else DeadlineState.LATE
         found = Finding(state, why="That is too close to start again.")
     else:
-        state = DeadlineState.ON_TIME if end_s <= left_s else DeadlineState.LATE
         found = _fewer_samples(shot, model, play, left_s) or Finding(state)
     has_quorum = len({one.machine for one in shot.timings}) >= _QUORUM * len(shot.machines)
     is_sure = has_quorum or was_on_time or len(shot.finished) >= 2 * len(shot.machines)
-    return (
-        found._replace(end_s=end_s) if is_sure or found.probes else Finding(DeadlineState.MEASURING)
-    )
+    if is_sure or found.probes:
+        return found._replace(end_s=end_s)
+    return Finding(DeadlineState.MEASURING)
 
 
 def _fewer_samples(shot: Shot, model: _Model, play: PlayQueue, left_s: float) -> Finding | None:
@@ -176,16 +175,15 @@ def _fewer_samples(shot: Shot, model: _Model, play: PlayQueue, left_s: float) ->
     def most_samples(share: float) -> int:
         return bisect_left(range(1, shot.samples), share * left_s, key=end_s)
 
-    finished = shot.finished
     probes = [one for one in shot.timings if one.is_probe and one.samples < shot.samples]
-    comparable = sorted({one.samples for one in probes if one.frame in finished}, reverse=True)
+    comparable = sorted({one.samples for one in probes if one.frame in shot.finished}, reverse=True)
     best = next((one for one in comparable if end_s(one) <= _MOST * left_s), 0)
-    offer = Finding(DeadlineState.OFFER, inf, best, end_s(best)) if best else None
+    offer = Finding(DeadlineState.OFFER, samples=best, offered_end_s=end_s(best)) if best else None
     # The value must still fit after its test, or the search would chase the clock.
     tested = len(spread_frames(shot.frames)) / (len(shot.frames) * shot.rendered)
     testing = min(0.5, 2 * restart_s / left_s + tested / 2)
     wanted = _rounded(most_samples(_AIM * (1 - testing)) or most_samples(_MOST))
-    if not finished or wanted <= best or (offer and offer.offered_end_s >= _LEAST * left_s):
+    if not shot.finished or wanted <= best or (offer and offer.offered_end_s >= _LEAST * left_s):
         return offer
     job_s = model.frame_s(shot.samples) * weight * len(shot.frames) * shot.rendered
     rounds = len(shot.tried)
@@ -195,7 +193,7 @@ def _fewer_samples(shot: Shot, model: _Model, play: PlayQueue, left_s: float) ->
         return offer
     is_near = any(1 / _NEAR <= wanted / one <= _NEAR for one in model.measured)
     spread = () if is_near or is_costly else spread_frames(shot.frames)
-    frames = {middle_frame(shot.frames, finished), *spread}
+    frames = {middle_frame(shot.frames, shot.finished), *spread}
     return Finding(DeadlineState.MEASURING, samples=wanted, probes=sorted(frames))
 
 
