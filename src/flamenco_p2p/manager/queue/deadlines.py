@@ -84,9 +84,8 @@ class Deadlines(ManagerPart):
             why = "Jobs with a higher priority go first."
             found = structs.replace(found, state=DeadlineState.LATE, why=why)
         due = await asyncio.to_thread(local_time, job, min(known.done_by_ms, now_ms + _YEAR_MS))
-        found = structs.replace(
-            found, utc_offset_s=int((due.utcoffset() or timedelta()).total_seconds())
-        )
+        offset = due.utcoffset() or timedelta()
+        found = structs.replace(found, utc_offset_s=int(offset.total_seconds()))
         if (outlook := rules.next_outlook(known, found, now_ms)) != known:
             is_news, jobs = len(outlook.told) > len(known.told), self._live_state.jobs.values()
             news = rules.warning(job, outlook, jobs, now_ms) if is_news else ""
@@ -124,7 +123,7 @@ class Deadlines(ManagerPart):
             end_s = (
                 await asyncio.to_thread(end_with, queue, own, own.pace.usual) if own.pace else inf
             )
-            end_ms = now_ms + round(end_s * 1000) if end_s < _FAR_S else 0
+            end_ms = _instant_ms(now_ms, end_s)
             return outlook(state=DeadlineState.LATE, end_ms=end_ms, why="Its turn comes too late.")
         tasks = await DeadlineReads(self._reads).frame_tasks(job.id) if known.samples else []
         await self._drop_failed_probes(job, tasks)
@@ -141,19 +140,14 @@ class Deadlines(ManagerPart):
             found = Finding(DeadlineState.MEASURING if left_s > 0 else DeadlineState.LATE)
         if found.probes:
             await self._add_probes(job, tasks, found)
-        has_end = found.end_s < _FAR_S and found.state is not DeadlineState.ON_TIME
-        new = outlook(
-            state=found.state,
-            why=found.why,
-            end_ms=now_ms + round(found.end_s * 1000) if has_end else 0,
-        )
+        end_ms = 0 if found.state is DeadlineState.ON_TIME else _instant_ms(now_ms, found.end_s)
+        new = partial(outlook, state=found.state, why=found.why, end_ms=end_ms)
         if found.state is not DeadlineState.OFFER:
-            return new
-        return structs.replace(
-            new, offered=found.samples, offered_end_ms=now_ms + round(found.offered_end_s * 1000),
-            compared=known.compared if known.offered == found.samples
-            else await self._compared(job, tasks, found.samples),
-        )  # fmt: skip
+            return new()
+        is_known = known.offered == found.samples
+        compared = known.compared if is_known else await self._compared(job, tasks, found.samples)
+        offered_end_ms = _instant_ms(now_ms, found.offered_end_s)
+        return new(offered=found.samples, offered_end_ms=offered_end_ms, compared=compared)
 
     async def _search(
         self, job: Job, known: DeadlineOutlook, tasks: Sequence[rules.FrameTask], queue: Queue,
@@ -246,16 +240,13 @@ class Deadlines(ManagerPart):
         }
         tried = {one.frames[0]: one.no for one in tasks if one.worker and one.samples == offered}
         frame = middle_frame(sorted(one.frames[0] for one in tasks), own.keys() & tried.keys())
-
-        async def picture(samples: int, no: int) -> ComparedFrame:
+        compared = []
+        for samples, no in ((rules.samples_of(job), own[frame]), (offered, tried[frame])):
             task, *_ = await find_task(self._reads, TaskKey(job.id, no))
             pattern = next(render_commands_of_task(task.commands)).command.options["output"]
             path, id_ = expected_image_paths(pattern, [frame])[frame], format_task_id(task.key)
-            return ComparedFrame(samples=samples, frame=frame, task_id=id_, path=path)
-
-        return await picture(rules.samples_of(job), own[frame]), await picture(
-            offered, tried[frame]
-        )
+            compared.append(ComparedFrame(samples=samples, frame=frame, task_id=id_, path=path))
+        return tuple(compared)
 
     async def accept(self, job_id: JobId, samples: int, request: RequestId) -> None:
         """Render all frames with the offered samples. Raises `Unknown`, `Conflict`."""
@@ -277,3 +268,8 @@ class Deadlines(ManagerPart):
             activity=f"All frames are rendered with {count_noun(samples, 'sample')}",
         )  # fmt: skip
         await self._proposer.propose(decision, request=request)
+
+
+def _instant_ms(now_ms: int, after_s: float) -> int:
+    """Return 0, which means unknown, for an instant that is too far away."""
+    return now_ms + round(after_s * 1000) if after_s < _FAR_S else 0
