@@ -59,11 +59,8 @@ def _frames(settings: bytes) -> Spans:
 
 
 def has_same_holds(before: Job, job: Job) -> bool:
-    is_trusted = job.hold_finding is not HoldFinding.DIFFERS
-    return is_trusted and (job.requeued, job.spec.overrides) == (
-        before.requeued,
-        before.spec.overrides,
-    )
+    is_same_round = job.requeued == before.requeued and job.spec.overrides == before.spec.overrides
+    return is_same_round and job.hold_finding is not HoldFinding.DIFFERS
 
 
 class HoldOwners:
