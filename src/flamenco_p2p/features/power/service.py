@@ -103,21 +103,23 @@ class PowerService:
             self._setting, self._once = change.setting or self._setting, change.once or self._once
             self._enter(PowerState.ON)
             try:
-                await self._publish()
-            except FarmError:
-                if self.plan.action is not WhenDone.STAY_ON:  # that needs no manager
-                    self._setting, self._once = before
-                    raise
-            if change.setting:
-                try:
-                    values = {"when_done": change.setting.value}
-                    await asyncio.to_thread(save_settings, self._folder, os.environ, values)
-                except (FarmError, OSError):
-                    self._setting, self._once = before
-                    raise
+                await self._store(change)
+            except (FarmError, OSError):
+                self._setting, self._once = before
+                raise
             if change.once:
                 self._has_caught_up, self._on_s = True, -math.inf
             return self.plan
+
+    async def _store(self, change: PowerChange) -> None:
+        try:
+            await self._publish()
+        except FarmError:
+            if self.plan.action is not WhenDone.STAY_ON:  # that needs no manager
+                raise
+        if change.setting:
+            values = {"when_done": change.setting.value}
+            await asyncio.to_thread(save_settings, self._folder, os.environ, values)
 
     async def run(self) -> None:
         try:
