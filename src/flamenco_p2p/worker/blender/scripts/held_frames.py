@@ -44,7 +44,10 @@ _Load = Callable[[str], Any]  # returns a script, by its path from this folder
 
 
 class HeldFrames:
-    """The holds of one job in the open file. `order`: see `farm.holds.HoldOrder`."""
+    """The holds of one job in the open file.
+
+    `order`: see `farm.holds.HoldOrder`. `outputs`: the script `render_outputs`.
+    """
 
     def __init__(self, order: dict[str, Any], scene: Any, load: _Load, outputs: Any) -> None:
         self.order, self._scene, self._load = order, scene, load
