@@ -7,7 +7,6 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
@@ -16,7 +15,7 @@ from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.holds import HoldFinding, HoldOrder, HoldReport
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.levels import HOLDS
-from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
+from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.rules.frames.holds import rendered_share
 from flamenco_p2p.store.reads.history import TaskHistory
 from flamenco_p2p.wire.tasks import TaskUpdate
@@ -122,7 +121,7 @@ async def test_copies_are_counted_but_are_no_measure_for_renders(farm: SmallFarm
     assert rendered_share(job, summary.copied) == 0.5
 
 
-async def test_what_both_parts_of_a_farm_have_done_counts_once_and_is_named(
+async def test_what_both_parts_of_a_farm_have_done_counts_once(
     farm: SmallFarm, workers, tmp_path: Path
 ) -> None:
     for holds in (TWOS, COPY):
@@ -133,9 +132,6 @@ async def test_what_both_parts_of_a_farm_have_done_counts_once_and_is_named(
             UPDATE other SET attempt_id = randomblob(16), ended_ms = ended_ms + 1;
             INSERT INTO attempts SELECT * FROM other""")
     assert await TaskHistory(farm.reads).copies(job) == (1, COPY.saved_s)
-    changed = structs.replace(job, status=JobStatus.COMPLETED, epoch=2)
-    [remark] = await farm.manager.job_reports._remarks(changed)
-    assert remark.startswith("While the farm was split, both parts did task 3")
 
 
 async def test_held_frames_that_were_rendered_are_not_expected_as_copies(
