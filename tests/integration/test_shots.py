@@ -157,6 +157,13 @@ def test_combinations_are_compared_and_rendered_again_one_by_one(farm: Farm, fil
     assert (causes(farm, side), causes(farm, again)) == (["wood.png changed"], [])
 
 
+def test_a_combination_with_a_vector_is_rendered_again(farm: Farm, film: Film) -> None:
+    film(a="wood")
+    red, _ = submit(farm, "--each", "render.stamp_foreground=(1,0,0,1),(0,0.5,0,1)").values()
+    again = render_again(farm, red).data
+    assert (again["name"], again["overrides"]) == (red["name"], red["overrides"])
+
+
 def test_a_name_does_not_mean_the_old_set_after_one_job_was_submitted_again(
     farm: Farm, film: Film
 ) -> None:

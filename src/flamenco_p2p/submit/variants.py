@@ -208,7 +208,9 @@ def _axes(
         yield [_view_layer(one, scene) for one in own("view_layer", scene["view_layers"], used)]
     for key, values in each.items():
         if key not in AXES:
-            yield [_value(key, one) for one in dict.fromkeys(values)]
+            # A vector is a list once it has been JSON, and must keep its label.
+            typed = (tuple(one) if isinstance(one, list) else one for one in values)
+            yield [_value(key, one) for one in dict.fromkeys(typed)]
 
 
 def _variant_names(wanted: Sequence[str], variants: Variants) -> list[str]:
