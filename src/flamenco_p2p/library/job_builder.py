@@ -64,7 +64,7 @@ class JobRequest(NewJob):
     whole_folders: tuple[str, ...] = ()  # absolute; copied with everything in them
     with_addons: bool | None = None  # None: as chosen earlier, else ask
     idle_s: float = IDLE_S  # how long Blender may be idle while it reads the file
-    each: Each = field(default_factory=dict)  # this and `draft` need `set_submission`
+    each: Each = field(default_factory=dict)
     draft: bool = False
     only: Sequence[Mapping[str, str]] | None = None  # the labels of the combinations to submit
     blenders: job_settings.KeptBlenders | None = None  # if it is one of many files

@@ -1,4 +1,4 @@
-"""Submits several jobs as one set: `plan` reads and checks all of them, `submit_set` sends them."""
+"""Submits one job, or several as a set: `plan` reads and checks all, `submit_set` sends them."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def set_name(request: JobRequest) -> str:
 
 
 async def submit_each(submitter: Submitter, request: JobRequest) -> SubmittedSet:
-    """Submit the combinations of one file. Raises `FarmError` if none is submitted."""
+    """Submit a request's job, or its combinations. Raises `FarmError` if none is submitted."""
     done = await submit_set(submitter, set_name(request), await plan(submitter, request))
     if not done.jobs:
         raise done.failed[0][1]
@@ -80,15 +80,18 @@ async def submit_set(
 
 async def plan(submitter: Submitter, request: JobRequest) -> list[Planned]:
     """Return the jobs of a request: one, or one for each combination. Raises `FarmError`."""
-    if not (request.each or request.draft):
-        return [await submitter.plan(request)]
+    is_combined = bool(request.each or request.draft)
     if (scene := await asyncio.to_thread(job_builder.check_request, request)) is None:
-        raise Refused("Combinations and drafts need a .blend.", remedy="Name the file.")
+        if is_combined:
+            raise Refused("Combinations and drafts need a .blend.", remedy="Name the file.")
+        return await _plan_one(submitter, request, None)
     _refuse_fixed_axes(request)
+    plan_jobs = _plan_combinations if is_combined else _plan_one
     programs = await job_builder.own_blenders(submitter.target, request.blender_path)
     async with job_builder.scene_in_blender(request, scene, programs, submitter.target) as opened:
-        planned = await _plan_combinations(submitter, request, opened)
-    profile = await find_profile(opened.blender, scene.path)
+        planned, profile = await asyncio.gather(
+            plan_jobs(submitter, request, opened), find_profile(opened.blender, scene.path)
+        )
     profile = await submitter.with_consent(profile, wanted=request.with_addons)
     return [replace(one, blendfile=scene.path, profile=profile) for one in planned]
 
@@ -102,6 +105,12 @@ def _refuse_fixed_axes(request: JobRequest) -> None:
                 f"{axis} is given twice: for each job, and for all of them.",
                 remedy="Give only one of them.",
             )
+
+
+async def _plan_one(
+    submitter: Submitter, request: JobRequest, scene: OpenScene | None
+) -> list[Planned]:
+    return [Planned(request, await submitter.build_job(request, scene))]
 
 
 async def _plan_combinations(

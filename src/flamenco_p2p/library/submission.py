@@ -1,4 +1,4 @@
-"""The sequence of a submission, for commands and scripts.
+"""The steps of a submission, for commands and scripts; `set_submission` takes them in turn.
 
 Blender reads the scene's settings, the person agrees to copy add-ons and to replace files, and the
 node gets the job. It scans and stores the files (`flamenco_p2p.submit`), as it does for the add-on.
@@ -25,7 +25,7 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.library import job_builder
-from flamenco_p2p.library.job_builder import JobRequest, scene_in_blender
+from flamenco_p2p.library.job_builder import JobRequest
 from flamenco_p2p.library.lookup import connected_node, find_job_type, find_tag_id
 from flamenco_p2p.library.node_submission import submit_scene
 from flamenco_p2p.library.scene_output import OldFiles, backed_up, skip_existing
@@ -33,7 +33,6 @@ from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, local_path
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.frames.overrides import check_against_settings
-from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.job_settings import OpenScene
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 from flamenco_p2p.submit.problems import MISSING_FILES
@@ -132,22 +131,6 @@ class Submitter:
         # The jobs of a set have the same problems; people see and answer them once.
         self.shown_problems: set[Problem] = set()
         self._goes_on: dict[frozenset[Problem], bool] = {}
-
-    async def submit(self, request: JobRequest) -> Submitted:
-        """Raises `FarmError`."""
-        return await self.send(await self.plan(request))
-
-    async def plan(self, request: JobRequest) -> Planned:
-        """Read the scene and check the request, but submit nothing. Raises `FarmError`."""
-        if (scene := await asyncio.to_thread(job_builder.check_request, request)) is None:
-            return Planned(request, await self.build_job(request, None))
-        programs = await job_builder.own_blenders(self.target, request.blender_path)
-        async with scene_in_blender(request, scene, programs, self.target) as opened:
-            job, profile = await asyncio.gather(
-                self.build_job(request, opened), find_profile(opened.blender, scene.path)
-            )
-        profile = await self.with_consent(profile, wanted=request.with_addons)
-        return Planned(request, job, blendfile=scene.path, profile=profile)
 
     async def send(self, planned: Planned) -> Submitted:
         """Raises `FarmError`."""
