@@ -49,7 +49,6 @@ from flamenco_p2p.library.lookup import TypedConditions, title
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.node_submission import run_preflight
 from flamenco_p2p.library.results import result_folder, wait_for_results
-from flamenco_p2p.library.run_script import with_script
 from flamenco_p2p.library.set_submission import plan, submit_each
 from flamenco_p2p.library.shot_files import names_many
 from flamenco_p2p.library.submission import Submitted, Submitter, with_local_paths
@@ -292,7 +291,7 @@ def submit(
         request = replace(shared, file=file).with_shortcuts(
             frames=frames, output=output, test=test, still=still, whole_shot_first=whole_shot_first
         )
-        return with_script(request, script, for_each, items or None)
+        return request.with_script(script, for_each, items or None)
 
     terminal = Terminal(target_node(), quiet=as_json)
     if changed or names_many(files):

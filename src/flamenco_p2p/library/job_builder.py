@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from http import HTTPStatus
-from pathlib import Path
+from pathlib import Path, PurePath
 from typing import Any, Final, Self
 
 from msgspec import UNSET
 
 from flamenco_p2p import routes
+from flamenco_p2p.bundled_files import bundled_file
 from flamenco_p2p.config import load_config
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.text import normalize_name
@@ -26,7 +28,12 @@ from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.submit import job_settings
 from flamenco_p2p.submit.job_settings import IDLE_S, AskNode, OpenScene, is_path_of_other_system
-from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, NewJob, default_output_root
+from flamenco_p2p.submit.new_job import (
+    DEFAULT_JOB_TYPE,
+    SCRIPT_JOB_TYPE,
+    NewJob,
+    default_output_root,
+)
 from flamenco_p2p.submit.variants import Each
 from flamenco_p2p.system.tools import user_and_host
 from flamenco_p2p.wire.job_types import AvailableJobType
@@ -85,10 +92,10 @@ class JobRequest(NewJob):
     def with_shortcuts(
         self,
         *,
-        frames: str | None,
-        output: str | None,
-        test: bool,
-        still: bool,
+        frames: str | None = None,
+        output: str | None = None,
+        test: bool = False,
+        still: bool = False,
         whole_shot_first: bool | None = None,
     ) -> Self:
         """Apply the options that stand for settings or a job type. Raises `Refused`. Blocks."""
@@ -108,6 +115,35 @@ class JobRequest(NewJob):
             )
         job_type = IMAGE_JOB_TYPE if still else self.job_type
         return replace(self, settings=settings, output=folder, job_type=job_type)
+
+    def with_script(
+        self, script: str | None, for_each: str | None, items: Sequence[str] | None
+    ) -> Self:
+        """Return the request that runs `script`: a file, else a text. Raises `Refused`. Blocks."""
+        if script is None:
+            if for_each or items is not None:
+                raise Refused("Items are for a script.", remedy="Name it with --script.")
+            return self
+        is_other_type = self.job_type not in (DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE)
+        if is_other_type or self.scene_output or "test_first" in self.settings:
+            raise Refused(
+                "--script excludes --type, --still, --test and --output scene.",
+                remedy="Leave that option out.",
+            )
+        by_frame = "frame" if "frames" in self.settings else None
+        if len({for_each, by_frame, None if items is None else "item"} - {None}) > 1:
+            raise Refused(
+                "--frames, --for-each and --item exclude each other.", remedy="Give one of them."
+            )
+        path = os.path.abspath(script)  # noqa: PTH100 -- symlinks stay
+        if PurePath(script).parent == PurePath("examples") and not os.path.lexists(path):
+            path = str(bundled_file(script))
+        settings = {"script": path} if os.path.isfile(path) else {"script_text": script}  # noqa: PTH113 -- never raises
+        if for_each:
+            settings["for_each"] = for_each
+        if items is not None:
+            settings["item_list"] = json.dumps(items, ensure_ascii=False)
+        return replace(self, job_type=SCRIPT_JOB_TYPE, settings={**self.settings, **settings})
 
 
 @dataclass(frozen=True, slots=True)

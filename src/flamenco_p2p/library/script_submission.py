@@ -34,7 +34,6 @@ from flamenco_p2p.library.arguments import AnyPath, path_text, plain, require
 from flamenco_p2p.library.lookup import TypedConditions
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.node_submission import submit_scene
-from flamenco_p2p.library.run_script import with_script
 from flamenco_p2p.library.shots import Shots
 from flamenco_p2p.library.submission import Submitted, Submitter
 from flamenco_p2p.library.target import TargetNode
@@ -287,7 +286,7 @@ def _request(file: AnyPath | None, options: SubmitOptions) -> job_builder.JobReq
         whole_shot_first=options.get("whole_shot_first"),
     )
     script = path_text("script", options["script"]) if "script" in options else None
-    return with_script(request, script, options.get("for_each"), _items(options))
+    return request.with_script(script, options.get("for_each"), _items(options))
 
 
 def _items(options: SubmitOptions) -> list[str] | None:

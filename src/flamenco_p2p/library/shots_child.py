@@ -13,7 +13,6 @@ import sys
 import threading
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -28,7 +27,7 @@ from flamenco_p2p.library.submission import Planned, Submitted, Submitter
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.submit.shot_submissions import ShotsOrder
 from flamenco_p2p.wire.jobs import parse_submitted_job
-from flamenco_p2p.wire.shots import ShotFailure, ShotsSubmission, ShotsWanted
+from flamenco_p2p.wire.shots import ShotFailure, ShotsSubmission
 from flamenco_p2p.wire.submissions import BlenderProfile
 
 
@@ -40,7 +39,7 @@ class _Child(Submitter):
     async def run(self) -> None:
         wanted, notice = self._order.wanted, ""
         try:
-            shots = Shots(self, [*map(Path, wanted.paths)], partial(self._request, wanted))
+            shots = Shots(self, [*map(Path, wanted.paths)], self._request)
             await shots.check(changed=wanted.changed)
             for shot in shots.due if (scene := self._order.scene) else ():
                 if shot.planned[0].job["settings"].get("scene") != scene:
@@ -56,7 +55,8 @@ class _Child(Submitter):
             failures=[ShotFailure(file=n, message=e.problem, remedy=e.remedy) for n, e in failed],
         )
 
-    def _request(self, wanted: ShotsWanted, file: Path) -> JobRequest:
+    def _request(self, file: Path) -> JobRequest:
+        wanted = self._order.wanted
         given: dict[str, Any] = {"name": "", "type": JobRequest.job_type, "submitter_platform": ""}
         given |= wanted.job
         job = parse_submitted_job(msgspec.json.encode(given))
@@ -67,13 +67,11 @@ class _Child(Submitter):
             priority=job.wanted_priority, paused=job.initial_status == "paused", owner=job.owner,
             tag=job.worker_tag, allow_cpu=job.device.cpu_allowed, holds=job.holds,
             same_blender_only=bool(job.blender and not job.blender.newer_allowed),
-            scene_output=wanted.scene_output, output=wanted.output, way=wanted.way,
+            scene_output=wanted.scene_output, way=wanted.way,
             missing_ok=wanted.missing_ok, whole_folders=wanted.whole_folders, each=wanted.each,
             draft=wanted.draft, only=self._order.only, blender_path=wanted.blender_path,
         )  # fmt: skip
-        return request.with_shortcuts(
-            frames=None, output=wanted.output or None, test=False, still=False
-        )
+        return request.with_shortcuts(output=wanted.output or None)
 
     async def with_consent(self, profile: BlenderProfile, *, wanted: bool | None) -> BlenderProfile:
         """The node has neither the artist's environment nor the add-on's choices."""
