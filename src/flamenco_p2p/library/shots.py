@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
@@ -38,7 +39,6 @@ from flamenco_p2p.submit.job_sources import FOLDER, JobSource, JobSources
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, default_output_root
 from flamenco_p2p.submit.out_of_date import Comparison, fixed_outputs
 from flamenco_p2p.submit.problems import MISSING_FILES, awaited
-from flamenco_p2p.submit.same_render import summary
 from flamenco_p2p.submit.variants import MAX_COMBINATIONS
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.submissions import PreflightWanted, Problem
@@ -125,7 +125,7 @@ class Shots:
                 await self._for_each("Checking", lambda shot: self._scan(shot, after))
                 await self._for_each("Reading", self._plan)
         if changed:
-            self.summary = summary(shot.causes for shot in self.shots)
+            self.summary = _summary(self.shots)
             submitter.show_count(self.summary)
         await asyncio.to_thread(self._refuse_same_outputs)
         await asyncio.to_thread(self._let_readers_wait)
@@ -301,6 +301,16 @@ class Shots:
                 shot.error = Refused(shot.blocking[0].sentence, remedy=shot.blocking[0].remedy)
         if may_lack_files and (lacking := [shot.name for shot in blocked if not shot.error]):
             submitter.warn(f"Submitting without the missing files: {join_names(lacking)}.")
+
+
+def _summary(shots: Sequence[Shot]) -> str:
+    """Return a sentence such as “4 of 30 are out of date: wood.png changed.”"""
+    count, total = sum(bool(shot.causes) for shot in shots), len(shots)
+    if not count:
+        return f"All {total} are up to date." if total > 1 else "It is up to date."
+    ranked = Counter(cause for shot in shots for cause in shot.causes).most_common()
+    subject = f"{count} of {total} {'is' if count == 1 else 'are'}" if total > 1 else "It is"
+    return f"{subject} out of date: {join_names([cause for cause, _ in ranked], 3)}."
 
 
 def _in_order(makers: dict[Shot, set[Shot]]) -> list[Shot]:

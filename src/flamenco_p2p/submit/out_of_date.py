@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+import ntpath
 import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -28,6 +29,7 @@ from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUT_ROOT_SETTING,
     is_inside,
+    is_windows_path,
 )
 from flamenco_p2p.rules.frames.blender_arguments import is_frame_of_video
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
@@ -44,7 +46,6 @@ from flamenco_p2p.submit.job_sources import (
     present_version,
 )
 from flamenco_p2p.submit.new_job import default_output_root
-from flamenco_p2p.submit.same_render import differences, differing_keys
 from flamenco_p2p.wire.files.transferred_files import MadeFile
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs import Job
@@ -60,6 +61,17 @@ _SAME_AGAIN: Final = (
     "type", "priority", "metadata", "comment", "owner", "worker_tag", "blender", "device",
     "holds",
 )  # fmt: skip
+_SAME_PICTURES: Final = frozenset(
+    {
+        "chunk_size",
+        "test_first",
+        "test_percentage",
+        "whole_shot_first",
+        "in_order_because",
+        "render.use_persistent_data",
+    }
+)
+"""Settings and overrides that change how a job runs, but none of its results."""
 
 Labels = dict[str, str]
 
@@ -200,7 +212,7 @@ class Comparison:
     async def _other_frames(self, source: JobSource, earlier: Sequence[JobSource]) -> list[str]:
         """Return why a job's frames may not be those that it was submitted for."""
         job = await self._job(source.job_id)
-        if job and (keys := differing_keys(job.overrides, source.overrides)):
+        if job and (keys := _differing_keys(job.overrides, source.overrides)):
             return [f"settings differ ({join_names(keys, 3)})"]
         at, ended_s = earlier.index(source), await self._ended_s(source)
         for index, later in enumerate(() if source.has_own_folder else earlier):
@@ -287,9 +299,40 @@ class Comparison:
 def _differences(
     job_type: str, wanted: Recipe, source: JobSource, defaults: Mapping[str, Any]
 ) -> list[str]:
+    """Name what an earlier job does in another way.
+
+    A request without an output accepts the scene's own, which the add-on uses.
+    """
     if job_type != source.job["type"]:
         return ["job type"]
-    return differences(wanted, source.recipe, source.job["settings"], defaults)
+    earlier = source.recipe
+    if wanted.labels != earlier.labels:
+        return _differing_keys(wanted.labels, earlier.labels)
+    asked = {key: defaults.get(key) for key in earlier.settings} | {**wanted.settings}
+    had = {**source.job["settings"], **earlier.settings}
+    found = _differing_keys(
+        {key: _comparable(one) for key, one in asked.items()},
+        {key: _comparable(had.get(key)) for key in asked},
+    )
+    found += _differing_keys(wanted.overrides, earlier.overrides)
+    found += sorted((wanted.each.keys() ^ earlier.each.keys()) - {"variant"})
+    if wanted.scene_output and not earlier.scene_output:
+        found.append("output")
+    if not {*map(_comparable, wanted.whole_folders)} <= {*map(_comparable, earlier.whole_folders)}:
+        found.append("folders")
+    return found
+
+
+def _comparable(value: object) -> object:
+    """Return the same for all empty values, and for all spellings of a path of Windows."""
+    if isinstance(value, str) and is_windows_path(value):
+        return ntpath.normcase(value)
+    return value or None
+
+
+def _differing_keys(one: Mapping[str, Any], other: Mapping[str, Any]) -> list[str]:
+    one, other = msgspec.json.decode(msgspec.json.encode([one, other]))  # tuples become lists
+    return sorted(key for key in {*one, *other} - _SAME_PICTURES if one.get(key) != other.get(key))
 
 
 def _waits_for_all(source: JobSource) -> bool:
