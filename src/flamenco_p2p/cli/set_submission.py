@@ -1,4 +1,4 @@
-"""What `submit` reads, prints and waits for when it submits several jobs."""
+"""What `submit` reads, prints and waits for with several jobs, or with `--changed`."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import re
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -20,20 +20,25 @@ from flamenco_p2p.cli.jobs.progress import JobProgress, display
 from flamenco_p2p.cli.jobs.watch import follow
 from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
 from flamenco_p2p.cli.summary import why_waiting
+from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.ids import short_id
-from flamenco_p2p.farm.text import count_noun
+from flamenco_p2p.farm.text import count_noun, join_names
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.results import wait_for_results
 from flamenco_p2p.library.set_submission import SubmittedSet
+from flamenco_p2p.library.shot_files import common_folder
 from flamenco_p2p.library.submission import Submitted, with_local_paths
 from flamenco_p2p.rules.frames.overrides import parse_overrides, split_assignment
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 from flamenco_p2p.submit.variants import ALL, AXES, Each
 from flamenco_p2p.wire.jobs import Job
+
+if TYPE_CHECKING:
+    from flamenco_p2p.library.shots import Shot, Shots
 
 _VALUE: Final = re.compile(r'(?:\\,|"[^"]*"|\([^()]*\)|\[[^\[\]]*\]|[^,])+')
 
@@ -65,6 +70,54 @@ def _override_value(name: str, text: str) -> object:
     except Refused as error:
         remedy = f"{error.remedy} Besides overrides, --each takes {', '.join(AXES)}."
         raise Refused(error.problem, remedy=remedy) from None
+
+
+def print_findings(shots: Sequence[Shot]) -> None:
+    """Print why files are out of date, and one table with each problem once, the worst first."""
+    for shot in shots if len({tuple(one.causes) for one in shots if one.causes}) > 1 else ():
+        if shot.causes:
+            print_note(f"  {shot.name}: {join_names(shot.causes, 3)}")
+    files: dict[tuple[str, str], list[str]] = {}
+    for shot in shots:
+        if shot.error:
+            files.setdefault(("error", str(shot.error)), []).append(shot.name)
+        # Most shots of a film use files outside of their folder; that would hide the problems.
+        for one in (one for one in shot.problems if one.kind != "outside"):
+            key = "error" if one.blocks else "note", f"{one.sentence} {one.remedy}".rstrip()
+            files.setdefault(key, []).append(shot.name)
+    if files:
+        folder = common_folder([shot.path for shot in shots])
+        start = re.compile(rf"“({re.escape(str(folder))}|{re.escape(folder.as_posix())})[/\\]")
+        rows = [
+            (join_names(names, 3), kind, start.sub("“", text))
+            for (kind, text), names in sorted(files.items())
+        ]
+        print_table(("File", "Kind", "Problem"), rows, "")
+
+
+def without_repetition(done: SubmittedSet, shots: Shots) -> SubmittedSet:
+    """Refer to the table for the errors that it has shown."""
+    shown, short = [shot.error for shot in shots.shots], Refused("See the table.")
+    return done._replace(
+        failed=[(name, short if one in shown else one) for name, one in done.failed]
+    )
+
+
+def finish_check(shots: Shots, *, as_json: bool) -> None:
+    """End `--check`: with status 1 if a file could not be rendered."""
+    ready = [one.job["name"] for shot in shots.due if not shot.blocking for one in shot.planned]
+    if as_json:
+        print_json([_described(shot) for shot in shots.shots])
+    elif ready:
+        print_note(f"{count_noun(len(ready), 'job')} can be submitted: {join_names(ready, 10)}.")
+    click.get_current_context().exit(int(any(one.error or one.blocking for one in shots.shots)))
+
+
+def _described(shot: Shot) -> dict[str, object]:
+    return {
+        "file": click.format_filename(shot.path), "causes": shot.causes,
+        "problems": shot.problems, "error": str(shot.error or ""),
+    }  # fmt: skip
 
 
 def report_set(target: TargetNode, done: SubmittedSet, *, wait: bool, as_json: bool) -> None:

@@ -35,7 +35,13 @@ from flamenco_p2p.cli.output import (
     print_line,
     print_note,
 )
-from flamenco_p2p.cli.set_submission import parse_each, report_set
+from flamenco_p2p.cli.set_submission import (
+    finish_check,
+    parse_each,
+    print_findings,
+    report_set,
+    without_repetition,
+)
 from flamenco_p2p.cli.summary import failure_lines, speed_up_lines, why_waiting
 from flamenco_p2p.cli.tables import console
 from flamenco_p2p.cli.target import TargetNode, node_options, target_node
@@ -295,14 +301,14 @@ def submit(
 
     terminal = Terminal(target_node(), quiet=as_json)
     if changed or names_many(files):
-        from flamenco_p2p.cli.shots import finish_check, print_findings, without_repetition
         from flamenco_p2p.library.shots import Shots
 
         shots = Shots(terminal, files, request_for)
         terminal.can_ask &= not only_check
         with closing(terminal.status):
             asyncio.run(shots.check(changed=changed))
-        print_findings(shots.shots, as_json=as_json)
+        if not as_json:
+            print_findings(shots.shots)
         if only_check:
             finish_check(shots, as_json=as_json)
         with closing(terminal.status):
