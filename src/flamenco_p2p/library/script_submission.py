@@ -41,7 +41,7 @@ from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.frames.overrides import check_overrides
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
-from flamenco_p2p.submit.variants import ALL, AXES
+from flamenco_p2p.submit.variants import ALL, AXES, Each
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.submissions import Submission, SubmissionWanted, WantedWay
 
@@ -132,8 +132,7 @@ async def submit_each(
 ) -> list[Submitted]:
     """Raises what `submit` does, also if only some of the jobs are submitted."""
     request = await asyncio.to_thread(_request, file, _checked(options))
-    given = require("each", each, dict, 'a dictionary such as {"camera": "all"}')
-    request = replace(request, each={key: _choices(key, one) for key, one in given.items()})
+    request = replace(request, each=_each(each))
     done = await set_submission.submit_each(_AnyMember(members), request)
     for name, error in done.failed:
         count = f"{len(done.jobs)} of {len(done.jobs) + len(done.failed)} jobs"
@@ -147,12 +146,8 @@ async def submit_files(
     options: SubmitOptions, *, changed: bool,
 ) -> tuple[set_submission.SubmittedSet, dict[str, list[str]]]:  # fmt: skip
     """Return the set, and why files were out of date. Raises what `submit` does, for all files."""
-    files, options = (
-        [Path(path_text("paths", one)) for one in _listed("paths", paths)],
-        _checked(options),
-    )
-    given = require("each", each or {}, dict, 'a dictionary such as {"camera": "all"}')
-    choices = {key: _choices(key, one) for key, one in given.items()}
+    files = [Path(path_text("paths", one)) for one in _listed("paths", paths)]
+    options, choices = _checked(options), _each(each or {})
     submitter = _AnyMember(members)
     shots = await asyncio.to_thread(
         Shots, submitter, files, lambda file: replace(_request(file, options), each=choices)
@@ -165,6 +160,11 @@ async def submit_files(
     return done, {shot.name: shot.causes for shot in shots.shots if shot.causes}
 
 
+def _each(each: Choices) -> Each:
+    given = require("each", each, dict, 'a dictionary such as {"camera": "all"}')
+    return {key: _choices(key, one) for key, one in given.items()}
+
+
 def _choices(key: str, given: object) -> str | list[Any]:
     name = f"each[{key!r}]"
     if key in AXES and given == ALL:
@@ -173,7 +173,7 @@ def _choices(key: str, given: object) -> str | list[Any]:
         raise Refused(f"{name} is empty.", remedy="Give at least one value.")
     if key in AXES:
         return [require(f"Each of {name}", one, str, "a name") for one in values]
-    return [_overrides({"overrides": {key: one}}).get(key, "None") for one in values]
+    return [_overrides({key: one}).get(key, "None") for one in values]
 
 
 class _AnyMember(Submitter):
@@ -271,7 +271,7 @@ def _request(file: AnyPath | None, options: SubmitOptions) -> job_builder.JobReq
         file=None if file is None else Path(path_text("file", file)),
         job_type=options.get("type", DEFAULT_JOB_TYPE),
         settings={key: _setting_text(key, value) for key, value in settings.items()},
-        overrides=check_overrides(_overrides(options)),
+        overrides=check_overrides(_overrides(options.get("overrides", {}))),
         metadata=_metadata(options.get("metadata", {})),
         conditions=_without_none(options.get("conditions", {})),
         typed_conditions=_conditions(options),
@@ -337,8 +337,8 @@ def _setting_text(key: str, value: Any) -> str:
     return str(require(f"settings[{key!r}]", value, str | bool | Number, wanted))
 
 
-def _overrides(options: SubmitOptions) -> dict[str, Any]:
-    overrides = _without_none(options.get("overrides", {}))
+def _overrides(given: Mapping[str, Any]) -> dict[str, Any]:
+    overrides = _without_none(given)
     for key, value in overrides.items():
         name = f"overrides[{key!r}]"
         if isinstance(value, os.PathLike):
