@@ -375,10 +375,10 @@ class Terminal(Submitter):
         """Print what a .blend needs, and its problems; return whether it could be rendered."""
         if (scene := await asyncio.to_thread(job_builder.check_request, request)) is None:
             raise Refused("There is nothing to check.", remedy="Give a .blend file.")
-        typed, self.can_ask = request.typed_conditions, False
+        self.can_ask = False
         if request.each:
             await plan(self, request)
-        conditions = await self.call(typed.for_api) if typed else {}
+        after = await self.awaited_jobs(request)
         programs = await job_builder.own_blenders(self.target)
         try:
             blender = job_builder.require_blender(request, scene, programs).argv
@@ -394,7 +394,7 @@ class Terminal(Submitter):
             output=await asyncio.to_thread(os.path.abspath, output),
             profile=await self.with_consent(profile, wanted=request.with_addons),
             whole_folders=request.whole_folders,
-            after=tuple(one["job_id"] for one in conditions.get("after", ())),
+            after=after,
             renders=request.job_type != SCRIPT_JOB_TYPE,
         )
         with closing(self.status), single_error():

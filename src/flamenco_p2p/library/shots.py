@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
+from functools import partial
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -109,20 +110,17 @@ class Shots:
         submitter, request = self._submitter, self._request
         found = await submitter.call(lambda farm: find_job_type(farm, request.job_type))
         if changed:
-            await submitter.call(
-                lambda farm: self._compare(farm, as_record(found, AvailableJobType))
-            )
-        typed = request.typed_conditions
-        conditions = await submitter.call(typed.for_api) if typed else request.conditions
-        after = tuple(one["job_id"] for one in conditions.get("after", ()))
+            job_type = as_record(found, AvailableJobType)
+            await submitter.call(lambda farm: self._compare(farm, job_type))
+        scan = partial(self._scan, after=await submitter.awaited_jobs(request))
         libraries = self._remove_libraries()  # known from the records, so not even scanned
-        await self._for_each("Checking", lambda shot: self._scan(shot, after))
+        await self._for_each("Checking", scan)
         if libraries := [*libraries, *self._remove_libraries()]:
             submitter.show_count(f"Left out, as other files link them: {join_names(libraries)}.")
         async with self._blenders:
             await self._for_each("Reading", self._plan)
             while await asyncio.to_thread(self._add_readers):
-                await self._for_each("Checking", lambda shot: self._scan(shot, after))
+                await self._for_each("Checking", scan)
                 await self._for_each("Reading", self._plan)
         if changed:
             self.summary = _summary(self.shots)

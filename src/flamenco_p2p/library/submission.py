@@ -178,6 +178,12 @@ class Submitter:
             self.inform(note)
         return job | {"settings": answer.values}
 
+    async def awaited_jobs(self, request: JobRequest) -> tuple[str, ...]:
+        """Return the ids of the jobs whose results a request may read. Raises `FarmError`."""
+        typed = request.typed_conditions
+        conditions = await self.call(typed.for_api) if typed else request.conditions
+        return tuple(one["job_id"] for one in conditions.get("after", ()))
+
     async def with_consent(self, profile: BlenderProfile, *, wanted: bool | None) -> BlenderProfile:
         """Return the profile with the add-ons that may be copied, and store the choice.
 
