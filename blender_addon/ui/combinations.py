@@ -77,9 +77,7 @@ def count(shown):
     """Return the number of jobs; 0 if nothing is ticked. Raises `FarmError`."""
     draft = shown.flamenco_p2p_set.draft
     number = sum(math.prod(map(len, each.values())) for _, each in _choices(shown) if each or draft)
-    if number > variants.MAX_COMBINATIONS:
-        remedy = f"Submit at most {variants.MAX_COMBINATIONS} at once."
-        raise FarmError(f"These are {number:,} combinations.", remedy)
+    variants.check_count(number, FarmError)
     return number
 
 

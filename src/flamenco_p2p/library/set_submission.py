@@ -122,7 +122,7 @@ async def _plan_combinations(
     try:
         found = variants.combinations(contents, request.each, draft=request.draft)
     except variants.BadChoice as error:
-        raise Refused(error.args[0], remedy=error.args[1]) from None
+        raise Refused(error.problem, remedy=error.remedy) from None
     if request.only and not (found := [one for one in found if one.labels in request.only]):
         raise Refused(
             f"The file no longer has {', '.join(request.only[0].values())}.",

@@ -40,7 +40,7 @@ from flamenco_p2p.submit.job_sources import FOLDER, JobSource, JobSources
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, default_output_root
 from flamenco_p2p.submit.out_of_date import Comparison, fixed_outputs
 from flamenco_p2p.submit.problems import MISSING_FILES, awaited
-from flamenco_p2p.submit.variants import MAX_COMBINATIONS
+from flamenco_p2p.submit.variants import check_count
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.submissions import PreflightWanted, Problem
 
@@ -127,9 +127,8 @@ class Shots:
             submitter.show_count(self.summary)
         await asyncio.to_thread(self._refuse_same_outputs)
         await asyncio.to_thread(self._let_readers_wait)
-        if request.each and (count := sum(len(one.planned) for one in self.due)) > MAX_COMBINATIONS:
-            remedy = f"Submit at most {MAX_COMBINATIONS} at once."
-            raise Refused(f"These are {count:,} combinations.", remedy=remedy)
+        if request.each:
+            check_count(sum(len(one.planned) for one in self.due), Refused)
 
     async def submit(self) -> set_submission.SubmittedSet:
         """Submit the files that can go."""

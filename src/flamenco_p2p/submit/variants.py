@@ -15,7 +15,7 @@ import json
 import math
 import re
 import unicodedata
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, TypedDict
@@ -51,7 +51,11 @@ Each = Mapping[str, Sequence[Any]]
 
 
 class BadChoice(Exception):
-    """Its arguments are two sentences: the problem, and the remedy."""
+    """A problem and its remedy. The program and the add-on each make their own error of it."""
+
+    def __init__(self, problem: str, remedy: str) -> None:
+        super().__init__(problem, remedy)
+        self.problem, self.remedy = problem, remedy
 
 
 class SceneContents(TypedDict):
@@ -164,13 +168,19 @@ def combinations(contents: Contents, each: Each, *, draft: bool = False) -> list
     _chosen("view layer", each.get("view_layer", ALL), layers)
     variants = parse_variants(contents["variants"]) if draft or "variant" in each else {}
     axes = [list(_axes(name, scene, each, variants, draft=draft)) for name, scene in scenes.items()]
-    if (count := sum(math.prod(map(len, one)) for one in axes)) > MAX_COMBINATIONS:
-        remedy = f"Submit at most {MAX_COMBINATIONS} at once."
-        raise BadChoice(f"These are {count:,} combinations.", remedy)
+    count = sum(math.prod(map(len, one)) for one in axes)
+    check_count(count, BadChoice)
     common = Combination(settings={"in_one_piece": True} if count >= _MANY_IMAGES else {})
     found = [_joined((common, *parts)) for one in axes for parts in itertools.product(*one)]
     folders = distinct_folders([one.folder for one in found])
     return [replace(one, folder=folder) for one, folder in zip(found, folders, strict=True)]
+
+
+def check_count(count: int, error: Callable[..., Exception]) -> None:
+    """Raise the caller's kind of `error` if these are too many combinations."""
+    if count > MAX_COMBINATIONS:
+        remedy = f"Submit at most {MAX_COMBINATIONS} at once."
+        raise error(f"These are {count:,} combinations.", remedy=remedy)
 
 
 def _chosen(noun: str, wanted: Sequence[str], known: Collection[str]) -> list[str]:
