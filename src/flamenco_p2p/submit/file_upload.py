@@ -165,8 +165,7 @@ class FileUpload:
             self.stored[file.place] = blob
             self._progress.finish_file(file.path, file.size)
         now_ms = clock.now_ms()
-        settled_ns = now_ms * 10**6 - TIMESTAMP_TOLERANCE_NS
-        self._digests.store([one for one in new if one[0].mtime_ns < settled_ns], now_ms)
+        self._digests.store([one for one in new if is_settled(one[0], now_ms)], now_ms)
         return changing
 
     def _present(self, blobs: Iterable[Blob | None]) -> set[Blob]:
@@ -232,16 +231,24 @@ def _content(file: NeededFile) -> FileVersion:
     return FileVersion(file.path, edits, file.size, file.mtime_ns, file.inode)
 
 
+def present_version(path: bytes, edits: bytes = b"") -> FileVersion:
+    """Raises `OSError`. Blocks."""
+    status = os.stat(path)  # noqa: PTH116 -- for speed
+    return FileVersion(path, edits, status.st_size, status.st_mtime_ns, status.st_ino)
+
+
+def is_settled(file: FileVersion, at_ms: int) -> bool:
+    """Return whether every change after an instant gives the file another time."""
+    return file.mtime_ns < at_ms * 10**6 - TIMESTAMP_TOLERANCE_NS
+
+
 def _current_content(earlier: FileVersion) -> FileVersion:
-    path = Path(os.fsdecode(earlier.path))  # with other slashes on Windows
     try:
-        status = path.stat()
+        return present_version(earlier.path, earlier.edits)
     except OSError as error:
+        path = Path(os.fsdecode(earlier.path))  # with other slashes on Windows
         why = error.strerror or error
         raise Refused(f"“{path}” can no longer be read: {why}.", remedy="Submit again.") from error
-    return FileVersion(
-        earlier.path, earlier.edits, status.st_size, status.st_mtime_ns, status.st_ino
-    )
 
 
 def _blend_changed(path: Path) -> BlendChanged:

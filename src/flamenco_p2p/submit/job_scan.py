@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Coroutine, Mapping
 from functools import partial
-from pathlib import Path
 from typing import Any, Final
 
 from msgspec import structs
@@ -14,6 +12,7 @@ from msgspec import structs
 from flamenco_p2p.rules.frames.overrides import shown_names
 from flamenco_p2p.submit.blend.scan_messages import NeededFile, ScanResult
 from flamenco_p2p.submit.blend.searches import new_files
+from flamenco_p2p.submit.file_upload import present_version
 
 Scan = partial[Coroutine[Any, Any, ScanResult]]
 
@@ -85,7 +84,7 @@ def _is_current(scan: ScanResult) -> bool:
 
 def is_unchanged(file: NeededFile) -> bool:
     try:
-        now = NeededFile.of(Path(os.fsdecode(file.path)), file.place)
+        now = present_version(file.path)
     except OSError:
         return False
     return (now.size, now.mtime_ns, now.inode) == (file.size, file.mtime_ns, file.inode)

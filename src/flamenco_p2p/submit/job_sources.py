@@ -29,7 +29,7 @@ from flamenco_p2p.store.local import DigestCache, FileVersion
 from flamenco_p2p.submit.blend.scan_messages import ScanResult, Search
 from flamenco_p2p.submit.blend.searches import path_key
 from flamenco_p2p.submit.context import awaited_ids
-from flamenco_p2p.submit.file_upload import TIMESTAMP_TOLERANCE_NS
+from flamenco_p2p.submit.file_upload import is_settled, present_version
 from flamenco_p2p.system.disk import read_json, write_quickly
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.submissions import Recipe, SubmissionWanted
@@ -114,17 +114,6 @@ def source_of(
     )
 
 
-def present_version(path: bytes) -> FileVersion:
-    """Raises `OSError`. Blocks."""
-    status = os.stat(path)  # noqa: PTH116 -- for speed
-    return FileVersion(path, b"", status.st_size, status.st_mtime_ns, status.st_ino)
-
-
-def is_settled(file: FileVersion, at_ms: int) -> bool:
-    """Return whether every change after an instant gives the file another time."""
-    return file.mtime_ns < at_ms * 10**6 - TIMESTAMP_TOLERANCE_NS
-
-
 @dataclass(eq=False)
 class JobSources:
     """The records in a folder, which is listed only once. Plain methods block.
@@ -188,13 +177,10 @@ class JobSources:
         self, *, jobs: Iterable[str] = (), paths: Iterable[str | Path] = ()
     ) -> list[JobSource]:
         """Return the records of these jobs, .blend files and jobs' own folders, newest first."""
-        found = (
-            read_json(one, JobSource) for one in self._paths({*jobs, *map(_short_hash, paths)})
-        )
+        keys = {*jobs, *map(_short_hash, paths)}
+        names = (one for one in self._names if not keys.isdisjoint(one.split(".")))
+        found = (read_json(self.folder / one, JobSource) for one in names)
         return sorted(filter(None, found), key=lambda one: -one.scanned_ms)
-
-    def _paths(self, keys: set[str]) -> list[Path]:
-        return [self.folder / one for one in self._names if not keys.isdisjoint(one.split("."))]
 
     @cached_property
     def _names(self) -> list[str]:

@@ -39,12 +39,8 @@ from flamenco_p2p.submit import variants
 from flamenco_p2p.submit.blend.paths import files_below
 from flamenco_p2p.submit.blend.searches import new_files, path_key
 from flamenco_p2p.submit.context import awaited_ids
-from flamenco_p2p.submit.job_sources import (
-    JobSource,
-    JobSources,
-    is_settled,
-    present_version,
-)
+from flamenco_p2p.submit.file_upload import is_settled, present_version
+from flamenco_p2p.submit.job_sources import JobSource, JobSources
 from flamenco_p2p.submit.new_job import default_output_root
 from flamenco_p2p.wire.files.transferred_files import MadeFile
 from flamenco_p2p.wire.job_types import AvailableJobType
