@@ -10,7 +10,6 @@ import asyncio
 import sys
 from asyncio.subprocess import PIPE
 from contextlib import suppress
-from dataclasses import dataclass, field
 from typing import Final
 
 import msgspec
@@ -31,20 +30,16 @@ class ShotsOrder(Struct, frozen=True, kw_only=True):
     scene: str = ""
 
 
-@dataclass(eq=False)
 class ShotsRun:
     """One child process. `changed` is set when `view` changes."""
 
-    order: ShotsOrder
-    group: asyncio.TaskGroup
-    changed: asyncio.Event = field(default_factory=asyncio.Event)
-
-    def __post_init__(self) -> None:
-        self.view = ShotsSubmission(id=self.order.id)
-        self.task = self.group.create_task(self._run())
+    def __init__(self, order: ShotsOrder, group: asyncio.TaskGroup) -> None:
+        self.view = ShotsSubmission(id=order.id)
+        self.changed = asyncio.Event()
+        self.task = group.create_task(self._run(order))
         self.task.add_done_callback(self._finish)
 
-    async def _run(self) -> None:
+    async def _run(self, order: ShotsOrder) -> None:
         with suppress(OSError, ValueError, msgspec.DecodeError):
             argv = sys.executable, "-P", "-m", "flamenco_p2p.library.shots_child"
             child = await asyncio.create_subprocess_exec(
@@ -53,7 +48,7 @@ class ShotsRun:
             if child.stdin is None or child.stdout is None:
                 raise AssertionError("started without pipes")
             try:
-                child.stdin.write(msgspec.json.encode(self.order) + b"\n")
+                child.stdin.write(msgspec.json.encode(order) + b"\n")
                 while self.view.state == "submitting" and (line := await child.stdout.readline()):
                     self.view = msgspec.json.decode(line, type=ShotsSubmission)
                     self.changed.set()
