@@ -71,7 +71,7 @@ def seconds(name: str, value: float | timedelta | None, default: float) -> float
     return default if number is None else number
 
 
-def jobs_in(jobs: Iterable[T], kind: type[T]) -> list[T]:
+def require_jobs(jobs: Iterable[T], kind: type[T]) -> list[T]:
     """Return jobs as a list. Raises `TypeError`."""
     listed = require("jobs", jobs, list if isinstance(jobs, str) else Iterable, "a list of jobs")
     return [require("Each of jobs", one, kind, "a job") for one in listed]

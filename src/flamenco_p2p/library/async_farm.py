@@ -115,7 +115,7 @@ class AsyncFarm:
         give_up: bool = False,
     ) -> list[AsyncJob]:
         """Wait for all these jobs as `wait` does for one, and return them."""
-        listed = arguments.jobs_in(jobs, AsyncJob)
+        listed = arguments.require_jobs(jobs, AsyncJob)
         await wait_for_all(listed, timeout, give_up=give_up)
         return listed
 

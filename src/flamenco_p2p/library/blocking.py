@@ -26,7 +26,7 @@ from functools import wraps
 from typing import Any, Concatenate, Final, ParamSpec, TypeVar, Unpack
 
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.library.arguments import AnyPath, jobs_in
+from flamenco_p2p.library.arguments import AnyPath, require_jobs
 from flamenco_p2p.library.async_farm import AsyncFarm, SubmittedFiles
 from flamenco_p2p.library.async_job import AsyncJob, JobFields, Worker
 from flamenco_p2p.library.members import Event
@@ -200,7 +200,7 @@ class Farm:
         give_up: bool = False,
     ) -> list[Job]:
         """Wait for all these jobs as `wait` does for one, and return them."""
-        listed = jobs_in(jobs, Job)
+        listed = require_jobs(jobs, Job)
         twins = [job._twin() for job in listed]
         try:
             _run(self._farm.wait(twins, timeout, give_up=give_up))
