@@ -176,11 +176,12 @@ async def _holds_sentence(members: Members, job: str) -> str:
 
 async def _wait(members: Members, done: SubmittedSet, *, quiet: bool) -> bool:
     """Follow one job after the other, as the farm renders them; return whether all completed."""
-    started_s, statuses = clock.steady_s(), Counter[str]()
+    started_s, statuses, own_node = clock.steady_s(), Counter[str](), members.current
     with display(quiet=quiet) as screen:
         for number, one in enumerate(done.jobs, 1):
             job = JobProgress(one.job.id, f"[{number}/{len(done.jobs)}] {one.job.name}")
             await follow(members, job, screen)
+            members.current = own_node  # only that node knows why it cannot deliver
             await wait_for_results(members, job.id, one.output, screen.notice, print_note)
             statuses[job.status] += 1
             if job.status == "failed":
