@@ -82,14 +82,14 @@ def task(
 ) -> Row:
     """Return a task's row. `stopped`: when a person ended it."""
     stop = (stopped, CANCELED if stopped else WAITING)
-    return named(
-        "tasks", b"job", 1, "name", "type", 50, 10, since, state, epoch, done, 0, *stop, 0, "", 0
-    )
+    definition = ("name", "type", 50, 10)
+    return named("tasks", b"job", 1, *definition, since, state, epoch, done, 0, *stop, 0, "", 0, 0)
 
 
 def attempt(ended_ms: int | None, outcome: str) -> Row:
     """Return an attempt's row with this ending."""
-    return named("attempts", b"job", 1, b"attempt", 1, b"worker", 0, ended_ms, outcome, "", "")
+    start = (1, b"worker", 0, 0, 0)
+    return named("attempts", b"job", 1, b"attempt", *start, ended_ms, outcome, "", "")
 
 
 @pytest.mark.parametrize(
