@@ -210,6 +210,7 @@ class _Node:
             node=self.id, platform=os_name(), folder=folder / "work",
             jobs=self.own_storage / "jobs", url=lambda: self.server.url,
             percent=self.config.disk_percent, shared_folders=lambda: self.settings.named_folders,
+            job_title=manager.live_state.title,
         )  # fmt: skip
         self.transfers = TransferService(
             settings, self.blobs, self.output_folders, manager.files,
@@ -282,7 +283,7 @@ class _Node:
         checks = cluster.data_loss, cluster.consistency_check
         self.missing_nodes = MissingNodes(
             cluster.status.other_nodes, self.reads, self.manager.files,
-            lambda job: self.manager.live_state.versions.number(job), config.host,
+            self.manager.live_state.title, config.host,
         )  # fmt: skip
         watched = (*checks, *self.integrations.parts, self.transfers, self.missing_nodes)
         farm = Farm(

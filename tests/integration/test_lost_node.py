@@ -62,6 +62,7 @@ def test_submit_waits_at_another_node_which_tells_of_undelivered_frames(tmp_path
         assert len([*tmp_path.glob("frames/**/*.png")]) == 1
         note = "Results of “shot” are not delivered yet, as anna cannot be reached."
         patiently(lambda: note in ben.run("status"), 20)
+        assert "fetch JOB" not in ben.run("status") + ben.run("files", "shot")
 
 
 def test_several_waiting_commands_begin_their_first_download_at_once(

@@ -39,7 +39,7 @@ _GAP: Final = 3  # between columns
 _TEXT_WIDTH: Final = 16
 _LEAST_IMPORTANT: Final = (
     "type", "priority", "version", "behind", "sleeps", "tags", "renders with", "kind", "for",
-    "label", "Blenders", "usual", "started", "copies", "kept", "default", "seen", "changed",
+    "label", "Blenders", "usual", "started", "known copies", "kept", "default", "seen", "changed",
     "address", "steps", "took", "silent", "job files", "platform", "lines",
 )  # fmt: skip
 """Columns that a narrow terminal leaves out, in this order."""

@@ -187,6 +187,11 @@ class LiveState:
             if after_ms < ended_ms + BETWEEN_TASKS_MS <= until_ms
         }
 
+    def title(self, job: JobId, name: str) -> str:
+        """Return a job's name with its version, as lists show it."""
+        version = self.versions.number(job)
+        return f"{name} v{version}" if version else name
+
     def with_summaries(self, jobs: Iterable[Job]) -> Iterator[tuple[Job, JobSummary]]:
         at_work = self.at_work(clock.now_ms())
         for job in jobs:

@@ -29,7 +29,7 @@ class MissingNodes:
     _others: Callable[[], Sequence[NodeView]]
     _reads: FarmReads
     _files: FileReads
-    _version_of: Callable[[JobId], int]
+    _title: Callable[[JobId, str], str]
     _host: str  # where this node listens
     disconnected: str = ""  # a sentence while this machine has no network
     problem: str = ""  # a line for each node that results wait for
@@ -59,7 +59,5 @@ class MissingNodes:
             if node is None or node not in missing:
                 continue
             if (job := await self._reads.job(job_id)) and not job.is_deleted:
-                version = self._version_of(job_id)
-                title = f"{job.spec.name} v{version}" if version else job.spec.name
-                jobs.setdefault(missing[node], {})[job_id] = title
+                jobs.setdefault(missing[node], {})[job_id] = self._title(job_id, job.spec.name)
         return "\n".join(awaited_machine_note(*one) for one in jobs.items())

@@ -10,7 +10,7 @@ import asyncio
 import logging
 import os
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence, Set
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from pathlib import Path
 from threading import Lock
 from typing import Final, NamedTuple
@@ -63,8 +63,9 @@ class _Backoff(NamedTuple):
 
 
 class Delivery(TransferPart):
-    def __init__(self, context: TransferContext) -> None:
+    def __init__(self, context: TransferContext, title: Callable[[JobId, str], str]) -> None:
         super().__init__(context)
+        self._title = title
         self._slots = asyncio.Semaphore(AT_ONCE)
         self._wake_up = asyncio.Event()
         self._finished: set[TaskKey] = set()  # since the last round
@@ -92,8 +93,9 @@ class Delivery(TransferPart):
     def other_names_notice(self, job: JobId | None = None) -> str:
         """Tell which results of a job, or of all jobs, have other names, unless it is canceled."""
         return " ".join(
-            f"Some results of “{known.name}” have other names, such as “{path}”, because theirs "
-            f"were taken. To get all results with their own names, {_how_to_get(one)}."
+            f"Some results of “{self._title(one, known.name)}” have other names, such as “{path}”, "
+            "because theirs were taken. To get all results with their own names, "
+            f"{_how_to_get(one)}."
             for one, path in [*self._renamed.items()]
             if (known := self._jobs.get(one)) and not known.is_canceled and job in (None, one)
         )

@@ -50,6 +50,7 @@ class TransferSettings(Struct, frozen=True, kw_only=True):
     jobs: Path  # Shaman's checkouts, which use blobs, too
     url: Callable[[], str]  # of this node's own API
     percent: int  # the share of the disk for files of jobs
+    job_title: Callable[[JobId, str], str]  # a job's name with its version
     shared_folders: Callable[[], Mapping[str, str]] = dict  # by name, as paths here
 
 
@@ -96,7 +97,7 @@ class TransferService:
             node, settings.shared_folders, members, self.peers, settings.folder.parent
         )
         self.task_files = LocalTaskFiles(context, self.shared_storage)
-        self.delivery = Delivery(context)
+        self.delivery = Delivery(context, settings.job_title)
         self.result_recovery = ResultRecovery(context, self.delivery)
         self.replicator = Replicator(context, upcoming, temporary, outside)
         self.deleted_jobs = DeletedJobs(context, settings.jobs)

@@ -65,6 +65,7 @@ class Member:
             node=self.id, platform="linux", folder=self.folder / "work",
             jobs=self.folder / "jobs", url=lambda: self.url, percent=20,
             shared_folders=lambda: {"nas": self.mount_point},
+            job_title=farm.manager.live_state.title,
         )  # fmt: skip
         self.transfers = TransferService(
             machine,

@@ -286,7 +286,10 @@ async def test_people_learn_of_other_names_until_they_fetch_or_delete_the_result
     await bert.render(one=b"1")
     await anna.transfers.delivery.deliver()
     assert "one (farm).png" in anna.transfers.problem_of(job)
-    assert f"results of “{(await farm.shown(job)).spec.name}”" in anna.transfers.problem
+    name = (await farm.shown(job)).spec.name
+    assert f"results of “{name}”" in anna.transfers.problem
+    await farm.job(Task(), name=name)
+    assert f"results of “{name} v1”" in anna.transfers.problem
     if is_deleted:
         await asyncio.to_thread((anna.frames / "one (farm).png").unlink)
         await anna.transfers.delivery.deliver()

@@ -54,7 +54,7 @@ def files(*, job: str | None) -> None:
              ", ".join(nodes[node] for node in one.holders if node in nodes))
             for one in as_record(results, list[MadeFile])
         ]  # fmt: skip
-        print_table(("result", "size", "status", "copies"), rows, "There are no results yet.")
+        print_table(("result", "size", "status", "known copies"), rows, "There are no results yet.")
         if len(results) == limit and (total := job_files.outputs.files) > limit:
             output.print_note(f"These are the first {limit} of {total:,} results. A pipe gets all.")
 

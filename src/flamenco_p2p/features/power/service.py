@@ -266,7 +266,10 @@ class PowerService:
         state, jobs = self._manager.live_state, self._open_jobs()
         if state.claims.leases or any(job.id not in state.waiting_jobs.held for job in jobs):
             return ""
-        return next((f"“{job.spec.name}” starts later" for job in self._open_jobs()), "")
+        return next((f"“{self._title(job)}” starts later" for job in self._open_jobs()), "")
+
+    def _title(self, job: Job) -> str:
+        return self._manager.live_state.title(job.id, job.spec.name)
 
     def _open_jobs(self) -> Iterator[Job]:
         """Paused and failed jobs wait for a person, and so do the jobs that only follow them."""
@@ -311,7 +314,7 @@ class PowerService:
             needed = {one[0] for one in places if rules.holds_up_delivery(own, others, *one[1:])}
             for job_id in sorted(needed):
                 if (job := await self._cluster.reads.job(job_id)) and rules.is_awaited(job, now_ms):
-                    return f"results of “{job.spec.name}” are not delivered yet"
+                    return f"results of “{self._title(job)}” are not delivered yet"
         receiver = await self._unsent()
         return receiver and f"messages to “{receiver}” are not delivered yet"
 
