@@ -1,13 +1,16 @@
 """The node's report on the files that the saved scene uses, and buttons that fix its problems."""
 
 import os
+import time
+from contextlib import suppress
+from pathlib import Path
 
 import bpy
 from bpy.props import BoolProperty, StringProperty
 
 from ..core.background import Background
 from ..core.formatting import counted, size_text
-from ..core.submission import FilesMoved
+from ..core.submission import FilesMoved, NeedsConsent
 from ..core.used_addons import used_addons
 from .checks import Finding
 from .scene_properties import awaited_job
@@ -15,6 +18,9 @@ from .session import preferences, session
 from .widgets import DIALOG_WIDTH, draw_text
 
 MAX_SHOWN = 4
+MAX_WATCHED = 50
+WATCH_EVERY_S = 2.0
+SLOWNESS_FACTOR = 3  # the pause after a slow report, as a multiple of its time
 # `checks` finds these problems in the open scene.
 CHECKED_LIVE = {"unsaved", "unbaked", "camera", "layers", "engine"}
 UNSHOWN = CHECKED_LIVE | {"outside", "built", "awaited"}  # these need no action
@@ -31,8 +37,10 @@ class SavedFile:
     def __init__(self):
         self.preflight = None
         self.changed = True
-        self._request = None
+        self._request = self._profile = None
         self._path = self._after = ""
+        self._states = {}  # of the files with problems, just before the last report
+        self._began_s = self._watch_s = 0.0
 
     def update(self):
         """Request a report if needed; return whether one has arrived."""
@@ -44,20 +52,41 @@ class SavedFile:
         if self._request is not None:
             if not self._request.done:
                 return False
-            (checked_path, preflight), self._request = self._request.result or ("", None), None
-            if checked_path == path:
-                self.preflight = preflight
+            result, self._request, now_s = self._request.result, None, time.monotonic()
+            self._watch_s = now_s + max(WATCH_EVERY_S, SLOWNESS_FACTOR * (now_s - self._began_s))
+            if result and result[0] == path:
+                self._take(*result[1:])
                 return True
         node = session().watch.view.node
-        if self.changed and path and node is not None and node.is_here:
-            self.changed = False
-            client, profile, folders = session().client, current_profile(), whole_folders()
-            self._request = Background(
-                "checks files",
-                lambda _: (path, client.preflight(path, profile, folders, after)),
-                None,
-            )
+        if path and node is not None and node.is_here:
+            if self.changed:
+                self.changed, self._profile = False, current_profile()
+                self._begin(path, after, unless_states=None)
+            elif self._watched() and time.monotonic() > self._watch_s:
+                self._begin(path, after, unless_states=self._states)
         return False
+
+    def _watched(self):
+        """Return the files that the artist may restore or move without saving the scene again."""
+        shown = [one for one in self.problems if one.kind not in UNSHOWN][:MAX_WATCHED]
+        return [path for one in shown for path in (one.path, one.found_at) if path]
+
+    def _begin(self, path, after, *, unless_states):
+        client, profile, folders = session().client, self._profile, whole_folders()
+        watched = self._watched()
+
+        def check(_reporter):
+            if (states := _file_states(watched)) == unless_states:
+                return None
+            return path, states, client.preflight(path, profile, folders, after)
+
+        self._request, self._began_s = Background("checks files", check, None), time.monotonic()
+
+    def _take(self, states, preflight):
+        before, self._states, self.preflight = self.problems, states, preflight
+        is_about_files = isinstance(session().submission_error, (FilesMoved, NeedsConsent))
+        if is_about_files and any(one.blocks and one not in self.problems for one in before):
+            session().submission_error = None
 
     @property
     def is_due(self):
@@ -95,6 +124,16 @@ class SavedFile:
         found = self.preflight
         size = f"{counted(found.files, 'file')}, {size_text(found.size_bytes)}"
         return f"{size}, shared" if found.way == "shared" else f"{size}, copied"
+
+
+def _file_states(paths):
+    """Return what changes with these files; their folders stand for sequences and tiles. Blocks."""
+    states = dict.fromkeys([*map(Path, paths), *(Path(one).parent for one in paths)])
+    for path in states:
+        with suppress(OSError, ValueError):
+            status = path.stat()
+            states[path] = status.st_mtime_ns, status.st_size, status.st_mode
+    return states
 
 
 def _finding(problem):

@@ -1,6 +1,7 @@
 """What artists and scripts do with the add-on, for tests that run inside Blender."""
 
 import sys
+import time
 from pathlib import Path
 
 import bpy
@@ -62,6 +63,13 @@ def module(name):
         for key, one in sys.modules.items()
         if key.endswith(f"p2p_addon.ui.{name}") or key.endswith(f"flamenco_p2p.ui.{name}")
     )
+
+
+def until(condition, within_s=60):
+    end_s = time.monotonic() + within_s
+    while not condition():
+        assert time.monotonic() < end_s, "it did not happen"
+        time.sleep(0.02)
 
 
 def findings():

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import addon_utils
 import bpy
-from artist import EVERY, choose, module, refused, saved_scene, submit
+from artist import EVERY, choose, module, refused, saved_scene, submit, until
 
 
 def test_a_file_that_was_never_saved_is_refused():
@@ -72,6 +72,11 @@ def test_a_missing_file_is_refused_unless_allowed():
     assert [one.kind for one in known.problems if one.blocks] == ["missing"]
     (warning,) = client._json("GET", f"/api/p2p/v1/jobs/{job.id}")["warnings"]
     assert "nowhere.png” is missing" in warning
+
+    report = module("saved_file").saved_file
+    until(lambda: report.update() and report.blocked)
+    bpy.data.images.new("found", 8, 8).save_render(str(path.with_name("nowhere.png")))
+    until(lambda: report.update() and not report.blocked)  # without saving the scene again
 
 
 def test_drivers_with_functions_of_blender_need_no_addon():
