@@ -394,6 +394,18 @@ class _JobFrames:
             insort(self.order, frame)
         self.frames[frame] = seen
 
+    def add_copied(self, thumbnails: Iterable[tuple[Thumbnail, bytes]]) -> None:
+        """Add frames of another manager. What is known about an equal picture stays."""
+        changed = set()
+        for (frame, task, _), beginning in thumbnails:
+            look, known = read_look(beginning), self.frames.get(frame)
+            if look is not None and (known is None or known.look != look):
+                self.add(frame, SeenFrame(task, None, look))
+                changed.add(frame)
+        self.accepted -= changed
+        for frame in sorted({near for new in changed for near in self.around(new)}):
+            self.check(frame)
+
     def around(self, frame: int) -> list[int]:
         at = bisect_left(self.order, frame)
         return self.order[max(0, at - _FAR_REACH) : at + _FAR_REACH + 1]
@@ -488,6 +500,7 @@ class FrameChecks:
         self._find_job, self._find_tests = find_job, find_tests
         self._thumbnails = thumbnails
         self._jobs: OrderedDict[JobId, _JobFrames] = OrderedDict()
+        self._incomplete: set[JobId] = set()  # more thumbnails have arrived since they were read
         self._loading = asyncio.Lock()
 
     def reset(self) -> None:
@@ -553,9 +566,15 @@ class FrameChecks:
         return rules.Neighbours(*map(neighbours, job.sides(frame)))
 
     def on_event(self, event: JobRemoved | ThumbnailsCopied) -> None:
-        self._jobs.pop(event.job, None)
+        if isinstance(event, JobRemoved):
+            self._jobs.pop(event.job, None)
+        elif event.job in self._jobs or self._loading.locked():
+            self._incomplete.add(event.job)
 
     async def _load(self, job_id: JobId) -> _JobFrames:
+        if job_id in self._incomplete and (loaded := self._jobs.get(job_id)):
+            self._incomplete.remove(job_id)
+            loaded.add_copied(await self._thumbnails.beginnings(job_id))
         if job_id not in self._jobs:
             async with self._loading:
                 if job_id not in self._jobs:  # else another request was faster

@@ -65,6 +65,9 @@ async def test_frames_are_checked_anew_when_those_of_another_manager_arrive(chec
     bus.subscribe(checks.on_event)
     bus.publish([ThumbnailsCopied(job=JOB)])
     assert await checks.faults(JOB) == {5: "black"}
+    checks.accept(JOB, 5)
+    bus.publish([ThumbnailsCopied(job=JOB)])
+    assert await checks.faults(JOB) == {}, "a confirmed picture stays confirmed"
 
 
 async def test_the_jobs_used_last_stay_in_memory(
