@@ -109,11 +109,11 @@ def test_the_files_tab_says_what_has_become_of_a_delivered_frame(page, node, tmp
     job, frame = deliver_frame(node, tmp_path / "renders"), tmp_path / "renders/0001.png"
     row = page.locator("job-files li", has_text="0001.png")
     eventually(frame.exists)
+    page.goto(f"{node.url}/jobs/{job}?tab=files")
     for act, words in (
         (frame.stat, "delivered"),
         (lambda: frame.write_bytes(b"painted over"), "changed since"),
         (frame.unlink, "no longer there"),
     ):
         act()
-        page.goto(f"{node.url}/jobs/{job}?tab=files")
         expect(row).to_contain_text(words)

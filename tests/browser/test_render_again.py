@@ -28,7 +28,6 @@ def test_a_changed_texture_is_named_and_its_job_is_rendered_again(
     changes = page.locator("job-changes")
     expect(changes).to_contain_text("Its files have not changed.")
     paint(film / "wood.png", "red")
-    page.evaluate("dispatchEvent(new Event('focus'))")
     expect(changes).to_contain_text("Out of date: wood.png changed.")
     assert serious_violations(page) == []
     changes.get_by_role("button", name="Render again").dblclick()

@@ -122,10 +122,11 @@ async function parseResponse(response) {
 
 /**
  * `stale`: it has to be requested again, even if its version is the same.
- * @typedef {{data: any, error: string, version: string, fetchedAt: number, loading: boolean, stale: boolean, timer: number}} Entry
+ * @typedef {{data: any, error: string, version: string, fetchedAt: number, tookMs: number, loading: boolean, stale: boolean, timer: number}} Entry
  */
 
 const MIN_INTERVAL_MS = 2500;
+const SLOWNESS_FACTOR = 10;
 const MAX_ENTRIES = 200;
 /** The most recently used ones come last. @type {Map<string, Entry>} */
 const cache = new Map();
@@ -138,7 +139,7 @@ const cache = new Map();
  */
 export function cachedGet(path, version = '', interval = MIN_INTERVAL_MS) {
   followTopic(`answers${path}`);
-  const entry = cache.get(path) ?? { data: undefined, error: '', version: '', fetchedAt: 0, loading: false, stale: true, timer: 0 };
+  const entry = cache.get(path) ?? { data: undefined, error: '', version: '', fetchedAt: 0, tookMs: 0, loading: false, stale: true, timer: 0 };
   cache.delete(path);
   cache.set(path, entry);
   if (cache.size > MAX_ENTRIES) evictOldest();
@@ -162,6 +163,16 @@ export function refetch(path) {
   publish(`answers${path}`);
 }
 
+/**
+ * Request an answer about the disk again, since no event tells of changed files; a slow one less often.
+ * @param {string} path
+ */
+export function keepFresh(path) {
+  const entry = cache.get(path);
+  if (!entry || entry.loading || document.hidden) return;
+  if (Date.now() - entry.fetchedAt >= Math.max(MIN_INTERVAL_MS, SLOWNESS_FACTOR * entry.tookMs)) refetch(path);
+}
+
 /** @param {string} path @param {Entry} entry @param {string} version @param {number} interval */
 async function fetchEntry(path, entry, version, interval) {
   const wait = entry.fetchedAt + interval - Date.now();
@@ -173,6 +184,7 @@ async function fetchEntry(path, entry, version, interval) {
     return;
   }
   Object.assign(entry, { loading: true, stale: false });
+  const began = Date.now();
   let failed = false;
   try {
     entry.data = await get(path);
@@ -182,6 +194,6 @@ async function fetchEntry(path, entry, version, interval) {
     failed = !(error instanceof FarmError) || error.isTemporary;
   }
   const staleAgain = entry.stale; // a newer answer was wanted meanwhile
-  Object.assign(entry, { loading: false, version, fetchedAt: staleAgain ? 0 : Date.now(), stale: staleAgain || failed });
+  Object.assign(entry, { loading: false, version, tookMs: Date.now() - began, fetchedAt: staleAgain ? 0 : Date.now(), stale: staleAgain || failed });
   publish(`answers${path}`);
 }

@@ -1,7 +1,7 @@
 // @ts-check
 /** On the artist's machine: whether a finished job is out of date, and the button that renders it again. */
 
-import { cachedGet, refetch, request } from '../../lib/farm/api.js';
+import { cachedGet, keepFresh, refetch, request } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
@@ -10,7 +10,7 @@ import { runAction } from '../../lib/farm/actions.js';
 import { ENDED_KINDS } from '../../lib/jobs/summary.js';
 
 const SHOWN_CAUSES = 3;
-const CHECK_MS = 60_000;
+const CHECK_MS = 1000;
 /** The jobs whose files are being submitted. @type {Set<string>} */
 const submitting = new Set();
 
@@ -26,10 +26,9 @@ class JobChanges extends Component {
 
   connectedCallback() {
     super.connectedCallback();
-    // No event tells of changed files; they mostly change while another program is in front.
-    const check = () => document.hidden || refetch(changesPath(route.id));
-    this.listen(window, 'focus', check);
-    this.repeat(CHECK_MS, check);
+    // Files mostly change while another program is in front.
+    this.listen(window, 'focus', () => refetch(changesPath(route.id)));
+    this.repeat(CHECK_MS, () => keepFresh(changesPath(route.id)));
   }
 
   draw() {

@@ -1,7 +1,7 @@
 // @ts-check
 /** The files of the open job: the output files with their downloads, and the input files. */
 
-import { cachedGet } from '../../lib/farm/api.js';
+import { cachedGet, keepFresh } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../vendor/lit-html.js';
 import { Component, withCode } from '../../lib/component.js';
@@ -17,6 +17,7 @@ import { copyText } from '../../lib/farm/actions.js';
 
 const PAGE = 200;
 const PAUSE_MS = 3000;
+const CHECK_MS = 1000;
 
 class JobFiles extends Component {
   /** Where each page after the first begins. @type {string[]} */
@@ -24,7 +25,16 @@ class JobFiles extends Component {
   #job = '';
 
   get topics() {
-    return [`jobs/${route.id}`, 'route'];
+    return [`jobs/${route.id}`, 'route', 'farm'];
+  }
+
+  connectedCallback() {
+    super.connectedCallback();
+    this.repeat(CHECK_MS, () => this.#paths().forEach(keepFresh));
+  }
+
+  #paths() {
+    return ['', ...this.#pages].map((after) => `/api/p2p/v1/jobs/${this.#job}/outputs?${new URLSearchParams({ limit: `${PAGE}`, ...(after && { after }) })}`);
   }
 
   draw() {
@@ -36,14 +46,12 @@ class JobFiles extends Component {
     if (!data) return html`<p class="dim">Loading…</p>`;
     if (data.way === 'shared') return sharedFolders(job);
     const version = `${job.tally.done}.${job.updated}.${data.outputs.delivered}`;
-    const pages = ['', ...this.#pages].map((after) => {
-      const query = new URLSearchParams({ limit: `${PAGE}`, ...(after && { after }) });
-      return cachedGet(`/api/p2p/v1/jobs/${job.id}/outputs?${query}`, version, PAUSE_MS).data;
-    });
+    const pages = this.#paths().map((path) => cachedGet(path, version, PAUSE_MS).data);
     const next = pages.at(-1)?.next;
     const listed = pages.flatMap((page) => page?.outputs ?? []);
     return html`${outputSummary(data, listed.some((one) => one.in_video))}
       ${data.outputs.files ? html`<a class="button" download href=${`/api/p2p/v1/jobs/${job.id}/outputs.zip`}>Download all, ${formatSize(data.outputs.size_bytes)}</a>` : ''}
+      <p class="dim" ?hidden=${!listed.some(isUnreachable)}>Some files are on machines that cannot be reached. A download lists what it lacks in “missing files.txt”.</p>
       <ul class="outputs">${listed.map(outputRow)}</ul>
       <file-transfers></file-transfers>
       ${next ? html`<button @click=${() => (this.#pages.push(next), this.redraw())}>More</button>` : ''}
@@ -91,6 +99,9 @@ const outputRow = (one) => html`<li><a class="ellipsis" href=${one.url} title=${
   <span class="small dim ellipsis">${one.path.split('/').slice(0, -1).join('/')}</span>
   <span class="small dim">${formatSize(one.size)}</span>
   <span class="small dim ellipsis">${one.missing ? 'no longer there' : one.replaced ? 'replaced since' : one.changed ? 'changed since' : one.other_version ? 'delivered (rendered twice)' : one.in_video ? 'in the video' : one.home ? 'delivered' : `on ${joinNames(one.holders.map(nodeName)) || 'a machine that cannot be reached'}`}</span></li>`;
+
+/** @param {{holders: string[]}} output */
+const isUnreachable = ({ holders }) => holders.length > 0 && !farm.cluster?.nodes.some(({ id, online }) => online && holders.includes(id));
 
 /** @param {string} node */
 const nodeName = (node) => farm.cluster?.nodes.find(({ id }) => id === node)?.name ?? 'a removed machine';

@@ -125,7 +125,7 @@ customElements.define('frame-choice', FrameChoice);
 const MAX_SHOWN = 12;
 
 /** Return why each suspicious frame is suspicious, for a component that is being drawn. @returns {Map<number, string>} */
-function suspiciousFrames() {
+export function suspiciousFrames() {
   const { tasks } = farm;
   if (!tasks?.thumbnails.size) return new Map();
   let times = 0; // changes with each thumbnail that is added or replaced

@@ -12,6 +12,7 @@ import { FRAMES, NAME, NO, STATUS, WORKER, spansOf, spansText, taskId, taskNumbe
 import { counted, joinNames } from '../../lib/format.js';
 import { deliveryProblem, errorsOf, helpAbout, newRemarks } from '../../lib/jobs/problems.js';
 import { repairJob } from '../../lib/jobs/jobs.js';
+import { suspiciousFrames } from './frames.js';
 import { renderFrames, renderTasks } from './task.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
@@ -39,7 +40,7 @@ function problems(job) {
   if (error) return html`<p>${error}</p>`;
   if (!data || (!details && !data.errors.length)) return html`<p class="dim">Loading…</p>`;
   const undelivered = deliveryProblem(job);
-  if (!undelivered && ![data.errors, blocked, warnings, remarks].some(({ length }) => length)) return html`<p class="nothing">No problems in this job.</p>`;
+  if (!undelivered && ![data.errors, blocked, warnings, remarks].some(({ length }) => length)) return html`<p class="nothing">${suspiciousFrames().size ? 'No errors in this job, but frames look suspicious.' : 'No problems in this job.'}</p>`;
   return html`<ul class="problems">${undelivered ? deliveryItem(undelivered) : ''}${repeat(data.errors, stableKeys(job.id), (/** @type {any} */ one) => problem(job, one))}</ul>
     ${warnings.length ? html`<h2>Known when it was submitted</h2><ul class="warnings">${warnings.map((/** @type {string} */ warning) => html`<li>${withCode(warning)}</li>`)}</ul>` : ''}
     ${remarks.length ? html`<h2>Noticed while rendering</h2><ul class="warnings">${remarks.map((remark) => html`<li>${remark}</li>`)}</ul>` : ''}
