@@ -9,6 +9,7 @@ import re
 from typing import Final
 
 from aiohttp import hdrs, web
+from msgspec import structs
 from msgspec.structs import replace
 
 from flamenco_p2p import __version__
@@ -16,6 +17,8 @@ from flamenco_p2p.api.access import only_looks
 from flamenco_p2p.api.openapi import flamenco_document, openapi_document
 from flamenco_p2p.api.queries import read_journal_query
 from flamenco_p2p.api.request_context import FARM, Farm, shown_farm_name
+from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.farm.journal import JournalEntry
 from flamenco_p2p.rules.journal import MAX_ENTRIES
 from flamenco_p2p.store.reads.journal import Journal
 from flamenco_p2p.wire import farm_info as wire
@@ -58,8 +61,13 @@ async def get_flamenco_openapi() -> web.Response:
 
 async def _entries(request: web.Request, limit: int) -> list[wire.JournalLine]:
     query = replace(read_journal_query(request.query, limit), quotes=not only_looks(request))
-    entries = await Journal(request.app[FARM].reads).lines(query)
-    return [wire.render_line(entry) for entry in entries]
+    farm = request.app[FARM]
+
+    def with_version(entry: JournalEntry) -> JournalEntry:
+        title = farm.manager.live_state.title(JobId(entry.about), entry.name)
+        return structs.replace(entry, what=entry.what.replace(f"“{entry.name}”", f"“{title}”", 1))
+
+    return [wire.render_line(with_version(one)) for one in await Journal(farm.reads).lines(query)]
 
 
 async def fetch_journal(request: web.Request) -> wire.JournalLines:

@@ -34,6 +34,7 @@ class JournalEntry(Struct, frozen=True, kw_only=True):
     """An entry of the journal: `who` did `what`, both in words.
 
     `deed`, `topic`: see `rules.journal.ACTIONS`. `about`: the id of a job, worker or tag, or empty.
+    `name`: what that was called.
     """
 
     id: bytes
@@ -44,3 +45,4 @@ class JournalEntry(Struct, frozen=True, kw_only=True):
     topic: str
     deed: str
     about: bytes
+    name: str = ""

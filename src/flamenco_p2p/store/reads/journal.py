@@ -76,5 +76,5 @@ def _lines(
         asker, (topic, what) = Requester(name, place), rules.describe_action(deed, called, shown)
         yield JournalEntry(
             id=id_, at_ms=hlc >> 16, asker=asker, who=rules.describe_requester(asker), what=what,
-            topic=topic, deed=deed, about=about,
+            topic=topic, deed=deed, about=about, name=called,
         )  # fmt: skip

@@ -77,3 +77,9 @@ def test_a_note_is_refused_while_a_member_is_older(tmp_path, monkeypatch):
         assert "Update them to change a job's note." in refusal
         edit(farm, job, priority=7).says(204)
         farm.ask("GET", "/api/v3/jobs?search=x").says(200)
+
+
+def test_the_journal_tells_versions_of_a_job_apart(farm):
+    _, second = (farm.submit(name="walk")["id"] for _ in range(2))
+    journal = farm.ask("GET", f"/api/p2p/v1/journal?about={second}").says(200).body.decode()
+    assert "submitted “walk v2”" in journal
