@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
-from playwright.sync_api import Page, expect
+from playwright.sync_api import expect
 
 from tests.browser.accessibility import serious_violations
+from tests.browser.farm import eventually
 from tests.integration.studio import before_each_frame, save_scene, studio_in
 from tests.integration.terminal import ORRERY
+
+FORMAT_DURATION = """async (seconds) =>
+  (await import(document.querySelector('link[href$="/lib/format.js"]').href)).formatDuration(seconds)"""
 
 
 @pytest.mark.blender
 @pytest.mark.usefixtures("forked_farm")
-def test_an_image_is_shown_while_it_grows(page: Page, tmp_path: Path, port: int) -> None:
+def test_an_image_is_shown_while_it_grows_and_its_time_is_that_of_all_parts(page, tmp_path, port):
     scene, ticket = tmp_path / "orrery.blend", tmp_path / "ticket"
     one_range_for_each_ticket = before_each_frame(
         f"while not os.path.exists({str(ticket)!r}): time.sleep(0.05)\nos.remove({str(ticket)!r})"
@@ -38,4 +41,14 @@ def test_an_image_is_shown_while_it_grows(page: Page, tmp_path: Path, port: int)
         expect(page.locator("job-summary")).to_contain_text("of 66 parts")
         expect(page.locator("job-task")).to_contain_text("Machines render it together.")
         assert serious_violations(page) == []
+
+        path = f"/jobs/{job['id']}"
+        eventually(lambda: ticket.touch() or farm.get(path)["status"] == "completed", 120)
+        cells = page.request.get(f"{farm.url}/api/p2p/v1{path}/cells").json()["cells"]
+        *slices, last = (cell[7] for cell in cells)
+        assert sum(slices) > last
+        shown = page.evaluate(FORMAT_DURATION, sum(slices) + last)
+        expect(page.locator("job-task")).to_contain_text(f"in {shown} of machine time")
+        page.get_by_role("link", name="Times").click()
+        expect(page.locator("job-times")).to_contain_text(f"take {shown} of machine time")
         page.goto("about:blank")

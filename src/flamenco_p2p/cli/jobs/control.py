@@ -96,7 +96,10 @@ def _pause_farm(*, pause: bool) -> None:
 @tasks_option
 @farm_options
 def cancel(*, jobs: tuple[str, ...], tasks: tuple[str, ...]) -> None:
-    """Cancel JOB at once; finished frames are kept."""
+    """Cancel JOB at once; finished frames are kept.
+
+    Frames that a machine renders as one chunk count only when all of them are finished.
+    """
     if tasks:
         _change_tasks(tasks, lambda farm, one: farm.set_task_status(one, "canceled", _REASON))
     if jobs or not tasks:

@@ -103,7 +103,7 @@ const ACTION = {
     name: 'Cancel', title: 'Stop at once; rendered frames are kept',
     fits: ({ status }) => !(status in ENDED_KINDS) && status !== 'cancel-requested',
     confirm: confirmLoss('Cancel'),
-    act: (all) => runAction(all, cancel, said('canceled. Rendered frames are kept.'), all[0].members ? undefined : ifRestorable(all, uncancel)),
+    act: (all) => runAction(all, cancel, said(`canceled. Rendered frames are kept${all.some(({ settings }) => Number(settings.chunk_size) > 1) ? ', except those of unfinished chunks' : ''}.`), all[0].members ? undefined : ifRestorable(all, uncancel)),
   },
   requeue: {
     name: 'Requeue',

@@ -10,7 +10,7 @@
 /** The columns of a row. */
 export const NO = 0, NAME = 1, TYPE = 2, STATUS = 3, STEPS = 4, TOTAL_STEPS = 5, WORKER = 6, SECONDS = 7, FRAMES = 8;
 
-/** @typedef {{frames: Int32Array, rows: Int32Array, parts: Int32Array, counts: Int32Array}} Frames */
+/** @typedef {{frames: Int32Array, rows: Int32Array, parts: Int32Array, counts: Int32Array, pieces: Map<number, number[]>}} Frames */
 
 export class Tasks {
   /** @param {string} job */
@@ -87,7 +87,7 @@ export class Tasks {
 
   /**
    * The frames, ascending, each with its row and its position among the row's frames; `counts`: frames per row.
-   * If two tasks render a frame, it belongs to the later one.
+   * If two tasks render a frame, it belongs to the later one. `pieces`: by the row of an image, the rows of its slices or tiles.
    * @returns {Frames}
    */
   get frames() {
@@ -120,11 +120,44 @@ export class Tasks {
     return parts[index] < done ? 'completed' : parts[index] === done ? 'active' : 'queued';
   }
 
-  /** Return how long a frame took, by its index, in seconds; 0 if unknown. @param {number} index */
+  /** Return the machine time of a frame, by its index, in seconds; 0 if unknown. @param {number} index */
   secondsAt(index) {
     const { rows, counts } = this.frames;
-    return this.rows[rows[index]][SECONDS] / counts[rows[index]];
+    if (!this.isInPieces(index)) return this.rows[rows[index]][SECONDS] / counts[rows[index]];
+    return this.workAt(index).reduce((sum, [, seconds]) => sum + seconds, 0);
   }
+
+  /** @param {number} index */
+  isInPieces(index) {
+    return this.frames.pieces.has(this.frames.rows[index]);
+  }
+
+  /** Return the workers of a finished frame, each with its seconds. @param {number} index @returns {[string, number][]} */
+  workAt(index) {
+    const own = this.frames.rows[index];
+    const pieces = this.frames.pieces.get(own);
+    if (!pieces) return [[this.rows[own][WORKER], this.secondsAt(index)]];
+    /** @type {Map<string, number>} */
+    const work = new Map();
+    for (const at of this.rows[own][STATUS] === 'completed' ? new Set([...pieces, own]) : []) {
+      const { [WORKER]: worker, [SECONDS]: seconds } = this.rows[at];
+      if (seconds) work.set(worker, (work.get(worker) ?? 0) + seconds);
+    }
+    return [...work];
+  }
+}
+
+/** @param {Cell[]} rows @param {number[]} owners the rows that frames belong to @returns {Frames['pieces']} */
+function findPieces(rows, owners) {
+  // Flamenco's job type for one image has only tiles, and the task that joins them.
+  if (owners.length === 1 && rows.at(-1)?.[NAME] === 'merge') return new Map([[owners[0], [...rows.keys()]]]);
+  /** @type {Map<string, number[]>} */
+  const slices = new Map();
+  rows.forEach((row, index) => {
+    const image = /^frame-(.+)-(?:sketch|slice-\d+)$/.exec(row[NAME])?.[1];
+    if (image) slices.set(`render-${image}`, [...(slices.get(`render-${image}`) ?? []), index]);
+  });
+  return new Map(owners.filter((at) => slices.has(rows[at][NAME])).map((at) => [at, slices.get(rows[at][NAME]) ?? []]));
 }
 
 /** @param {Cell[]} rows @returns {Frames} */
@@ -140,7 +173,8 @@ function buildFrames(rows) {
     counts[index] = part;
   });
   const frames = Int32Array.from(found.keys()).sort();
-  const result = { frames, rows: new Int32Array(frames.length), parts: new Int32Array(frames.length), counts };
+  const pieces = findPieces(rows, Array.from(found.values(), ([row]) => row));
+  const result = { frames, rows: new Int32Array(frames.length), parts: new Int32Array(frames.length), counts, pieces };
   frames.forEach((frame, at) => {
     [result.rows[at], result.parts[at]] = /** @type {[number, number]} */ (found.get(frame));
   });

@@ -40,13 +40,16 @@ function taskDetails(job) {
   if (at >= 0 && !frames) return html`<h2>Frame ${frame}</h2><p class="dim small">Machines render it together. It gets clearer with each of their parts.</p>`;
   const isTest = frames === 1 && isInTest(job) && farm.tasks?.tests.includes(cell);
   const status = at < 0 || isTest ? cell[STATUS] : /** @type {any} */ (farm.tasks).statusAt(at);
+  const isInPieces = at >= 0 && farm.tasks?.isInPieces(at);
+  const took = isInPieces ? `${formatDuration(farm.tasks?.secondsAt(at) ?? 0)} of machine time` : formatDuration(cell[SECONDS] / Math.max(1, frames));
   const attempts = settled ? (cachedGet(`/api/p2p/v1/tasks/${id}/attempts`, `${cell[STATUS]} ${farm.taskResets}`).data?.attempts ?? []) : [];
   const waits = settled && ['queued', 'soft-failed'].includes(cell[STATUS]);
   const reason = waits ? cachedGet(`/api/p2p/v1/tasks/${id}/why`, job.updated, 5000).data?.reasons?.[0] : null;
   return html`
     <h2>${frame === null ? cell[NAME] : `${isTest ? 'Test frame' : 'Frame'} ${frame}`}</h2>
-    <p>${chip(status)}${status === 'completed' && cell[SECONDS] ? html` in ${formatDuration(cell[SECONDS] / Math.max(1, frames))}` : ''} <span>${status === 'active' ? frameText(workOn(id)) : ''}</span></p>
+    <p>${chip(status)}${status === 'completed' && cell[SECONDS] ? html` in ${took}` : ''} <span>${status === 'active' ? frameText(workOn(id)) : ''}</span></p>
     <p class="dim small" ?hidden=${frames < 2}>${cell[SECONDS] ? `The average of ${counted(frames, 'frame')} that a machine got at once` : `A machine gets ${counted(frames, 'frame')} at once`}</p>
+    <p class="dim small" ?hidden=${!isInPieces || !attempts.length}>It is rendered in parts. Its last step:</p>
     <p class="small" ?hidden=${!reason}>${reason?.sentence ?? ''} <span class="dim">${withCode(reason?.remedy)}</span></p>
     <ol class="attempts small">
       ${[...attempts].reverse().map(

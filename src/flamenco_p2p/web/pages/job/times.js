@@ -11,8 +11,8 @@ import { html } from '../../vendor/lit-html.js';
 import { colour, fitCanvas } from '../../lib/browser/theme.js';
 import { Component } from '../../lib/component.js';
 import { showFrame, shownFrame, stepWithKeys } from '../../lib/jobs/shown-frame.js';
-import { NO, STATUS, WORKER, taskId } from '../../lib/jobs/tasks.js';
-import { counted, formatDuration, formatSize } from '../../lib/format.js';
+import { NO, STATUS, taskId } from '../../lib/jobs/tasks.js';
+import { counted, formatDuration, formatSize, joinNames } from '../../lib/format.js';
 
 const SLOW_FACTOR = 2.5; // slower than this times the median
 const HUES = [240, 170, 300, 90, 20, 210, 130, 330];
@@ -55,12 +55,13 @@ class JobTimes extends Component {
     const frameCard = (/** @type {string} */ what, /** @type {number} */ at, settled = true) => {
       const [frame, row] = [frames[at], tasks.rows[tasks.frames.rows[at]]];
       const picture = tasks.thumbnails.get(frame);
-      const took = seconds[at] ? `${formatDuration(seconds[at])} on ${names.get(row[WORKER]) ?? 'a removed machine'}` : row[STATUS] === 'completed' ? 'done, without a render time' : 'not done yet';
-      const memory = settled && seconds[at] ? memoryOf(tasks.job, row) : 0;
+      const where = joinNames(tasks.workAt(at).map(([tail]) => names.get(tail) ?? 'a removed machine'));
+      const took = seconds[at] ? `${formatDuration(seconds[at])} on ${where}` : row[STATUS] === 'completed' ? 'done, without a render time' : 'not done yet';
+      const memory = settled && seconds[at] && !tasks.isInPieces(at) ? memoryOf(tasks.job, row) : 0;
       return html`<li><button @click=${() => showFrame(frame)}>${thumbnail(picture ? { job_id: tasks.job, frame, task: row[NO], at: picture } : undefined)}
         <span><span class="dim">${what}</span><strong>Frame ${frame}</strong><span>${took}${memory ? `, ${formatSize(memory)} of memory` : ''}</span></span></button></li>`;
     };
-    return html`<p>Frames usually take <strong>${formatDuration(medianSeconds)}</strong>. ${slow.length
+    return html`<p>Frames usually take <strong>${formatDuration(medianSeconds)}</strong>${tasks.frames.pieces.size ? ' of machine time' : ''}. ${slow.length
         ? html`${counted(slow.length, 'frame')} took much longer: ${slow.slice(0, MAX_SLOW).map(
             (at) => html`<button class="quiet" @click=${() => showFrame(frames[at])}>${frames[at]} <span class="dim">${formatDuration(seconds[at])}</span></button>`,
           )}`
@@ -100,7 +101,7 @@ class JobTimes extends Component {
     if (!room || !farm.tasks) return;
     const { ctx, width, height } = room;
     const { seconds, medianSeconds, longest, machines } = this.#times;
-    const { frames, rows } = farm.tasks.frames;
+    const { frames } = farm.tasks.frames;
     const here = this.#hovered < 0 ? farm.tasks.indexOfFrame(shownFrame().frame ?? NaN) : this.#hovered;
     const columns = Math.min(frames.length, Math.ceil(width));
     const step = width / columns;
@@ -111,7 +112,7 @@ class JobTimes extends Component {
       for (let other = first + 1; other < end; other++) if (seconds[other] > seconds[at]) at = other;
       if (!seconds[at]) continue;
       const high = Math.max(1, (seconds[at] / longest) * (height - 4 - MARK));
-      ctx.fillStyle = here >= first && here < end ? colour('foreground') : (machines.get(farm.tasks.rows[rows[at]][WORKER])?.hue ?? '');
+      ctx.fillStyle = here >= first && here < end ? colour('foreground') : (machines.get(farm.tasks.workAt(at)[0][0])?.hue ?? '');
       ctx.fillRect(column * step, height - high, Math.max(1, step - (step > 4 ? 1 : 0)), high);
       if (seconds[at] > SLOW_FACTOR * medianSeconds) this.#drawMark(ctx, (column + 0.5) * step, height - high - 2);
     }
@@ -149,15 +150,16 @@ function memoryOf(job, row) {
 function measureFrames(tasks) {
   /** @type {FrameTimes['machines']} */
   const machines = new Map();
-  const { frames, rows } = tasks?.frames ?? { frames: new Int32Array(), rows: new Int32Array() };
+  const frames = tasks?.frames.frames ?? [];
   const seconds = new Float64Array(frames.length);
   for (let at = 0; tasks && at < frames.length; at++) {
     seconds[at] = tasks.secondsAt(at);
     if (!seconds[at]) continue;
-    const tail = tasks.rows[rows[at]][WORKER];
-    let machine = machines.get(tail);
-    if (!machine) machines.set(tail, (machine = { hue: `oklch(0.7 0.11 ${HUES[machines.size % HUES.length]})`, times: [] }));
-    machine.times.push(seconds[at]);
+    for (const [tail, own] of tasks.workAt(at)) {
+      let machine = machines.get(tail);
+      if (!machine) machines.set(tail, (machine = { hue: `oklch(0.7 0.11 ${HUES[machines.size % HUES.length]})`, times: [] }));
+      machine.times.push(own);
+    }
   }
   const known = seconds.filter(Boolean);
   return { seconds, machines, medianSeconds: median(known), longest: known.reduce((most, each) => Math.max(most, each), 0) };
