@@ -17,7 +17,10 @@ WAIT_AT_THE_THIRD = """
 print(scene.frame_current, file=open({begun!r}, "a"), flush=True)
 while scene.frame_current == 3 and not os.path.exists({go!r}):
     time.sleep(0.05)
+time.sleep({frame_s})
 """
+FRAME_S = 0.5
+P2P = "/api/p2p/v1"
 
 
 @pytest.mark.parametrize(
@@ -27,7 +30,8 @@ def test_an_interrupted_chunk_repeats_only_frames_that_would_differ(
     started: Farm, tmp_path: Path, interruption: str, then: str
 ) -> None:
     scene, begun, go, frames = (tmp_path / name for name in ("shot.blend", "begun", "go", "frames"))
-    save_scene(scene, before_each_frame(WAIT_AT_THE_THIRD.format(begun=str(begun), go=str(go))))
+    script = WAIT_AT_THE_THIRD.format(begun=str(begun), go=str(go), frame_s=FRAME_S)
+    save_scene(scene, before_each_frame(script))
     job = ("--frames", "1-4", "--set", "chunk_size=4", "--output", str(frames), *NO_VIDEO)
     started.run("submit", str(scene), *job)
     eventually(lambda: begun.exists() and "3" in begun.read_text(), LIMIT_S)
@@ -50,3 +54,9 @@ def test_an_interrupted_chunk_repeats_only_frames_that_would_differ(
         with Image.open(path) as picture:
             sizes.add(picture.copy().size)
     assert len(sizes) == 1
+
+    # The time of the task is that of four frames, however many its last attempt has rendered.
+    (listed,) = started.answer("jobs")["jobs"]
+    with started.api() as api:
+        ((*_, seconds, _),) = api.ask("GET", f"{P2P}/jobs/{listed['id']}/cells").json()["cells"]
+    assert seconds >= 4 * FRAME_S

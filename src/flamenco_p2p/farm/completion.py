@@ -29,10 +29,12 @@ class TaskTimes(Struct, frozen=True, omit_defaults=True):
 class Completion(Struct, frozen=True, omit_defaults=True):
     """`peak_bytes`: 0 if unknown; `times`: None if unknown; `remarks`: what the result lacks.
 
-    `holds`: without its spans; from the level `HOLDS` on.
+    `holds`: without its spans; from the level `HOLDS` on. `skipped`: how many of its frames existed
+    already, as after an interruption; from the level `SKIPPED_FRAMES` on.
     """
 
     peak_bytes: int = 0
     times: TaskTimes | None = None
     remarks: str = ""
     holds: HoldReport | None = None
+    skipped: int = 0

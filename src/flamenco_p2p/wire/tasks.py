@@ -122,7 +122,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     `frame`: how far the present frame is. `batch` and `batch_logs`: results and logs of the tasks
     that were rendered together with this one. `cause`: why the task is returned, for programs.
     `preparation`: of the task's last frame. `gain`: how many times as fast a compared frame was
-    with Persistent Data; 0 if its pixels differ.
+    with Persistent Data; 0 if its pixels differ. `skipped`: how many frames existed already.
     """
 
     task_status: TaskStatus | UnsetType = UNSET
@@ -144,6 +144,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     preparation: Preparation | UnsetType = UNSET
     gain: Annotated[float, Meta(ge=0, le=1e9)] | UnsetType = UNSET
     holds: HoldReport | UnsetType = UNSET
+    skipped: _Count = 0
 
     @property
     def return_cause(self) -> ReturnCause | None:
@@ -361,8 +362,8 @@ class TaskCell(Struct, frozen=True, array_like=True):
 
     `worker`: the last eight digits of the id of the worker that has or had the task; "": none.
     `seconds`: how long the task took, without the time in which Blender started and files were
-    copied; 0 unless it is completed, and for a held frame. `frames`: the frames that it renders,
-    such as "1-10"; "" if unknown.
+    copied; 0 unless it is completed, and for a held frame. Frames that existed already count like
+    the others. `frames`: the frames that it renders, such as "1-10"; "" if unknown.
     """
 
     no: int

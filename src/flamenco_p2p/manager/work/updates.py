@@ -221,7 +221,8 @@ def completion_of(report: wire.TaskUpdate | wire.BatchResult) -> Completion:
         report.activity or "", report.times or None, memory, report.remarks
     )
     holds = structs.replace(report.holds, spans=()) if report.holds else None
-    return structs.replace(completion, holds=holds)
+    skipped = report.skipped if isinstance(report, wire.TaskUpdate) else 0
+    return structs.replace(completion, holds=holds, skipped=skipped)
 
 
 def files_of(report: wire.TaskUpdate | wire.BatchResult) -> tuple[OutputFile, ...]:

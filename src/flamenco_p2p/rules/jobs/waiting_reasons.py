@@ -37,7 +37,7 @@ _BY_STATUS: Final = {
     JobStatus.PAUSED: Reason(Code.PAUSED, "The job is paused.", "Resume it."),
     JobStatus.PAUSE_REQUESTED: Reason(
         Code.PAUSING,
-        "The job is pausing: running frames finish, and no new ones start.",
+        "The job is pausing: machines finish the frames that they have, and get no new ones.",
         "Resume it to continue.",
     ),
 }

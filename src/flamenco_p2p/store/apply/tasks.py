@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from msgspec import structs
+
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.deadlines import PROBE_TASKS
 from flamenco_p2p.farm.devices import CPU_ALLOWED
@@ -15,7 +17,7 @@ from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, OutputFile, ReplicaState, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment
-from flamenco_p2p.farm.levels import DEVICE_NEEDS, OUTDATED_RESULTS, SEVERAL_TASKS
+from flamenco_p2p.farm.levels import DEVICE_NEEDS, OUTDATED_RESULTS, SEVERAL_TASKS, SKIPPED_FRAMES
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState, WorkerStatus
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.rules.jobs.status import too_many_failed
@@ -169,6 +171,8 @@ def _complete_attempt(
 ) -> None:
     """Complete a task with an attempt of its present epoch, whoever has it now."""
     completion = (report.completion or None) if work.fair_failures else None
+    if completion and completion.skipped and work.level < SKIPPED_FRAMES:
+        completion = structs.replace(completion, skipped=0)  # as older members read it
     if completion and (holds := completion.holds):
         job = task.job
         job.hold_finding = max(job.hold_finding, holds.finding)

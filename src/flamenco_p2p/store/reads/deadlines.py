@@ -30,7 +30,8 @@ class DeadlineReads(Reads):
             times, frames = measured.times or TaskTimes(), [*task_frames(name, b"[]")]
             once_s = times.starting + times.copying + (times.reopening if samples else 0)
             took_s = (period[1] - period[0]) / 1000 - once_s
-            rendered = len(frames) - (measured.holds.copied if measured.holds else 0)
+            copied = measured.holds.copied if measured.holds else 0
+            rendered = len(frames) - copied - measured.skipped
             task = FrameTask(no, frames, samples, TaskState(state), None, 0.0, period)
             if rendered > 0:
                 frame_s = (times.rendering or took_s) / rendered

@@ -284,10 +284,12 @@ def _summary(
         state=TaskState(state), leased=bool(leased), failed_workers=failed_at, job=job.status
     )
     facts = stored_completion(completion, message)
-    if facts.holds and facts.holds.copied >= steps > 0:  # else all renders would seem slow
-        took_ms = 0
-    elif (times := facts.times) is not None:  # only the time of its frames
+    if (times := facts.times) is not None:  # only the time of its frames
         took_ms -= 1000 * (times.starting + times.reopening + times.copying)
+    if facts.skipped + (facts.holds.copied if facts.holds else 0) >= steps > 0:
+        took_ms = 0  # else all renders would seem slow
+    elif 0 < facts.skipped < steps:
+        took_ms *= steps / (steps - facts.skipped)
     done = steps if state == TaskState.DONE else 0
     tail = short_worker_id(None if worker is None else WorkerId(worker))
     seconds = max(0, round(took_ms)) / 1000

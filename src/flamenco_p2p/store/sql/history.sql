@@ -52,9 +52,10 @@ SELECT failures.task_no, attempts.attempt_id, attempts.worker_id, attempts.ended
   FROM failures CROSS JOIN attempts USING (job_id, task_no, worker_id)
  WHERE failures.job_id = ? AND attempts.outcome IN ('failed', 'timed-out')
 -- name: took
--- Copies of held frames say nothing about the time of a render.
+-- Copies of held frames and skipped frames say nothing about the time of a render.
 SELECT attempts.ended_ms - attempts.started_ms,
-       tasks.steps - coalesce(json_extract(nullif(completion, ''), '$.holds.copied'), 0) AS rendered
+       tasks.steps - coalesce(json_extract(nullif(completion, ''), '$.holds.copied'), 0)
+                   - coalesce(json_extract(nullif(completion, ''), '$.skipped'), 0) AS rendered
   FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
  WHERE attempts.job_id = ?1 AND attempts.task_no >= ?2 AND attempts.task_no < ?3
    AND attempts.outcome = 'completed' AND (?5 IS NULL OR tasks.type = ?5)
@@ -198,7 +199,7 @@ SELECT worker_id, count(*), avg(took_ms)
   FROM (SELECT attempts.worker_id, ended_ms - started_ms AS took_ms
           FROM attempts CROSS JOIN tasks USING (job_id, task_no)
          WHERE job_id = ?1 AND outcome = 'completed' AND type = 'blender'
-           AND NOT instr(completion, '"copied":')
+           AND NOT instr(completion, '"copied":') AND NOT instr(completion, '"skipped":')
          ORDER BY task_no DESC LIMIT ?2)
  GROUP BY worker_id
 -- name: past_work

@@ -105,6 +105,7 @@ class Purpose:
             completion_fields(run.memory.peak_bytes, commands.remarks, times, commands.holds),
             outputs=[] if run.files else list(commands.outputs),
             batch=batch,
+            skipped=commands.skipped_frames,
             preparation=run.stopwatch.preparation,
         )
 
@@ -347,6 +348,8 @@ class TaskCommands(CommandContext):
         self.background = asyncio.TaskGroup()  # must be open while the commands run
         self.remarks: list[str] = []  # what the result lacks
         self.outputs: dict[str, None] = {}  # in order, each once
+        self.skipped_frames = 0
+        self._saved_here: set[str] = set()
 
     async def recall_outputs(self) -> None:
         """Take over the files that this attempt saved before a crash."""
@@ -418,6 +421,7 @@ class TaskCommands(CommandContext):
 
     async def saved(self, path: str) -> None:
         self.outputs[path] = None
+        self._saved_here.add(path)
         self.background.create_task(self._keep_saved(path))
 
     async def preview(self, path: str, frame: str) -> None:
@@ -449,6 +453,7 @@ class TaskCommands(CommandContext):
         await self._outbox.add_finished_file(self._run_id, path)
 
     def skipped(self, path: str) -> None:
+        self.skipped_frames += path not in self._saved_here  # as by a Blender that failed
         self.outputs[path] = None
 
 
