@@ -12,8 +12,10 @@ from tests.browser.farm import eventually
 from tests.integration.studio import before_each_frame, save_scene, studio_in
 from tests.integration.terminal import ORRERY
 
-FORMAT_DURATION = """async (seconds) =>
-  (await import(document.querySelector('link[href$="/lib/format.js"]').href)).formatDuration(seconds)"""
+FORMAT_DURATION = """async (seconds) => {
+  const { href } = document.querySelector('link[href$="/lib/format.js"]');
+  return (await import(href)).formatDuration(seconds);
+}"""
 
 
 @pytest.mark.blender

@@ -347,3 +347,11 @@ def test_the_answer_to_test_frames_offers_no_undo(page: Page, farm: Farm, answer
     assert page.get_by_role("button", name="Undo").count() == 0
     if answer != "Cancel":
         farm.cancel(job)
+
+
+def test_the_time_of_a_running_attempt_goes_on(page: Page, farm: Farm) -> None:
+    job = farm.submit_sleep_job("long nap", seconds=600)
+    page.goto(f"{farm.url}/jobs/{job}?task=2")
+    attempt = page.locator("job-task .attempts span", has_text="running")
+    expect(attempt).not_to_have_text(attempt.inner_text())
+    farm.cancel(job)

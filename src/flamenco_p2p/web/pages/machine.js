@@ -9,7 +9,7 @@ import { thumbnail } from '../elements/job-parts.js';
 import { actionButton, actionButtons, buttonsFor } from '../elements/action-button.js';
 import { whenDone } from '../elements/when-done.js';
 import { runAction } from '../lib/farm/actions.js';
-import { cachedGet, request } from '../lib/farm/api.js';
+import { polledGet, request } from '../lib/farm/api.js';
 import { farm } from '../lib/farm/farm.js';
 import { guard, html, keyed, repeat } from '../vendor/lit-html.js';
 import { MACHINE_BUTTONS, OFFLINE_ACTIONS, PENDING_ACTIONS, ROLES, USE_AGAIN, activityText, addressOf, changeTags, frameText, isPending, listMachines, lossIfNow, lostWork, machineDetails, managerMark, recentLoads, stateOf, taskDuration, taskNames, workOf } from '../lib/machines/machines.js';
@@ -103,7 +103,7 @@ function devicesOf(worker) {
 
 /** @param {import('../lib/farm/farm.js').FarmNode} node */
 function nodeDetails(node) {
-  const files = node.id === farm.node ? cachedGet('/api/p2p/v1/node/files', farm.jobs.size, 30_000).data : null;
+  const files = node.id === farm.node ? polledGet('/api/p2p/v1/node/files', farm.jobs.size, 30_000).data : null;
   const seen = node.seen_s === null ? 'It is not connected.' : `It was last online ${timeAgo(Date.now() + farm.clockOffset - node.seen_s * 1000)}.`;
   const knows = node.lag ? `, ${counted(node.lag, 'change')} behind` : ', up to date';
   return html`<section><h2>In the farm</h2>

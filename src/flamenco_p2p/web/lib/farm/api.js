@@ -122,11 +122,12 @@ async function parseResponse(response) {
 
 /**
  * `stale`: it has to be requested again, even if its version is the same.
- * @typedef {{data: any, error: string, version: string, fetchedAt: number, tookMs: number, loading: boolean, stale: boolean, timer: number}} Entry
+ * @typedef {{data: any, error: string, version: string, fetchedAt: number, tookMs: number, loading: boolean, stale: boolean, timer: number, isPolled?: boolean}} Entry
  */
 
 const MIN_INTERVAL_MS = 2500;
-const SLOWNESS_FACTOR = 10;
+const POLL_MS = 3000;
+const SLOWNESS_FACTOR = 20;
 const MAX_ENTRIES = 200;
 /** The most recently used ones come last. @type {Map<string, Entry>} */
 const cache = new Map();
@@ -164,14 +165,20 @@ export function refetch(path) {
 }
 
 /**
- * Request an answer about the disk again, since no event tells of changed files; a slow one less often.
- * @param {string} path
+ * Like `cachedGet`, for an answer that also changes without an event, as with the time or the disk.
+ * It is requested again every few seconds while it is shown; a slow one less often.
+ * @param {string} path @param {string | number} [version] @param {number} [interval]
  */
-export function keepFresh(path) {
-  const entry = cache.get(path);
-  if (!entry || entry.loading || document.hidden) return;
-  if (Date.now() - entry.fetchedAt >= Math.max(MIN_INTERVAL_MS, SLOWNESS_FACTOR * entry.tookMs)) refetch(path);
+export function polledGet(path, version, interval) {
+  return Object.assign(cachedGet(path, version, interval), { isPolled: true });
 }
+
+setInterval(() => {
+  for (const [path, { isPolled, loading, fetchedAt, tookMs }] of document.hidden ? [] : [...cache]) {
+    const isDue = Date.now() - fetchedAt >= Math.max(POLL_MS, SLOWNESS_FACTOR * tookMs);
+    if (isPolled && isDue && !loading && hasSubscribers(`answers${path}`)) refetch(path);
+  }
+}, 1000);
 
 /** @param {string} path @param {Entry} entry @param {string} version @param {number} interval */
 async function fetchEntry(path, entry, version, interval) {

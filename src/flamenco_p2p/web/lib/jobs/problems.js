@@ -1,9 +1,8 @@
 // @ts-check
 /** What goes wrong in jobs: failures, remarks, undelivered files and stuck tasks. */
 
-import { cachedGet, knownAnswer, refetch, request } from '../farm/api.js';
+import { cachedGet, polledGet, refetch, request } from '../farm/api.js';
 import { summaryOf } from './summary.js';
-import { followTopic } from '../component.js';
 import { counted } from '../format.js';
 import { runAction } from '../farm/actions.js';
 import { farm } from '../farm/farm.js';
@@ -63,18 +62,12 @@ export function newRemarks({ remarks = [], warnings = [] } = {}) {
 /* Where the files of a job are, and why its frames are not in their folder. */
 
 const PAUSE_MS = 3000;
-const CHECK_MS = 10_000; // files are delivered without an event
 
 /** @param {any} files */
 const isDelivering = (files) => Boolean(files?.home) && files.outputs.delivered < files.outputs.files;
 
-/** Return the answer about a job's files; while some are not delivered yet, it is requested again and again. @param {Job} job */
-export function filesOf(job) {
-  const path = `/api/p2p/v1/jobs/${job.id}/files`;
-  const delivers = isDelivering(knownAnswer(path));
-  if (delivers) followTopic('clock');
-  return cachedGet(path, `${job.tally.done}.${job.updated}.${delivers ? Math.floor(Date.now() / CHECK_MS) : ''}`, PAUSE_MS);
-}
+/** Return the answer about a job's files, which are delivered without an event. @param {Job} job */
+export const filesOf = (job) => polledGet(`/api/p2p/v1/jobs/${job.id}/files`, `${job.tally.done}.${job.updated}`, PAUSE_MS);
 
 /** Return why files are missing in the job's folder, and how many, as far as this machine knows. @param {Job} job @returns {{reason: string, missing: number} | null} */
 export function deliveryProblem(job) {

@@ -1,7 +1,7 @@
 // @ts-check
 /** On the artist's machine: whether a finished job is out of date, and the button that renders it again. */
 
-import { cachedGet, keepFresh, refetch, request } from '../../lib/farm/api.js';
+import { polledGet, refetch, request } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
@@ -10,7 +10,6 @@ import { runAction } from '../../lib/farm/actions.js';
 import { ENDED_KINDS } from '../../lib/jobs/summary.js';
 
 const SHOWN_CAUSES = 3;
-const CHECK_MS = 1000;
 /** The jobs whose files are being submitted. @type {Set<string>} */
 const submitting = new Set();
 
@@ -28,7 +27,6 @@ class JobChanges extends Component {
     super.connectedCallback();
     // Files mostly change while another program is in front.
     this.listen(window, 'focus', () => refetch(changesPath(route.id)));
-    this.repeat(CHECK_MS, () => keepFresh(changesPath(route.id)));
   }
 
   draw() {
@@ -36,7 +34,7 @@ class JobChanges extends Component {
     if (this.#compared !== route.id) refetch(changesPath(route.id));
     this.#compared = route.id;
     if (!job || !(job.status in ENDED_KINDS)) return '';
-    const { data } = cachedGet(changesPath(job.id), job.updated);
+    const { data } = polledGet(changesPath(job.id), job.updated);
     if (!data?.blendfile) return '';
     const { causes, newer_job: newer } = data;
     const shown = `${causes.slice(0, SHOWN_CAUSES).join(', ')}${causes.length > SHOWN_CAUSES ? ' and more' : ''}.`;

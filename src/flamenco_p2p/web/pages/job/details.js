@@ -3,7 +3,7 @@
 
 import { Draft, saveBar, saveOnSubmit } from '../../lib/browser/drafts.js';
 import { runAction } from '../../lib/farm/actions.js';
-import { cachedGet, request } from '../../lib/farm/api.js';
+import { polledGet, request } from '../../lib/farm/api.js';
 import { costText, hasPowerSettings } from '../../lib/machines/machine-history.js';
 import { html, keyed, nothing, repeat } from '../../vendor/lit-html.js';
 import { allowCpu, setOverrides, setPriority } from '../../lib/jobs/jobs.js';
@@ -22,7 +22,7 @@ const TEST_FIRST = 'test_first';
 /** @param {Job} job */
 export function jobDetails(job) {
   const settings = Object.entries(job.settings).filter(([, value]) => value !== '' && value !== null);
-  const time = cachedGet(`/api/p2p/v1/jobs/${job.id}/machine-time`, job.tally.done, 10_000).data;
+  const time = polledGet(`/api/p2p/v1/jobs/${job.id}/machine-time`, job.tally.done, 10_000).data;
   return html`<div class="details">
     <section><h2>Job</h2><dl>
       ${row('Exact priority', keyed(job.id, html`<job-priority .job=${job}></job-priority>`))}

@@ -1,7 +1,7 @@
 // @ts-check
 /** The files of the open job: the output files with their downloads, and the input files. */
 
-import { cachedGet, keepFresh } from '../../lib/farm/api.js';
+import { cachedGet, polledGet } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../vendor/lit-html.js';
 import { Component, withCode } from '../../lib/component.js';
@@ -17,7 +17,6 @@ import { copyText } from '../../lib/farm/actions.js';
 
 const PAGE = 200;
 const PAUSE_MS = 3000;
-const CHECK_MS = 1000;
 
 class JobFiles extends Component {
   /** Where each page after the first begins. @type {string[]} */
@@ -26,15 +25,6 @@ class JobFiles extends Component {
 
   get topics() {
     return [`jobs/${route.id}`, 'route', 'farm'];
-  }
-
-  connectedCallback() {
-    super.connectedCallback();
-    this.repeat(CHECK_MS, () => this.#paths().forEach(keepFresh));
-  }
-
-  #paths() {
-    return ['', ...this.#pages].map((after) => `/api/p2p/v1/jobs/${this.#job}/outputs?${new URLSearchParams({ limit: `${PAGE}`, ...(after && { after }) })}`);
   }
 
   draw() {
@@ -46,7 +36,10 @@ class JobFiles extends Component {
     if (!data) return html`<p class="dim">Loading…</p>`;
     if (data.way === 'shared') return sharedFolders(job);
     const version = `${job.tally.done}.${job.updated}.${data.outputs.delivered}`;
-    const pages = this.#paths().map((path) => cachedGet(path, version, PAUSE_MS).data);
+    const pages = ['', ...this.#pages].map((after) => {
+      const query = new URLSearchParams({ limit: `${PAGE}`, ...(after && { after }) });
+      return polledGet(`/api/p2p/v1/jobs/${job.id}/outputs?${query}`, version, PAUSE_MS).data;
+    });
     const next = pages.at(-1)?.next;
     const listed = pages.flatMap((page) => page?.outputs ?? []);
     return html`${outputSummary(data, listed.some((one) => one.in_video))}

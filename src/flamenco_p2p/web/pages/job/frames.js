@@ -9,7 +9,7 @@ import { Component } from '../../lib/component.js';
 import { framesLabel, readFrames, selectedFrames, selectionBy, showFrame, showSelection, shownFrame } from '../../lib/jobs/shown-frame.js';
 import { NO, rangesText, taskId } from '../../lib/jobs/tasks.js';
 import { frameProgress, workOn } from '../../lib/machines/machines.js';
-import { cachedGet } from '../../lib/farm/api.js';
+import { cachedGet, polledGet } from '../../lib/farm/api.js';
 import { route, withQuery } from '../../lib/browser/route.js';
 import { counted } from '../../lib/format.js';
 import { menuPosition, openMenuAt } from '../../elements/action-button.js';
@@ -131,7 +131,7 @@ export function suspiciousFrames() {
   let times = 0; // changes with each thumbnail that is added or replaced
   for (const at of tasks.thumbnails.values()) times += at % 1e9;
   const version = `${times} ${farm.jobs.get(tasks.job)?.updated} ${farm.taskResets}`;
-  const { data } = cachedGet(`/api/p2p/v1/jobs/${tasks.job}/doubtful-frames`, version);
+  const { data } = polledGet(`/api/p2p/v1/jobs/${tasks.job}/doubtful-frames`, version);
   return new Map((data?.frames ?? []).map((/** @type {{frame: number, fault: string}} */ { frame, fault }) => [frame, fault]));
 }
 

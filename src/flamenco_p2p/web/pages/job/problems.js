@@ -2,7 +2,7 @@
 /** The errors of the open job, each one once with its remedy, and the workers that are blocked from it. */
 
 import { runAction } from '../../lib/farm/actions.js';
-import { cachedGet, refetch, request } from '../../lib/farm/api.js';
+import { polledGet, refetch, request } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html, repeat } from '../../vendor/lit-html.js';
 import { Component, withCode } from '../../lib/component.js';
@@ -34,7 +34,7 @@ class JobProblems extends Component {
 /** @param {Job} job */
 function problems(job) {
   const { data, error } = errorsOf(job);
-  const details = cachedGet(`/api/p2p/v1/jobs/${job.id}`, job.updated, 4000).data;
+  const details = polledGet(`/api/p2p/v1/jobs/${job.id}`, job.updated, 4000).data;
   const { blocklist: blocked = [], warnings = [] } = details ?? {};
   const remarks = newRemarks(details);
   if (error) return html`<p>${error}</p>`;

@@ -4,15 +4,15 @@
 import { chip } from '../../elements/status.js';
 import { buttonsFor } from '../../elements/action-button.js';
 import { runAction } from '../../lib/farm/actions.js';
-import { cachedGet, request } from '../../lib/farm/api.js';
-import { farm } from '../../lib/farm/farm.js';
+import { polledGet, request } from '../../lib/farm/api.js';
+import { farm, now } from '../../lib/farm/farm.js';
 import { html } from '../../vendor/lit-html.js';
 import { frameText, lossToConfirm, runningWork, workOn } from '../../lib/machines/machines.js';
 import { Component, withCode } from '../../lib/component.js';
 import { route, withQuery } from '../../lib/browser/route.js';
 import { shownFrame } from '../../lib/jobs/shown-frame.js';
 import { isInTest, runsScript } from '../../lib/jobs/summary.js';
-import { FRAMES, NAME, SECONDS, STATUS, countFrames, taskId } from '../../lib/jobs/tasks.js';
+import { FRAMES, NAME, SECONDS, STATUS, WORKER, countFrames, taskId } from '../../lib/jobs/tasks.js';
 import { counted, formatDateTime, formatDuration, formatNumber } from '../../lib/format.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
@@ -42,9 +42,9 @@ function taskDetails(job) {
   const status = at < 0 || isTest ? cell[STATUS] : /** @type {any} */ (farm.tasks).statusAt(at);
   const isInPieces = at >= 0 && farm.tasks?.isInPieces(at);
   const took = isInPieces ? `${formatDuration(farm.tasks?.secondsAt(at) ?? 0)} of machine time` : formatDuration(cell[SECONDS] / Math.max(1, frames));
-  const attempts = settled ? (cachedGet(`/api/p2p/v1/tasks/${id}/attempts`, `${cell[STATUS]} ${farm.taskResets}`).data?.attempts ?? []) : [];
+  const attempts = settled ? (polledGet(`/api/p2p/v1/tasks/${id}/attempts`, `${cell[STATUS]} ${cell[WORKER]} ${farm.taskResets}`).data?.attempts ?? []) : [];
   const waits = settled && ['queued', 'soft-failed'].includes(cell[STATUS]);
-  const reason = waits ? cachedGet(`/api/p2p/v1/tasks/${id}/why`, job.updated, 5000).data?.reasons?.[0] : null;
+  const reason = waits ? polledGet(`/api/p2p/v1/tasks/${id}/why`, job.updated, 5000).data?.reasons?.[0] : null;
   return html`
     <h2>${frame === null ? cell[NAME] : `${isTest ? 'Test frame' : 'Frame'} ${frame}`}</h2>
     <p>${chip(status)}${status === 'completed' && cell[SECONDS] ? html` in ${took}` : ''} <span>${status === 'active' ? frameText(workOn(id)) : ''}</span></p>
@@ -55,7 +55,7 @@ function taskDetails(job) {
       ${[...attempts].reverse().map(
         (/** @type {any} */ one) => html`<li>
           <a href=${`/machines/${one.worker.id}`}>${one.worker.name || 'a removed machine'}</a>
-          <span class="dim" title=${formatDateTime(Date.parse(one.started))}>${one.outcome}, ${formatDuration(one.seconds)}</span>
+          <span class="dim" title=${formatDateTime(Date.parse(one.started))}>${one.outcome}, ${formatDuration(one.ended ? one.seconds : Math.max(0, now() - Date.parse(one.started)) / 1000)}</span>
           <a href=${withQuery({ tab: 'log', task: String(task), frame: null, attempt: one.id, line: null })}>Log</a>
           ${one.outcome === 'failed' || one.outcome === 'timed-out' ? html`<p class="fails">${one.message}</p>` : ''}
         </li>`,
