@@ -233,7 +233,8 @@ class CancelTasks(Decision, frozen=True, kw_only=True):
 class AssignTask(Decision, frozen=True, kw_only=True, omit_defaults=True):
     """`at_once`: how many tasks the worker may have with this one.
 
-    `again`: it may have failed the task before; from `FAIR_FAILURES` on.
+    `again`: it may have failed the task before; from `FAIR_FAILURES` on. `started_ms`: if the
+    attempt runs already; from `EARLIER_START` on.
     """
 
     job: JobId
@@ -242,6 +243,7 @@ class AssignTask(Decision, frozen=True, kw_only=True, omit_defaults=True):
     attempt: AttemptId
     at_once: int = 1
     again: bool = False
+    started_ms: int = 0
 
 
 class CompleteTask(Decision, frozen=True, kw_only=True):

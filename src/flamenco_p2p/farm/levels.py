@@ -37,3 +37,4 @@ HOLDS = SETS  # held frames can be copies
 OUTDATED_RESULTS: Final = 13
 """Attempts record which changes of their job they include, as those of another branch may not."""
 SKIPPED_FRAMES = OUTDATED_RESULTS  # and how many of their frames existed already
+EARLIER_START = OUTDATED_RESULTS  # an attempt that runs already can be assigned

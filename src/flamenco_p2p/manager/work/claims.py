@@ -222,10 +222,14 @@ class Claims:
     def begin_lease(self, worker: WorkerId, task: TaskKey, attempt: AttemptId) -> Claim:
         """Confirm an attempt that the farm has assigned; another manager may have chosen it."""
         claim = next((one for one in self.at(task) if one.attempt == attempt), None)
-        if claim is None:
+        extra = claim if isinstance(claim, Extra) else None  # a second attempt that takes over
+        self.end(extra)
+        if claim is None or extra:
             self.add(claim := Claim(worker, task, attempt))
         self._remove_from_batch(task)
         self._confirm(claim)
+        if extra:
+            claim.started_ms, claim.frame = extra.started_ms, extra.frame
         self.leases[task] = claim
         return claim
 

@@ -180,7 +180,8 @@ class Dispatch(ManagerPart):
             case Comparison() as comparison:
                 self._comparisons.report(comparison, update)
             case SecondAttempt() as second:
-                await self._second_attempts.report(second, update)
+                if not await self._second_attempts.report(second, update):
+                    await self.report(worker, task, update, request)
             case Claim() as lease:
                 await self._held_frames.report(lease, update)
                 await self._updates.report(lease, update, request)

@@ -1,8 +1,8 @@
 """Lets a second worker render a frame that is doubtful, or that takes far too long elsewhere.
 
 The farm's data knows nothing of a second attempt before its result is used, so it can end at any
-time without a trace. Only jobs whose files are copied get one: there, each worker has its own
-folders. A manager that takes over begins anew.
+time without a trace; but it takes the task over if the first worker loses it. Only jobs whose
+files are copied get one: there, each worker has its own folders. A new manager begins anew.
 """
 
 from __future__ import annotations
@@ -20,19 +20,19 @@ import msgspec
 from msgspec import UNSET, Struct
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskChanged, ThumbnailsCopied
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
-from flamenco_p2p.farm.job_decisions import UseSecondAttempt
-from flamenco_p2p.farm.jobs import Assignment, Job, Task
-from flamenco_p2p.farm.levels import SECOND_ATTEMPTS
+from flamenco_p2p.farm.job_decisions import AssignTask, UseSecondAttempt
+from flamenco_p2p.farm.jobs import Assignment, Job, Overrides, Task
+from flamenco_p2p.farm.levels import EARLIER_START, SECOND_ATTEMPTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.files.artifacts.previews import Thumbnail, Thumbnails, read_look
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
-from flamenco_p2p.manager.work.claims import Claim, Extra, Range
+from flamenco_p2p.manager.work.claims import Claim, Extra, Range, Stage
 from flamenco_p2p.manager.work.updates import assignment_note, completion_of, files_of, message_of
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames import frame_faults as rules
@@ -75,6 +75,7 @@ Picture = tuple[TaskKey, int, bytes]  # a task, its frame, and the thumbnail
 class SecondAttempt(Extra, eq=False, kw_only=True):
     first: WorkerId | None  # the worker of the first attempt
     epoch: int
+    overrides: Overrides
     frames: Frames  # the doubtful ones; none: the first attempt is slow
     files: tuple[OutputFile, ...] = ()
     pictures: dict[int, bytes] = msgspec.field(default_factory=dict)  # thumbnails, by frame
@@ -88,6 +89,7 @@ class SecondAttempts(ManagerPart):
     _thumbnails: Thumbnails
     _rendered: list[SecondAttempt] = field(default_factory=list)  # not judged yet
     _judging: asyncio.Lock = field(default_factory=asyncio.Lock)
+    _taking_over: asyncio.Lock = field(default_factory=asyncio.Lock)  # reports wait for that
     _slow: list[Claim] = field(default_factory=list)
     _offers: Counter[AttemptId] = field(default_factory=Counter)  # of second ones, for slow ones
     _bad_frames: Counter[tuple[JobId, WorkerId | None]] = field(default_factory=Counter)
@@ -115,7 +117,7 @@ class SecondAttempts(ManagerPart):
         attempt = clock.fresh_attempt_id()
         second = SecondAttempt(
             worker.id, task.key, attempt, name=f"{task.name} (second attempt)", first=task.worker,
-            epoch=task.epoch, frames=frames,
+            epoch=task.epoch, overrides=job.spec.overrides, frames=frames,
         )  # fmt: skip
         self._claims.add_extra(second)
         self._logs.append_buffered(task.key, assignment_note(worker.name, attempt))
@@ -175,7 +177,15 @@ class SecondAttempts(ManagerPart):
             and (worker.id, task.type) not in await self._reads.blocked_workers(job.id)
         )
 
-    async def report(self, second: SecondAttempt, update: TaskUpdate) -> None:
+    async def report(self, second: SecondAttempt, update: TaskUpdate) -> bool:
+        """Return False if the report is not taken, as the claim has ended or become a lease."""
+        async with self._taking_over:
+            if second.stage is Stage.ENDED:
+                return False
+            await self._take_report(second, update)
+            return True
+
+    async def _take_report(self, second: SecondAttempt, update: TaskUpdate) -> None:
         second.note_report(update)
         second.steps_done = update.steps_completed or second.steps_done
         if update.log:
@@ -303,11 +313,36 @@ class SecondAttempts(ManagerPart):
         for second in self._running():
             if not self._live_state.is_awake(second.worker) or await self._hangs(second, now_ms):
                 await self._give_up(second)
+            elif not second.frames and self._is_free(second.task):
+                await self._take_over(second)
         is_anybody_idle = bool(self._live_state.free_workers() - self._claims.extras.keys())
         self._slow = await self._slow_tasks(now_ms) if is_anybody_idle else []
         self._offers &= Counter({lease.attempt: _OFFERS for lease in self._claims.leases.values()})
         if is_anybody_idle and self._wanted(None, is_idle=True):
             self._wake_ups.wake(WORK_AVAILABLE)
+
+    def _is_free(self, task: TaskKey) -> bool:
+        job = self._live_state.jobs.get(task.job)
+        return job is not None and is_schedulable(job) and not self._claims.is_taken(task)
+
+    async def _take_over(self, second: SecondAttempt) -> None:
+        """Assign the task to its second worker; else it would seem to wait, and go to a third."""
+        async with self._taking_over:
+            found, level = await self._reads.task(second.task), await self._reads.level()
+            if found is None or found[0].epoch != second.epoch or level < EARLIER_START:
+                return
+            if second.stage is Stage.ENDED or second.files:  # a lease would lack these files
+                return
+            decision = AssignTask(
+                job=second.task.job, task=second.task.no, worker=second.worker,
+                attempt=second.attempt, started_ms=second.started_ms,
+            )  # fmt: skip
+            try:
+                await self._proposer.propose(decision)
+            except Refused as error:
+                log.debug("%s", error)
+                return
+        await self._store(second.worker, [(second.task, *one) for one in second.pictures.items()])
 
     async def _hangs(self, second: SecondAttempt, now_ms: int) -> bool:
         """Return whether an attempt looks stuck. Nobody needs it as much as its worker's time."""
@@ -352,7 +387,8 @@ class SecondAttempts(ManagerPart):
                 case TaskChanged(key=key, status=status):
                     is_over = key == second.task and not second.frames and status in _ENDED
                 case JobChanged(job=job):
-                    is_over = job.id == second.task.job and _is_given_up(job)
+                    is_outdated = _is_given_up(job) or job.spec.overrides != second.overrides
+                    is_over = job.id == second.task.job and is_outdated
                 case _:
                     is_over = event.job == second.task.job
             if is_over:

@@ -59,7 +59,7 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
         work.db.execute(TASKS["end_attempts_of_worker"], (work.mod, work.now_ms, worker.id))
     task.worker, task.attempt = worker.id, decision.attempt
     task.touched_ms = work.now_ms
-    begin_attempt(work, task, decision.attempt, worker.id, work.now_ms)
+    begin_attempt(work, task, decision.attempt, worker.id, decision.started_ms or work.now_ms)
     job.started = max(job.started, job.requeued)
     work.save_task(task)
     work.emit(task.lease_event(worker.id, decision.attempt))

@@ -11,17 +11,20 @@ from PIL import Image
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.files import Blob, Checkout, OutputFile
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id, format_task_id
+from flamenco_p2p.farm.job_decisions import HandBackTasks
 from flamenco_p2p.farm.job_reports import WorkerCode
 from flamenco_p2p.farm.jobs import Assignment, FrameProgress
+from flamenco_p2p.farm.levels import EARLIER_START
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.files.artifacts.previews import format_look
 from flamenco_p2p.rules.frames.frame_faults import FALSE_ALARMS_WHILE_IDLE, HEIGHT, WIDTH, FrameLook
 from flamenco_p2p.store.reads.history import TaskHistory
 from flamenco_p2p.wire.tasks import TaskUpdate
 from flamenco_p2p.worker.tasks.task_files import encode_image
-from tests.unit.manager.small_farm import SmallFarm, Task
+from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
 
 HOME = NodeId(b"h" * 16)
 CHECKOUT = Checkout(
@@ -325,3 +328,44 @@ async def test_small_test_frames_are_no_measure_for_the_others(farm: SmallFarm, 
     for _ in names:
         assert await anna.renders()
     assert await farm.manager.frame_checks.faults(job) == {}
+
+
+async def repeats_a_slow_frame(farm, machines):
+    """Return the job, the machine with the second attempt, and that attempt."""
+    await farm.replica.propose(RaiseLevel(level=EARLIER_START))
+    job = await farm.job(*[Task()] * 5, checkout=CHECKOUT)
+    slow, quick = (Machine(farm, worker) for worker in machines)
+    await slow.begins()
+    while await quick.renders():
+        pass
+    await farm.manager.second_attempts.check(clock.now_ms() + 5000)
+    return job, quick, await quick.begins()
+
+
+@pytest.mark.parametrize("ends_meanwhile", [False, True])
+async def test_a_second_attempt_takes_the_task_over_when_the_first_machine_loses_it(
+    farm, machines, ends_meanwhile
+):
+    job, quick, again = await repeats_a_slow_frame(farm, machines)
+    began_ms = farm.manager.live_state.claims.extras[quick.worker].started_ms
+    await farm.replica.propose(HandBackTasks(worker=machines[0], activity="It is silent"))
+    check = farm.manager.second_attempts.check(clock.now_ms())
+    if ends_meanwhile:
+        await all_at_once(check, quick.ends(again))
+    else:
+        await check
+        task, *_ = await farm.reads.task(again.task)
+        assert (task.status, task.worker) == (TaskStatus.ACTIVE, quick.worker)
+        assert await Machine(farm, machines[0]).begins() is None
+        assert (await farm.manager.dispatch.may_run(quick.worker, again.task)).may_keep_running
+        await quick.ends(again)
+    assert (await farm.shown(job)).status is JobStatus.COMPLETED
+    assert (await farm.manager.files.count_results(job)).files == 5
+    _, last = sorted(await TaskHistory(farm.reads).attempts(again.task), key=lambda a: a.ended_ms)
+    assert (last.worker, last.started_ms) == (quick.worker, began_ms)
+
+
+async def test_new_overrides_end_a_second_attempt(farm, machines):
+    job, quick, again = await repeats_a_slow_frame(farm, machines)
+    await farm.manager.job_control.set_overrides(job, {"samples": 8}, clock.fresh_request_id())
+    assert not (await farm.manager.dispatch.may_run(quick.worker, again.task)).may_keep_running
