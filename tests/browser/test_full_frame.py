@@ -58,6 +58,7 @@ def shots(farm, tmp_path_factory):
         "passes": ("--frames", "1", "--set", "format=OPEN_EXR_MULTILAYER", "--set", "fps=0"),
         "dark": ("--frames", "1", "--override", "view_settings.exposure=-1", "--set", "fps=0"),
         "still": ("--still", "--frames", "7", "--set", "in_one_piece=true"),
+        "rest": ("--frames", "20", "--set", "skipped_frames=21"),
         "film": ("--frames", "1,2,10"),
     }
     for name, more in options.items():
@@ -247,6 +248,12 @@ def test_only_a_tasks_own_pictures_are_served(shots, farm):
     }
     url = f"{shots.url}/api/p2p/v1/tasks/{task['id']}/pictures"
     assert {end: get(f"{url}/{end}")[0] for end in statuses} == statuses
+
+
+def test_the_video_of_missing_frames_is_said_to_have_the_others(shots, page):
+    follow_link(page, f"/jobs/{shots.jobs['rest']}?frame=20")
+    page.get_by_role("button", name="Video", exact=True).click()
+    expect(page.locator("job-video")).to_contain_text("frames that existed before this job")
 
 
 def test_the_video_plays_and_the_player_holds_frames_over_gaps(shots, page):

@@ -18,7 +18,7 @@ from flamenco_p2p.farm.devices import feature_names
 from flamenco_p2p.farm.ids import TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code, JobState, Reason, WorkerCode, WorkerEligibility
 from flamenco_p2p.farm.jobs import Job, Task
-from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
+from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.farm.text import count_noun, end_sentence, join_names
 from flamenco_p2p.farm.workers import MachinePresence, MachineState, Worker
 from flamenco_p2p.rules.jobs.blender_needs import lacking_features, memory_fits, version_fits
@@ -165,6 +165,10 @@ def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
     if job.status is JobStatus.PAUSED and job.cause is Cause.AWAITED_JOB_DELETED:
         sentence = "The job is paused, as a job that it waited for was deleted permanently."
         return Reason(Code.PAUSED, sentence, "Resume it to continue anyway.")
+    is_wanted = job.desired is not DesiredState.CANCELED and not job.is_deleted
+    if job.status is JobStatus.CANCELED and is_wanted:
+        sentence = "Parts of the job were canceled, so it cannot be completed."
+        return structs.replace(_BY_STATUS[job.status], sentence=sentence)
     if job.status in _BY_STATUS:
         return _BY_STATUS[job.status]
     if context.is_held:

@@ -6,6 +6,7 @@ import re
 from typing import Any
 
 import pytest
+from msgspec import structs
 from msgspec.structs import replace
 
 from flamenco_p2p.api.pages.documentation import MANUAL
@@ -391,6 +392,13 @@ def test_a_waiting_task_names_its_failed_dependencies() -> None:
 def test_a_task_that_has_ended_does_not_wait(status: TaskStatus, code: Code) -> None:
     (reason,) = task_waiting_reasons(job(JobStatus.ACTIVE), task(status), FREE)
     assert reason.code is code
+
+
+def test_a_job_is_not_said_to_be_canceled_if_only_some_of_its_frames_were():
+    ended = job(JobStatus.CANCELED)
+    assert why(FREE, ended).sentence.startswith("Parts of the job were canceled")
+    whole = structs.replace(ended, desired=DesiredState.CANCELED)
+    assert why(FREE, whole).sentence == "The job was canceled."
 
 
 def test_a_task_canceled_with_its_job_reports_the_jobs_status() -> None:

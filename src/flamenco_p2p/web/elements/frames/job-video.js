@@ -19,6 +19,7 @@ class JobVideo extends Component {
     const frames = farm.tasks?.frames.frames ?? [];
     const hasGaps = frames[frames.length - 1] - frames[0] >= frames.length;
     const note = changed ? 'The video was changed after this job, perhaps by a later one.'
+      : farm.jobs.get(farm.tasks?.job ?? '')?.settings.skipped_frames ? 'The video also has the frames that existed before this job.'
       : hasGaps ? 'The video skips the frames that the job leaves out, so it is shorter than Play.' : '';
     return html`<video src=${url} aria-label="Video of the job" controls autoplay loop playsinline @error=${() => this.#fail(url, name)}></video>
       <p class="small dim" ?hidden=${!note}>${note}</p>`;
