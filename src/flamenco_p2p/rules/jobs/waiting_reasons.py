@@ -154,7 +154,7 @@ def _with_condition(reasons: list[Reason], context: FarmContext) -> list[Reason]
     return [context.condition, *(one for one in reasons if one.code is not Code.SOON)]
 
 
-def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
+def _status_reason(job: Job) -> Reason | None:
     if job.delete_requested_ms is not None:
         return Reason(Code.DELETING, "The job is being deleted.")
     if job.status is JobStatus.FAILED:
@@ -169,8 +169,12 @@ def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
     if job.status is JobStatus.CANCELED and is_wanted:
         sentence = "Parts of the job were canceled, so it cannot be completed."
         return structs.replace(_BY_STATUS[job.status], sentence=sentence)
-    if job.status in _BY_STATUS:
-        return _BY_STATUS[job.status]
+    return _BY_STATUS.get(job.status)
+
+
+def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
+    if (reason := _status_reason(job)) is not None:
+        return reason
     if context.is_held:
         return context.condition
     if context.farm_is_paused:
