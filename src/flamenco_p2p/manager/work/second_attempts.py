@@ -142,6 +142,9 @@ class SecondAttempts(ManagerPart):
             if not await self._can_render(worker, task, job):
                 unsuitable.add(job.id)
                 continue
+            if frames and await self._reads.precedes_overrides(key):
+                await self._leave_doubtful(key.job, frames)  # a second picture would have them
+                continue
             is_open = task.state is TaskState.DONE if frames else task.attempt is not None
             if is_open and task.worker != worker.id and key not in self._tasks():
                 return task, job, frames
@@ -207,9 +210,12 @@ class SecondAttempts(ManagerPart):
         self._claims.end(second)
         if lease := self._claims.leases.get(second.task):
             self._offers[lease.attempt] = _OFFERS
-        faults = await self._frame_checks.faults(second.task.job) if second.frames else {}
-        for frame in second.frames:
-            self._frame_checks.accept(second.task.job, frame, faults.get(frame, ""))
+        await self._leave_doubtful(second.task.job, second.frames)
+
+    async def _leave_doubtful(self, job: JobId, frames: Frames) -> None:
+        faults = await self._frame_checks.faults(job) if frames else {}
+        for frame in frames:
+            self._frame_checks.accept(job, frame, faults.get(frame, ""))
 
     async def add_thumbnails(self, worker: WorkerId, pictures: Iterable[Picture]) -> None:
         """Store and check thumbnails; those of a second attempt only once it is used."""

@@ -369,3 +369,13 @@ async def test_new_overrides_end_a_second_attempt(farm, machines):
     job, quick, again = await repeats_a_slow_frame(farm, machines)
     await farm.manager.job_control.set_overrides(job, {"samples": 8}, clock.fresh_request_id())
     assert not (await farm.manager.dispatch.may_run(quick.worker, again.task)).may_keep_running
+
+
+async def test_a_doubtful_frame_from_before_the_overrides_is_not_rendered_with_them(farm, machines):
+    job = await farm.job(*[Task()] * 9, checkout=CHECKOUT)
+    first = Machine(farm, machines[0], lambda frame: black(frame) if frame == 5 else GOOD)
+    while await first.renders():
+        pass
+    await farm.manager.job_control.set_overrides(job, {"samples": 8}, clock.fresh_request_id())
+    assert await Machine(farm, machines[1]).begins() is None
+    assert await farm.manager.frame_checks.faults(job) == {5: "black"}
