@@ -282,7 +282,7 @@ class _Node:
         config, cluster = self.config, self.cluster
         checks = cluster.data_loss, cluster.consistency_check
         self.missing_nodes = MissingNodes(
-            cluster.status.other_nodes, self.reads, self.manager.files,
+            self.id, cluster.status.other_nodes, self.reads, self.manager.files,
             self.manager.live_state.title, config.host,
         )  # fmt: skip
         watched = (*checks, *self.integrations.parts, self.transfers, self.missing_nodes)

@@ -9,6 +9,7 @@ from typing import Final
 
 from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.ids import JobId, NodeId
+from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.rules.cluster.network_interfaces import select_interfaces, why_unreachable
 from flamenco_p2p.rules.files.placement import awaited_machine_note
 from flamenco_p2p.store.reads.farm import FarmReads
@@ -26,6 +27,7 @@ _NO_NETWORK: Final = (
 
 @dataclass(eq=False)
 class MissingNodes:
+    _node: NodeId
     _others: Callable[[], Sequence[NodeView]]
     _reads: FarmReads
     _files: FileReads
@@ -60,4 +62,19 @@ class MissingNodes:
                 continue
             if (job := await self._reads.job(job_id)) and not job.is_deleted:
                 jobs.setdefault(missing[node], {})[job_id] = self._title(job_id, job.spec.name)
-        return "\n".join(awaited_machine_note(*one) for one in jobs.items())
+        notes = [awaited_machine_note(*one) for one in jobs.items()]
+        return "\n".join([*notes, *await self._own_results_on(missing)])
+
+    async def _own_results_on(self, missing: Mapping[NodeId, str]) -> list[str]:
+        """Tell which jobs lack results in the folders here, as only missing nodes have them."""
+        holders: dict[JobId, set[str]] = {}
+        for results in await self._files.undelivered(None, submitting_node=self._node):
+            if results.holders and missing.keys() >= set(results.holders):
+                names = (missing[node] for node in results.holders)
+                holders.setdefault(results.task.job, set()).update(names)
+        return [
+            f"Some results of “{self._title(job_id, job.spec.name)}” are not in their folder yet, "
+            f"as {join_names(sorted(names))} cannot be reached."
+            for job_id, names in holders.items()
+            if (job := await self._reads.job(job_id)) and not job.is_deleted
+        ]

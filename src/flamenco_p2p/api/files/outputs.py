@@ -189,7 +189,7 @@ async def ensure_local(farm: Farm, path: str, blob: Blob) -> None:
     except NoSource:
         raise TemporarilyUnavailable(
             f"“{path}” is unavailable: no machine that is on has it.",
-            remedy="Look for it in the job's output folder, or start the machine that rendered it.",
+            remedy="Start the machine that rendered it. If it was delivered, it is in the folder.",
         ) from None
 
 

@@ -256,11 +256,18 @@ class Probation(ManagerPart):
 
 
 class _Declined(NamedTuple):
-    """A worker that returned a task of a job gets none of it until then. `why`: its message."""
+    """A worker that returned a task of a job gets none of it until then. `why`: its message.
 
+    `epoch`: the job's; tasks that are requeued later may not have the same obstacle.
+    """
+
+    epoch: int
     until_s: float
     backoff_s: float
     why: str
+
+    def applies(self, job: Job, now_s: float) -> bool:
+        return now_s < self.until_s and job.epoch <= self.epoch
 
 
 class _Needed(NamedTuple):
@@ -348,7 +355,10 @@ class FileAvailability(ManagerPart):
         """Keep a worker from a job whose task it returned. `is_growing`: for longer each time."""
         before = self._declined.get((job.id, worker)) if is_growing else None
         pause_s = FIRST_BACKOFF_S if before is None else min(2 * before.backoff_s, MAX_BACKOFF_S)
-        self._declined[job.id, worker] = _Declined(clock.steady_s() + pause_s, pause_s, why)
+        if self._missing_holders(job):  # their return ends the pause
+            pause_s = MAX_BACKOFF_S
+        until_s = clock.steady_s() + pause_s
+        self._declined[job.id, worker] = _Declined(job.epoch, until_s, pause_s, why)
 
     async def record_needed_results(self, job: Job, task: TaskKey) -> None:
         """Note where the results are that a returned task needs, to explain why its job waits."""
@@ -375,7 +385,7 @@ class FileAvailability(ManagerPart):
     def can_access_files(self, job: Job, worker: Worker) -> bool:
         """Return whether a worker can get a job's files, and has not returned a task lately."""
         declined = self._declined.get((job.id, worker.id))
-        if declined is not None and clock.steady_s() < declined.until_s:
+        if declined is not None and declined.applies(job, clock.steady_s()):
             return False
         if job.spec.checkout is None:
             return True
@@ -388,7 +398,7 @@ class FileAvailability(ManagerPart):
         return {
             worker: declined.why
             for (of, worker), declined in self._declined.items()
-            if of == job.id and now_s < declined.until_s
+            if of == job.id and declined.applies(job, now_s)
         }
 
     def unavailable_reason(self, job: Job) -> str:
@@ -401,12 +411,16 @@ class FileAvailability(ManagerPart):
         return f"Its files are unavailable: {self._named(locations)} cannot be reached."
 
     def _stranded_reason(self, job: Job) -> str:
-        needed = self._needed.get(job.id)
-        if needed is None or job.tally.active or needed.state != (job.epoch, job.tally.done):
+        if job.tally.active or not (off := self._missing_holders(job)):
             return ""
-        off = {node for some in needed.holders if not self.any_up(some) for node in some}
-        reason = f"Its next step needs earlier results, but {self._named(off)} cannot be reached."
-        return reason if off else ""
+        return f"Its next step needs earlier results, but {self._named(off)} cannot be reached."
+
+    def _missing_holders(self, job: Job) -> set[NodeId]:
+        """Return the nodes that are off, and alone have results that a returned task needs."""
+        needed = self._needed.get(job.id)
+        if needed is None or needed.state != (job.epoch, job.tally.done):
+            return set()
+        return {node for some in needed.holders if not self.any_up(some) for node in some}
 
     def _named(self, nodes: Collection[NodeId]) -> str:
         known = [f"“{self._names[node]}”" for node in sorted(nodes) if node in self._names]

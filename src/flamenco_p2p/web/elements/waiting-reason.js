@@ -49,7 +49,7 @@ const NORMAL = ['offline', 'busy', 'running', 'free'];
 function reasonsOf(job) {
   const { state } = summaryOf(job);
   const away = [...farm.workers.values()].filter((worker) => !['awake', 'busy'].includes(statusOf(worker))).map(presenceText);
-  const version = [state, job.status, job.priority, job.worker_tag, job.tally.ready > 0, farm.work.size, farm.workers.size, away, farm.status, summaryOf(job).waits_for, JSON.stringify(job.conditions)].join();
+  const version = [state, job.status, job.updated, job.priority, job.worker_tag, job.tally.ready > 0, farm.work.size, farm.workers.size, away, farm.status, summaryOf(job).waits_for, JSON.stringify(job.conditions)].join();
   const answer = cachedGet(pathOf(job), version, 5000);
   if (!answer.version.startsWith(`${state},`)) return []; // it explains a state that the job has left
   return (answer.data?.reasons ?? []).filter((/** @type {Reason} */ reason) => reason.code !== 'running' || hasLostMachine(reason));

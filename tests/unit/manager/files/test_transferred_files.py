@@ -10,7 +10,8 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.compiler.job_compiler import JobCompiler
-from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.files import (
     JOB_INPUTS,
     Blob,
@@ -27,6 +28,7 @@ from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.files.output_tracking import CHECK_INTERVAL_S
 from flamenco_p2p.manager.jobs.rerendering import Rerendering
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
+from flamenco_p2p.manager.missing_nodes import MissingNodes
 from flamenco_p2p.manager.workers.availability import FIRST_BACKOFF_S
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
@@ -348,6 +350,35 @@ async def test_a_step_whose_input_is_on_a_machine_that_is_off_names_that_machine
     up(farm, HOME, OTHER, THIRD)
     _, (reason,) = await farm.manager.job_reports.why_job(job)
     assert reason.code is Code.SOON
+
+
+async def test_the_artists_machine_says_which_missing_machine_has_its_results(farm):
+    up(farm, HOME, THIRD)
+    await job_with_files(farm)
+    await renders(farm, await farm.worker(node=THIRD), FRAME)
+    others = [NodeView(id=THIRD, name="third", online=False, contact=Contact.SILENT)]
+    manager = farm.manager
+    missing = MissingNodes(
+        HOME, lambda: others, farm.reads, manager.files, manager.live_state.title, "127.0.0.1"
+    )
+    await missing._check()
+    assert missing.problem == (
+        "Some results of “a job” are not in their folder yet, as third cannot be reached."
+    )
+
+
+async def test_a_frame_can_be_re_rendered_at_once_while_its_video_waits_for_a_machine(farm):
+    up(farm, HOME, OTHER, THIRD)
+    gone, worker = await farm.worker("gone", node=THIRD), await farm.worker(node=OTHER)
+    job = await job_with_files(farm, Task(), Task(after=[1]))
+    frame = await renders(farm, gone, FRAME)
+    up(farm, HOME, OTHER, down=(THIRD,))
+    back = TaskUpdate(task_status=TaskStatus.QUEUED, activity="A file is missing.")
+    await farm.manager.dispatch.report(worker, await farm.gets(worker), back)
+    assert not farm.manager.workers.files.check_nodes(clock.steady_s() + 60), "no use in trying"
+    assert await farm.gets(worker) is None
+    await farm.replica.propose(jd.RequeueTasks(job=job, tasks=(1,), epoch=2, activity="Again"))
+    assert await farm.gets(worker) == frame
 
 
 async def test_a_re_rendered_frame_replaces_the_earlier_one_of_any_task(
