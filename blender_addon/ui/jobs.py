@@ -39,6 +39,7 @@ PAUSE, RESUME, CANCEL = "paused", "queued", "cancel-requested"
 ACTIONS_BY_STATUS = {
     "active": (PAUSE, CANCEL),
     "queued": (PAUSE, CANCEL),
+    "pause-requested": (RESUME, CANCEL),
     "paused": (RESUME, CANCEL),
     "failed": (REQUEUE,),
     "canceled": (REQUEUE,),
