@@ -12,7 +12,7 @@ from tests.network.test_artists_away import SCENE
 
 RENDER = """touch "$GATES/begun $1"
 while ! [ -e "$GATES/end $1" ]; do sleep 0.05; done
-echo "$GATES" > "{outputs}/$1.frame"
+echo "$GATES $1" > "{outputs}/$1.frame"
 """
 
 
@@ -56,7 +56,8 @@ def test_after_a_split_nothing_is_running_replaced_or_credited_wrongly(
     studio.wait((tmp_path / "frames/2.frame").exists, "bert's frame is delivered", LONG_S)
 
     assert "replaced" not in anna.run("files", job)
-    assert re.search(r"(?m)^1\.frame .* delivered \(rendered twice\)", anna.run("files", job))
+    listed = re.search(r"(?m)^1\.frame .* delivered \(rendered twice\)(.*)", anna.run("files", job))
+    assert listed[1].strip() == "bert", "the picture that counts is his"
     assert re.search(r"frame 2 .* bert", anna.run("tasks", job))
     studio.wait(lambda: "running" not in anna.run("attempts", f"{job}/2"), "her attempt has ended")
 

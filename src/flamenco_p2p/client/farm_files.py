@@ -95,7 +95,8 @@ class FileMethods(BaseClient):
                     own = await self._json(routes.FETCH_JOB_OUTPUTS, job, query=query)
                     here = {(one["path"], one["sha"]): one for one in own["outputs"]}
             for output in page.json["outputs"]:
-                yield here.get((output["path"], output["sha"]), {}) | output
+                seen = here.get((output["path"], output["sha"]), {})
+                yield seen | output | ({"holders": seen["holders"]} if seen.get("home") else {})
             query = {"after": page.json.get("next", "")}
 
     async def node_files(self) -> AnyJson:

@@ -72,12 +72,22 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
                 output.other_version = True
             elif there:
                 output.replaced = True
+        await asyncio.to_thread(_correct_own_copies, farm, page.outputs)
     if not after:
         page.total = (await files.count_results(job_id)).files
     if len(details) == limit:
         last = details[-1].result
         page.next = f"{last.task.no}/{last.file.path}"
     return page
+
+
+def _correct_own_copies(farm: Farm, outputs: Sequence[MadeFile]) -> None:
+    """Leave this node out of the holders of what it has delivered, but has no more. Blocks."""
+    here = format_id(farm.node_id)
+    for one in outputs:
+        is_gone = one.missing or one.replaced or one.changed or one.other_version or one.in_video
+        if is_gone and not farm.blobs.has(Blob(one.sha, one.size)):
+            one.holders = [node for node in one.holders if node != here]
 
 
 def _add_places(
