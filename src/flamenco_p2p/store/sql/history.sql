@@ -23,13 +23,13 @@ SELECT total(json_extract(completion, '$.holds.copied')), total(json_extract(com
           AND done.outcome = 'completed' AND done.epoch = tasks.epoch
         ORDER BY ended_ms, attempt_id LIMIT 1)
 -- name: lacking_overrides
--- Results from before the change stay, unless their task was requeued after it.
-SELECT DISTINCT task_no FROM jobs CROSS JOIN attempts USING (job_id)
- CROSS JOIN tasks USING (job_id, task_no)
- WHERE job_id = ? AND jobs.overridden_ms > 0 AND attempts.overridden_ms < jobs.overridden_ms
-   AND attempts.epoch = tasks.epoch
-   AND (ended_ms IS NULL
-        OR outcome = 'completed' AND max(ended_ms, tasks.since) > jobs.overridden_ms)
+-- A result from before the change stays, unless its task was requeued or done again after it.
+SELECT task_no FROM jobs CROSS JOIN attempts USING (job_id) CROSS JOIN tasks USING (job_id, task_no)
+ WHERE job_id = ? AND jobs.overridden_ms > 0 AND attempts.epoch = tasks.epoch
+   AND (ended_ms IS NULL OR outcome = 'completed')
+ GROUP BY task_no
+HAVING min(attempts.overridden_ms) < jobs.overridden_ms
+   AND max(ended_ms IS NULL OR max(ended_ms, tasks.since, attempts.overridden_ms) >= jobs.overridden_ms)
 -- name: lacking_inputs
 SELECT DISTINCT attempts.task_no FROM (
        SELECT dependencies.task_no AS no, sum(revision) AS revisions

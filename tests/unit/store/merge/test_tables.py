@@ -420,6 +420,17 @@ def test_frames_are_outdated_if_they_were_finished_after_overrides_that_they_lac
     assert outdated(anna, job) == ([], [])
 
 
+def test_a_frame_is_outdated_if_it_was_rendered_before_the_overrides_and_with_them(farm, split):
+    job, hers, his = farm.job(FILM), farm.worker(), farm.worker()
+    anna, bert = split()
+    anna.render(job, 1, 2, worker=hers)
+    bert.advance_clock_to(anna)
+    bert.decide(jd.SetOverrides(job=job, overrides={"samples": 64}))
+    bert.render(job, 2, worker=his)
+    heal(anna, bert)
+    assert outdated(anna, job) == ([2], [])
+
+
 def test_a_running_frame_is_outdated_by_other_overrides_but_not_by_the_same_ones(farm, split):
     changed, same = farm.job(), farm.job()
     workers = farm.worker(), farm.worker()
