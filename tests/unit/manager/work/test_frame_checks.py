@@ -12,8 +12,8 @@ from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import ThumbnailsCopied
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.files.artifacts.previews import Thumbnail, format_look
-from flamenco_p2p.manager.work import second_attempts
-from flamenco_p2p.manager.work.second_attempts import FrameChecks
+from flamenco_p2p.manager.work import frame_checks
+from flamenco_p2p.manager.work.frame_checks import FrameChecks
 from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, FrameLook
 from tests.unit.rules.jobs.test_waiting_reasons import job as some_job
 
@@ -73,7 +73,7 @@ async def test_frames_are_checked_anew_when_those_of_another_manager_arrive(chec
 async def test_the_jobs_used_last_stay_in_memory(
     checks: FrameChecks, thumbnails: Thumbnails, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(second_attempts, "MAX_FRAMES", 15)
+    monkeypatch.setattr(frame_checks, "MAX_FRAMES", 15)
     for job in (JOB, OTHER, OTHER, JOB):
         await checks.faults(job)
     assert thumbnails.read == [JOB, OTHER, JOB]
