@@ -413,7 +413,8 @@ def _show_image(path):
     # Else each frame that was looked at would stay in the artist's file, and be missed later.
     if before not in (None, image) and before.get(SHOWN_FRAME):
         users = bpy.data.user_map(subset=[before])[before]
-        if not before.use_fake_user and all(isinstance(one, bpy.types.Screen) for one in users):
+        is_kept = before.use_fake_user or before.is_dirty or before.packed_file
+        if not is_kept and all(isinstance(one, bpy.types.Screen) for one in users):
             bpy.data.images.remove(before)
 
 

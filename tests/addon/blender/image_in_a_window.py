@@ -74,12 +74,15 @@ def begin_beside_a_slow_panel():
 
 
 def look_at_frames():
-    """Show a file and then the job's frame, with the button: only the last one stays loaded."""
+    """Show a file, then the frame by its button: only the last one stays, and edited ones."""
     _show_image(str(SEEN.with_name("saved.png")))
     yield lambda: session().watch.keep_fresh() or session().watch.view.jobs[0].folder
     job = session().watch.view.jobs[0]
     click(bpy.ops.flamenco_p2p.show_frame, job=job.id, folder=job.folder)
     yield lambda: "saved.png" not in bpy.data.images
+    (frame,) = (image for image in bpy.data.images if SHOWN_FRAME in image)
+    frame.pixels[0] = 0.5  # what the artist has painted on must stay
+    _show_image(str(SEEN.with_name("saved.png")))
     seen["frames shown"] = sum(SHOWN_FRAME in image for image in bpy.data.images)
 
 

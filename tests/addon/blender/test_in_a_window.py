@@ -99,7 +99,7 @@ def test_an_image_grows_in_render_result_and_only_escape_cancels_it(tmp_path: Pa
     finally:
         farm.stop()
     assert seen.pop("text").startswith("1 of 1 machine")
-    assert seen.pop("frames shown") == 1
+    assert seen.pop("frames shown") == 2
     assert seen == {"engine meanwhile": "CYCLES", "shown in": ["Render Result"], "engine": "CYCLES"}
     assert statuses - {"active", "queued"} == {"canceled", "completed"}
     assert len(statuses) == 3

@@ -199,7 +199,7 @@ async def ensure_local(farm: Farm, path: str, blob: Blob) -> None:
     except NoSource:
         raise TemporarilyUnavailable(
             f"“{path}” is unavailable: no machine that is on has it.",
-            remedy="Start the machine that rendered it. If it was delivered, it is in the folder.",
+            remedy="Start the machine that rendered it. The output folder may have it, too.",
         ) from None
 
 
