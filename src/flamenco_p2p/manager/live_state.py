@@ -18,7 +18,7 @@ from msgspec import structs
 from flamenco_p2p import clock
 from flamenco_p2p.farm import events
 from flamenco_p2p.farm.errors import NotAllowed, NotManager
-from flamenco_p2p.farm.ids import JobId, NodeId, TagId, WorkerId
+from flamenco_p2p.farm.ids import JobId, NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState, JobSummary
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus, WorkerStatus
@@ -140,14 +140,18 @@ class LiveState:
         """Return the workers whose stored status still holds."""
         return [one for one in self.workers.values() if one.id not in self.absent]
 
+    def repeated_tasks(self) -> set[TaskKey | None]:
+        """Return the tasks at which a machine that responds makes a second attempt."""
+        present = self.availability.keys() - self.absent.keys()
+        return {self.availability[one].second_attempt for one in present}
+
     def presence(self, worker: Worker) -> MachinePresence:
         leases, absence = self.claims.leases_of(worker.id), self.absent.get(worker.id)
         if (action := self.turned_off.get(worker.node)) and not leases:
             return MachinePresence(MachineState.OFF, down_text(action))
         job = self.jobs.get(leases[0].task.job) if leases and absence else None
         others = (one for one in self.workers.values() if self.is_awake(one.id))
-        present = self.availability.keys() - self.absent.keys() if job else ()
-        repeated = {self.availability[one].second_attempt for one in present}
+        repeated = self.repeated_tasks() if job else ()
         return presence_of(
             worker, absence, self.availability.get(worker.id),
             running=[one.name for one in leases if one.suspended_ms is None],

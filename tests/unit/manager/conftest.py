@@ -1,12 +1,13 @@
-"""A farm for each test."""
+"""A farm for each test, and a way to let time pass."""
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
 
+from flamenco_p2p import clock
 from tests.unit.manager.small_farm import SmallFarm, small_farm
 
 
@@ -22,3 +23,15 @@ def window(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> i
     """How many tasks the scheduler reads at a time: fewer than there are, or more."""
     monkeypatch.setattr("flamenco_p2p.manager.work.ready_tasks.WINDOW", request.param)
     return int(request.param)
+
+
+@pytest.fixture
+def wait(monkeypatch: pytest.MonkeyPatch) -> Callable[[int], None]:
+    """Lets seconds pass."""
+
+    def wait(seconds: int) -> None:
+        now_ms, steady_s = clock.now_ms, clock.steady_s
+        monkeypatch.setattr(clock, "now_ms", lambda: now_ms() + 1000 * seconds)
+        monkeypatch.setattr(clock, "steady_s", lambda: steady_s() + seconds)
+
+    return wait

@@ -152,9 +152,14 @@ class Forecast(ManagerPart):
         queued = filter(is_schedulable, live_state.jobs.values())
         due = {job.id: live_state.with_current_steps(job) for job in queued}
         now_ms, leases = clock.now_ms(), defaultdict[JobId, list[Claim]](list)
+        stranded = defaultdict[JobId, list[tuple[float, int]]](list)
+        repeated = live_state.repeated_tasks()
         for lease in live_state.claims.leases.values():
-            if lease.worker not in live_state.absent:  # else its frame begins anew
+            if (absence := live_state.absent.get(lease.worker)) is None:
                 leases[lease.task.job].append(lease)
+            else:  # its task begins anew
+                wait_s = 0 if lease.task in repeated else absence.requeue_in_s or 0
+                stranded[lease.task.job].append((wait_s, max(1, lease.steps_total)))
         await self._measure(due, leases)
         pools, periods = await self._pools(due.values())
         jobs = [
@@ -168,6 +173,7 @@ class Forecast(ManagerPart):
                 pool=pools[job.id],
                 start_s=max(0, job.conditions.not_before_ms - now_ms) / 1000,
                 after=live_state.waiting_jobs.unmet_dependencies(job),
+                stranded=stranded[job.id],
             )
             for job in due.values()
         ]

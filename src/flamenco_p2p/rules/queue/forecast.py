@@ -76,6 +76,7 @@ class Remaining(NamedTuple):
     pool: int = 0  # its machines, as a `Resource`
     start_s: float = 0.0
     after: Sequence[JobDependency] = ()  # jobs that are not completed
+    stranded: Sequence[tuple[float, int]] = ()  # on absent machines: when a task moves, its steps
 
 
 class Queue(NamedTuple):
@@ -116,7 +117,7 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
     guess = Pace(usual / _GUESS_FACTOR, usual, slow_s, is_reliable=False)
     paces = {job.entry.id: job.pace or guess for job in queue.jobs}
     outcomes = [
-        _ends(queue, {job: pace.quick for job, pace in paces.items()}),
+        _ends(_if_machines_return(queue), {job: pace.quick for job, pace in paces.items()}),
         _ends(queue, {job: pace.usual for job, pace in paces.items()}),
         _ends(queue, {job: pace.slow for job, pace in paces.items()}, _later_jobs(queue)),
     ]
@@ -148,6 +149,10 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
             )
     _respect_dependencies(queue, outcomes[1], estimates)
     return estimates
+
+
+def _if_machines_return(queue: Queue) -> Queue:
+    return queue._replace(jobs=[job._replace(stranded=()) for job in queue.jobs])
 
 
 def _is_overdue(job: Remaining, left_s: float) -> bool:
@@ -195,6 +200,9 @@ def _ends(
     periods = [Period(one.start_s, {**one.machines, **limits}) for one in queue.periods]
     ends = _Simulation([*demands, *later], queue).run(periods)
     for job in sorted(queue.jobs, key=lambda one: one.entry):
+        if job.stranded and (end := ends.get(job.entry.id)):
+            last_s = max(at_s + steps * step_s[job.entry.id] for at_s, steps in job.stranded)
+            ends[job.entry.id] = end._replace(at_s=max(end.at_s, last_s))
         for awaited in job.after:  # frame by frame, it runs beside that job
             own, other = ends.pop(job.entry.id, None), ends.get(awaited.job)
             if own is not None and other is not None:

@@ -114,7 +114,9 @@ function dataStatus() {
   const { cluster } = farm;
   const here = ownNode();
   if (!cluster || !here) return '';
-  const heard = cluster.age_s === null ? 'has not reached a manager yet' : cluster.age_s < 5 ? 'is up to date' : `last reached the manager ${timeAgo(Date.parse(cluster.now) - cluster.age_s * 1000)}`;
+  const isAlone = cluster.nodes.length > 1 && cluster.nodes.every((node) => node === here || !node.online);
+  const current = isAlone ? 'reaches no other machine' : 'is up to date';
+  const heard = cluster.age_s === null ? 'has not reached a manager yet' : cluster.age_s < 5 ? current : `last reached the manager ${timeAgo(Date.parse(cluster.now) - cluster.age_s * 1000)}`;
   const voters = cluster.nodes.flatMap(({ id, name }) => (cluster.voters.includes(id) ? name : []));
   return html`<div class="data-status small dim"><p>You are connected to ${here.name}, which ${heard}.</p>
     <details><summary>Advanced</summary><p>${joinNames(voters)} ${voters.length === 1 ? 'votes' : 'vote'} on changes of the farm’s data.${here.lag ? ` ${here.name} is ${counted(here.lag, 'change')} behind.` : ''}

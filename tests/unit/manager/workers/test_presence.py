@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from pathlib import Path
 
 from flamenco_p2p import clock
@@ -43,6 +44,22 @@ async def test_a_frame_waits_for_a_silent_machine_but_not_for_an_ended_program(
     await farm.manager.housekeeping.run_once(clock.now_ms())
     assert await farm.gets(other) == task
     assert said(farm, box, Contact.SILENT) == "off: flamenco-p2p has ended there"
+
+
+async def test_the_estimate_includes_the_wait_for_a_silent_machine(
+    farm: SmallFarm, wait: Callable[[int], None]
+) -> None:
+    job = await farm.job(*[Task()] * 5)
+    box, other = await farm.worker("box", node=BOX), await farm.worker()
+    for _ in range(4):
+        task = await farm.gets(other)
+        wait(10)
+        await farm.completes(other, task)
+    await farm.gets(box)
+    assert "in 55 s" in said(farm, box, Contact.SILENT)
+    estimate = await farm.manager.forecast.of_job(await farm.shown(job))
+    assert estimate.earliest_s <= 10
+    assert estimate.likely_s == 55 + 10 < estimate.latest_s
 
 
 async def test_no_frame_is_promised_to_another_machine_of_a_paused_farm(farm: SmallFarm) -> None:
