@@ -89,8 +89,8 @@ async def require_level(reads: FarmReads, level: int, remedy: str = "Update them
 
 
 async def require_overrides_known(reads: FarmReads) -> None:
-    if await reads.level() < OVERRIDES:
-        raise OlderMembers("Update them, or save the file with these values and submit that.")
+    remedy = "Update them, or save the file with these values and submit that."
+    await require_level(reads, OVERRIDES, remedy)
 
 
 @dataclass(eq=False)
@@ -166,8 +166,9 @@ class JobControl(ManagerPart):
             return
         if edit.priority is not UNSET and len(edit.values) == 1:  # all versions know this
             decision = jd.SetPriority(job=job_id, priority=edit.priority)
-        elif await self._reads.level() < level_for(edit):
-            raise OlderMembers(f"Update them to change a job's {' and '.join(edit.values)}.")
+        else:
+            remedy = f"Update them to change a job's {' and '.join(edit.values)}."
+            await require_level(self._reads, level_for(edit), remedy)
         await self._proposer.propose(decision, request=request)
 
     async def set_deleted(self, job_id: JobId, request: RequestId, *, deleted: bool) -> None:
@@ -249,8 +250,8 @@ class JobControl(ManagerPart):
         Raises `Unknown`, and `Conflict` while the farm has members that do not know this choice.
         """
         await self.job(job_id)
-        if await self._reads.level() < DEVICE_NEEDS:
-            raise OlderMembers("Update them, or set the scene to CPU and submit it again.")
+        remedy = "Update them, or set the scene to CPU and submit it again."
+        await require_level(self._reads, DEVICE_NEEDS, remedy)
         decision = jd.AddDeviceNeed(job=job_id, device=DeviceNeed(cpu_allowed=True))
         await self._proposer.propose(decision, request=request)
 

@@ -20,7 +20,7 @@ from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.features.provider.manager import ProviderRequests
 from flamenco_p2p.manager.context import ManagerPart, find_job, find_task
-from flamenco_p2p.manager.jobs.control import JobControl, OlderMembers
+from flamenco_p2p.manager.jobs.control import JobControl, require_level
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.request_ids import derive_request_id
@@ -245,8 +245,7 @@ class Repairs(ManagerPart):
     async def dismiss(self, job_id: JobId, request: RequestId) -> None:
         """Dismiss a job's failure. Raises `Unknown`, `Conflict`."""
         job = await self._control.job(job_id)
-        if await self._reads.level() < FAIR_FAILURES:
-            raise OlderMembers("Update them, or delete the job.")
+        await require_level(self._reads, FAIR_FAILURES, "Update them, or delete the job.")
         if job.status is not JobStatus.FAILED:
             raise Conflict("The job has not failed.", remedy="Look at the job again.")
         await self._proposer.propose(DismissFailure(job=job_id), request=request)

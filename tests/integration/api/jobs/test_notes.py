@@ -8,6 +8,7 @@ from click.testing import CliRunner
 
 import flamenco_p2p
 from flamenco_p2p.cluster import membership
+from flamenco_p2p.manager.jobs import control
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm
 from tests.integration.terminal import program
@@ -70,6 +71,7 @@ def test_command_and_library_show_and_change_the_note(farm, tmp_path):
 
 def test_a_note_is_refused_while_a_member_is_older(tmp_path, monkeypatch):
     monkeypatch.setattr(membership, "newest_level", lambda: 9)
+    monkeypatch.setattr(control, "_LEVEL_WAIT_S", 0)
     with NodeInAThread(tmp_path) as node, closing(Farm(node.url)) as farm:
         job = farm.submit()["id"]
         refusal = edit(farm, job, note="x").says(409).message

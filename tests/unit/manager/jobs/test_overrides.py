@@ -11,6 +11,7 @@ from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.jobs import Assignment, Overrides
 from flamenco_p2p.farm.levels import LAST_WRITE_WINS
+from flamenco_p2p.manager.jobs import control
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 HOME = NodeId(b"h" * 16)
@@ -70,5 +71,20 @@ async def test_farms_with_older_members_refuse_overrides(
         return LAST_WRITE_WINS - 1
 
     monkeypatch.setattr(farm.reads, "level", level)
+    monkeypatch.setattr(control, "_LEVEL_WAIT_S", 0)
     with pytest.raises(Conflict, match="older"):
         await sets(farm, job, {"samples": 64})
+
+
+async def test_overrides_wait_until_a_new_farm_has_raised_its_level(
+    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    job, final = await farm.job(Task()), await farm.reads.level()
+    levels = iter([LAST_WRITE_WINS - 1])
+
+    async def level() -> int:
+        return next(levels, final)
+
+    monkeypatch.setattr(farm.reads, "level", level)
+    await sets(farm, job, {"samples": 64})
+    assert (await farm.shown(job)).spec.overrides == {"samples": 64}

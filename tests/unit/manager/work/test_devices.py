@@ -14,6 +14,7 @@ from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.levels import LAST_WRITE_WINS
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender
+from flamenco_p2p.manager.jobs import control
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -275,6 +276,7 @@ async def test_farms_with_older_members_treat_a_missing_card_as_a_failure(
 
     monkeypatch.setattr(farm.reads, "level", level)
     assert await lacks(farm, plain, task, GPU) is TaskStatus.SOFT_FAILED
+    monkeypatch.setattr(control, "_LEVEL_WAIT_S", 0)
     with pytest.raises(Conflict, match="older"):
         await farm.manager.job_control.allow_cpu(job, clock.fresh_request_id())
 
