@@ -26,7 +26,7 @@ def test_a_changed_texture_is_named_and_its_job_is_rendered_again(
     work(node, requests.Farm(node.url).worker("anna", "blender", "ffmpeg"), lambda _: False)
     page.goto(f"{node.url}/jobs/{job.id}")
     changes = page.locator("job-changes")
-    expect(changes).to_contain_text("Its files have not changed.")
+    expect(changes).to_contain_text("Its scene has not changed.")
     paint(film / "wood.png", "red")
     expect(changes).to_contain_text("Out of date: wood.png changed.")
     assert serious_violations(page) == []

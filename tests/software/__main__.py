@@ -116,7 +116,7 @@ class Scenarios:
         for is_new in (True, False):
             while ((manager := self.studio.manager()) is self.anna) != is_new:
                 self.studio.wait_voters(3, LONG_S)
-                manager.stop()
+                manager.kill()  # after a stop, two machines may hand over to each other forever
                 manager.start(worker=True)
             job = self._submit(scene, 150)
             self._wait(lambda job=job: len(self._renderers(job)) == 3, "all render")

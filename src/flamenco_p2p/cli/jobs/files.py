@@ -151,7 +151,7 @@ def fetch(*, job: str, folder: Path | None) -> None:
     token, notes, total = local_node_token(target_node()), output.ProgressNotes(), FetchCount()
 
     def show(count: FetchCount, _path: Path) -> None:
-        notes.show(f"{output.count_text(total.files + count.files, 'result')} so far.")
+        notes.show(f"Fetching: {output.count_text(total.files + count.files, 'result')} so far.")
 
     for one, inside in zip(jobs, folders, strict=True):
         if one in shared:

@@ -40,7 +40,7 @@ class JobChanges extends Component {
     const shown = `${causes.slice(0, SHOWN_CAUSES).join(', ')}${causes.length > SHOWN_CAUSES ? ' and more' : ''}.`;
     return html`<button title=${`Submit ${data.blendfile} as it is now, in the same way`} ?disabled=${submitting.has(job.id)}
         @click=${() => this.#renderAgain(job.id)}>${submitting.has(job.id) ? 'Submitting…' : 'Render again'}</button>
-      ${causes.length ? html`<span title=${causes.slice(0, 30).join('\n')}><strong>Out of date:</strong> ${shown}</span>` : html`<span class="dim">Its files have not changed.</span>`}
+      ${causes.length ? html`<span title=${causes.slice(0, 30).join('\n')}><strong>Out of date:</strong> ${shown}</span>` : html`<span class="dim">Its scene has not changed.</span>`}
       ${newer ? html`<a href=${`/jobs/${newer}`}>Newer job</a>` : ''}`;
   }
 
