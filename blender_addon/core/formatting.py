@@ -153,8 +153,8 @@ class Cell(NamedTuple):
 
 
 def job_strip(job: Job, count: int) -> tuple[Cell, ...]:
-    """Return a job's cells; without its tasks, they show its steps."""
-    if not job.tasks:
+    """Return a job's cells; for an image in parts, or without its tasks, they show its steps."""
+    if not job.tasks or job.noun == "part":
         return share_strip(job.done / job.total if job.total else 0.0, count)
     task_count, cells = len(job.tasks), []
     for index in range(count):

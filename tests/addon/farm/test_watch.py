@@ -7,12 +7,14 @@ import socket
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
 from PIL import Image
 
+from blender_addon.core import answers
 from blender_addon.core.answers import Worker
 from blender_addon.core.farm_client import FarmClient, submitter
 from blender_addon.core.find_node import Node
@@ -62,6 +64,12 @@ def test_the_strip_colours_the_finished_frames(watch: Watch, farm: Farm, count: 
         worker.completes(worker.gets()["uuid"])
     cells = job_strip(watch.refresh().jobs[0], count)
     assert [at for at, one in enumerate(cells) if one.state == DONE] == [0, count // 2, count - 1]
+
+
+def test_the_strip_of_an_image_shows_its_parts_and_not_the_task_that_joins_them() -> None:
+    image = answers.read_job({"id": "a", "summary": {"noun": "part", "done": 3, "total": 6}})
+    image = replace(image, tasks=(answers.Task("join", "queued"),))
+    assert [one.state == DONE for one in job_strip(image, 4)] == [True, True, False, False]
 
 
 def test_a_set_is_one_row_and_ends_once(watch: Watch, farm: Farm, client: FarmClient) -> None:
