@@ -60,6 +60,8 @@ class MissingNodes:
         for job_id, node in (await self._files.jobs_to_deliver()).items():
             if node is None or node not in missing:
                 continue
+            if not await self._files.awaited_results(job_id, most=1):  # only parts of an image
+                continue
             if (job := await self._reads.job(job_id)) and not job.is_deleted:
                 jobs.setdefault(missing[node], {})[job_id] = self._title(job_id, job.spec.name)
         notes = [awaited_machine_note(*one) for one in jobs.items()]

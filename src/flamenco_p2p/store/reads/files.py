@@ -310,9 +310,9 @@ class FileReads(Reads):
         return {job for job in jobs if db.execute(FILES["awaits_delivery"], (job,)).fetchone()[0]}
 
     @query
-    def awaited_results(self, db: sqlite3.Connection, job: JobId) -> list[str]:
+    def awaited_results(self, db: sqlite3.Connection, job: JobId, most: int = -1) -> list[str]:
         """Return the paths of a job's undelivered results that a node still has."""
-        return [path for (path,) in db.execute(FILES["awaited"], (job,))]
+        return [path for (path,) in db.execute(FILES["awaited"], (job, most))]
 
     async def results_that_need(
         self,

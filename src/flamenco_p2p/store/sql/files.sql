@@ -92,7 +92,7 @@ SELECT path FROM made
    AND EXISTS (SELECT 1 FROM holdings
                 WHERE holdings.job_id = ?1 AND holdings.task_no = made.task_no
                   AND holdings.epoch = made.epoch AND how > 0)
- ORDER BY task_no, path
+ ORDER BY task_no, path LIMIT ?2
 -- name: lost
 -- Tasks that are queued again because their results were lost, with the attempt that had made them.
 SELECT tasks.job_id, tasks.task_no, attempts.attempt_id, attempts.epoch

@@ -367,6 +367,20 @@ async def test_the_artists_machine_says_which_missing_machine_has_its_results(fa
     )
 
 
+@pytest.mark.parametrize(("path", "is_result"), [("0001.png", True), (".ranges/1.exr", False)])
+async def test_parts_of_an_image_are_not_called_undelivered_results(farm, path, is_result):
+    up(farm, HOME, THIRD)
+    await job_with_files(farm)
+    await renders(farm, await farm.worker(node=THIRD), OutputFile(path, "cd" * 32, 100))
+    others = [NodeView(id=HOME, name="home", online=False, contact=Contact.SILENT)]
+    manager = farm.manager
+    missing = MissingNodes(
+        THIRD, lambda: others, farm.reads, manager.files, manager.live_state.title, "127.0.0.1"
+    )
+    await missing._check()
+    assert ("are not delivered yet" in missing.problem) == is_result
+
+
 async def test_a_frame_can_be_re_rendered_at_once_while_its_video_waits_for_a_machine(farm):
     up(farm, HOME, OTHER, THIRD)
     gone, worker = await farm.worker("gone", node=THIRD), await farm.worker(node=OTHER)
