@@ -28,6 +28,7 @@ from flamenco_p2p.farm.workers import (
     MachinePresence,
     MachineState,
     Tag,
+    Takes,
     Worker,
 )
 from flamenco_p2p.features.power.records import WhenDone
@@ -150,7 +151,11 @@ class LiveState:
         if (action := self.turned_off.get(worker.node)) and not leases:
             return MachinePresence(MachineState.OFF, down_text(action))
         job = self.jobs.get(leases[0].task.job) if leases and absence else None
-        others = (one for one in self.workers.values() if self.is_awake(one.id))
+        others = (
+            one
+            for one in self.workers.values()
+            if self.is_awake(one.id) and self.availability_of(one.id).takes is Takes.EVERYTHING
+        )
         repeated = self.repeated_tasks() if job else ()
         return presence_of(
             worker, absence, self.availability.get(worker.id),

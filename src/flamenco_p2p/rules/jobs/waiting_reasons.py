@@ -257,7 +257,9 @@ def _worker_reason(
             remedy = "`flamenco-p2p provider` shows which machines the farm requests."
         return Reason(Code.NO_WORKERS, "No machine of the farm renders.", remedy)
     workers = [worker_eligibility(job, task_type, failed_by, context, w) for w in context.workers]
-    codes, work = {one.code for one in workers}, _work_of(task_type)
+    codes = {one.code for one in workers}
+    # Machines that do not suit this job may be rendering others.
+    work = "render this job" if task_type == BLENDER_TASK_TYPE else f"run its “{task_type}” steps"
     if failed_by and not codes & _CAN_RUN:  # then those that failed it try again
         return _worker_reason(job, task_type, frozenset(), context, ahead)
     workers.sort(key=lambda one: (-_OBSTACLE_ORDER.index(one.code), one.name, one.id))
@@ -265,19 +267,31 @@ def _worker_reason(
         reason = Reason(Code.SOON, f"It is about to start: {join_names(free)} can {work}.")
     elif codes & {WorkerCode.BUSY, WorkerCode.RUNNING}:
         reason = _busy_reason(work, context, ahead, codes)
-    elif needed := [one for one in workers if one.code is WorkerCode.IN_USE]:
-        uses = join_names([f"{one.name} is {context.in_use[one.id]}" for one in needed])
-        reason = Reason(
-            Code.IN_USE,
-            f"No machine is free to {work}: {uses}.",
-            "It continues when nobody uses them. To render while in use, too: "
-            "`flamenco-p2p use NAME always`.",
-        )
+    elif WorkerCode.IN_USE in codes:
+        reason = _in_use_reason(work, context, workers)
     elif codes - _PERMANENT_OBSTACLES.keys():
         reason = _not_awake_reason(work, context, workers)
     else:
         reason = _no_suitable_worker(job, task_type, context, workers[0])
     return structs.replace(reason, workers=tuple(workers))
+
+
+def _in_use_reason(work: str, context: FarmContext, workers: list[WorkerEligibility]) -> Reason:
+    states = {one.id: context.presence_of(one).state for one in context.workers}
+    needed = [one for one in workers if one.code is WorkerCode.IN_USE]
+    uses = [f"{one.name} is {context.in_use[one.id]}" for one in needed]
+    uses += [f"{one.name} is {states[one.id]}" for one in workers if one.code is WorkerCode.OFFLINE]
+    if all(states[one.id] is MachineState.UNAVAILABLE for one in needed):
+        remedy = (
+            "To let a machine render: `flamenco-p2p use NAME auto`, with `--battery` for a laptop "
+            "that is not plugged in."
+        )
+    else:
+        remedy = (
+            "It continues when a machine is no longer in use. To render while in use, too: "
+            "`flamenco-p2p use NAME always`."
+        )
+    return Reason(Code.IN_USE, f"No machine is free to {work}: {join_names(uses)}.", remedy)
 
 
 def _not_awake_reason(work: str, context: FarmContext, workers: list[WorkerEligibility]) -> Reason:
@@ -305,7 +319,7 @@ def _busy_reason(work: str, context: FarmContext, ahead: int, codes: set[WorkerC
     elif WorkerCode.BUSY in codes:
         sentence = f"All machines that can {work} are busy."
     else:
-        sentence = f"All machines that can {work} already work on this job."
+        sentence = f"All machines that can {work} already work on it."
     remedy = ""
     if context.tasks_ahead:
         sentence += f" Ahead of it in the queue: {count_noun(context.jobs_ahead, 'job')}"

@@ -50,7 +50,7 @@ function reasonsOf(job) {
   const { state } = summaryOf(job);
   const away = [...farm.workers.values()].filter((worker) => !['awake', 'busy'].includes(statusOf(worker))).map(presenceText);
   const version = [state, job.status, job.updated, job.priority, job.worker_tag, job.tally.ready > 0, farm.work.size, farm.workers.size, away, farm.status, summaryOf(job).waits_for, JSON.stringify(job.conditions)].join();
-  const answer = cachedGet(pathOf(job), version, 5000);
+  const answer = cachedGet(pathOf(job), version, hasStrandedWork(job.id) ? 1000 : 5000); // its sentence counts down
   if (!answer.version.startsWith(`${state},`)) return []; // it explains a state that the job has left
   return (answer.data?.reasons ?? []).filter((/** @type {Reason} */ reason) => reason.code !== 'running' || hasLostMachine(reason));
 }
@@ -79,10 +79,12 @@ export function waitingReason(job, hasButtons = false) {
   /** @type {Map<string, KeptWorker[]>} */
   const byObstacle = new Map();
   for (const worker of reason.workers) {
-    const obstacle = worker.code === 'offline' ? (farm.workers.get(worker.id)?.presence?.state ?? worker.code) : worker.code;
+    if (reason.code === 'in-use' && ['in-use', 'offline'].includes(worker.code)) continue; // its sentence names them
+    const state = farm.workers.get(worker.id)?.presence?.state;
+    const obstacle = worker.code === 'offline' || (worker.code === 'in-use' && state === 'unavailable') ? (state ?? worker.code) : worker.code;
     if (!isRendered || !NORMAL.includes(worker.code)) byObstacle.set(obstacle, [...(byObstacle.get(obstacle) ?? []), worker]);
   }
-  if (isRendered && reason.workers.length && !byObstacle.size) return '';
+  if (isRendered && reason.workers.length && !byObstacle.size && reason.code !== 'in-use') return '';
   const isSaidAlready = reason.code === 'busy' || (byObstacle.size === 1 && byObstacle.has(reason.code.replace('no-', '')));
   const parts = [...byObstacle].map(([code, workers], at) => html`${at ? ', ' : ''}${describeMachines(code, workers, reason.workers.length, job)}`);
   const fixes = repeat(fixesFor(job, reason, hasButtons), ({ name }) => `${job.id} ${name}`, ({ name, title, run }) => html` <button title=${title}

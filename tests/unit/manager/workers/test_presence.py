@@ -10,7 +10,7 @@ from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.decisions import ChangeSettings
 from flamenco_p2p.farm.ids import NodeId, WorkerId
 from flamenco_p2p.farm.statuses import FarmStatus, JobStatus
-from flamenco_p2p.farm.workers import Availability
+from flamenco_p2p.farm.workers import Availability, Takes
 from flamenco_p2p.features.power.records import PowerPlan, PowerState, WhenDone
 from flamenco_p2p.rules.settings.farm_settings import FARM_PAUSED
 from flamenco_p2p.wire.cluster.peer_protocol import EphemeralBatch, encode_ephemeral_state
@@ -67,6 +67,14 @@ async def test_no_frame_is_promised_to_another_machine_of_a_paused_farm(farm: Sm
     box, _ = await farm.worker("box", node=BOX), await farm.worker()
     await farm.gets(box)
     await farm.replica.propose(ChangeSettings(values={FARM_PAUSED: "true"}))
+    assert "back to the queue" in said(farm, box, Contact.SILENT)
+
+
+async def test_no_frame_is_promised_to_a_machine_that_does_not_render(farm: SmallFarm) -> None:
+    await farm.job(Task(name="render-3"))
+    box, other = await farm.worker("box", node=BOX), await farm.worker()
+    await farm.gets(box)
+    farm.manager.live_state.availability[other] = Availability(takes=Takes.NOTHING)
     assert "back to the queue" in said(farm, box, Contact.SILENT)
 
 

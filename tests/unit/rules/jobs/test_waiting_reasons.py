@@ -16,7 +16,13 @@ from flamenco_p2p.farm.ids import JobId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code, Reason, WorkerCode
 from flamenco_p2p.farm.jobs import BlenderNeed, Job, JobSpec, Tally, Task
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus, WorkerStatus
-from flamenco_p2p.farm.workers import InstalledBlender, StatusRequest, Worker
+from flamenco_p2p.farm.workers import (
+    InstalledBlender,
+    MachinePresence,
+    MachineState,
+    StatusRequest,
+    Worker,
+)
 from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types
 from flamenco_p2p.rules.jobs.waiting_reasons import (
@@ -162,6 +168,16 @@ def test_a_job_for_machines_in_use_says_who_needs_them_and_what_helps() -> None:
     assert [one.sentence for one in reason.workers] == ["It is in use."]
 
 
+def test_a_job_is_not_promised_to_a_machine_that_never_renders() -> None:
+    never = MachinePresence(MachineState.UNAVAILABLE, "set to never render")
+    gone = MachinePresence(MachineState.NOT_RESPONDING, "not responding")
+    presence = {ANNA.id: never, BERTA.id: gone}
+    context = FarmContext(workers=(ANNA, BERTA), presence=presence, in_use={ANNA.id: never.text})
+    reason = why(context)
+    assert reason.sentence.endswith("anna is set to never render, berta is not responding.")
+    assert reason.remedy.startswith("To let a machine render")
+
+
 def test_a_running_task_waits_while_somebody_uses_its_machine() -> None:
     context = FarmContext(
         workers=(ANNA,),
@@ -180,7 +196,7 @@ def test_a_job_that_renders_does_not_say_that_all_machines_are_busy() -> None:
     the_job = job(JobStatus.ACTIVE, tally=Tally(total=5, active=1, ready=4))
     assert [one.sentence for one in job_waiting_reasons(the_job, ("blender",), context)] == [
         "It runs on anna.",
-        "The other machines that can render frames work on other jobs.",
+        "The other machines that can render this job work on other jobs.",
     ]
 
 
@@ -306,13 +322,13 @@ def test_a_worker_on_trial_leaves_tasks_to_the_others() -> None:
     trouble = {ANNA.id: "It failed 3 tasks that others completed."}
     bert = worker("bert")
     context = FarmContext(workers=(ANNA, bert), trouble=trouble)
-    assert "bert can render frames" in why(context).sentence
+    assert "bert can render this job" in why(context).sentence
     busy = FarmContext(
         workers=(ANNA, bert), trouble=trouble, task_of_worker={bert.id: (TaskKey(THIS, 1), "one")}
     )
     assert [one.code for one in why(busy).workers if one.id == ANNA.id] == [WorkerCode.PROBATION]
     alone = why(FarmContext(workers=(ANNA,), trouble=trouble))
-    assert alone.sentence.startswith("Only anna could render frames")
+    assert alone.sentence.startswith("Only anna could render this job")
 
 
 def test_a_job_with_a_few_failed_tasks_has_ended() -> None:
