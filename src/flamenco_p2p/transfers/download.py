@@ -85,16 +85,15 @@ class Downloader:
         `StorageError`.
         """
         missing = await asyncio.to_thread(self._missing, wanted)
-        size = sum(blob.size for blob in missing)
-        with self.incoming.expect(size, on_progress) as count, single_error():
+        with self.incoming.expect(missing), single_error():
             small = [blob for blob in missing if blob.size <= SMALL_BYTES]
             if len(small) >= MIN_BUNDLED_FILES:
                 bundles = _bundles(small)
                 async with asyncio.TaskGroup() as group:
                     for _ in range(BUNDLES_AT_ONCE):
-                        group.create_task(self._fetch_bundles(bundles, count))
+                        group.create_task(self._fetch_bundles(bundles, on_progress))
                 missing = await asyncio.to_thread(self._missing, missing)
-            context = DownloadContext(count, idle_timeout_s, is_stranded, deque(missing))
+            context = DownloadContext(on_progress, idle_timeout_s, is_stranded, deque(missing))
             async with asyncio.TaskGroup() as group:
                 for _ in range(min(AT_ONCE, len(missing))):
                     group.create_task(self._process_queue(context))
@@ -170,6 +169,7 @@ class Downloader:
                 self.locations.report_wrong_data(source, blob)
             for blob, _ in contents:
                 self.locations.forget(blob)
+                self.incoming.count(blob, blob.size)
                 count(blob.size)
 
         arrived: list[Content] = []
@@ -196,6 +196,7 @@ class Downloader:
 
     async def _download(self, blob: Blob, context: DownloadContext) -> None:
         finished = self._in_progress[blob] = asyncio.Event()
+        self.incoming.set_left(blob, blob.size)  # a cancelled download leaves nothing
         try:
             partial = self.partials[blob] = await self._begin(blob)
             try:
@@ -397,4 +398,5 @@ class _BlobDownload:
 
     def _on_progress(self, size: int) -> None:
         self._last_progress_s = clock.steady_s()
+        self._downloader.incoming.count(self._blob, size)
         self._context.on_progress(size)

@@ -15,7 +15,6 @@ from flamenco_p2p.client.peer_blobs import PeerBlobs
 from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.files.blobs.staging import ProgressCallback
 from flamenco_p2p.wire.files.peers import MAX_ASKED, AvailableParts, has_part
 
 log = logging.getLogger(__name__)
@@ -215,22 +214,29 @@ class IncomingTraffic:
     def __init__(self) -> None:
         self.left_bytes = 0
         self.rate = TransferRate()
+        self._left: dict[Blob, int] = {}
+        self._requests = Counter[Blob]()  # several tasks may wait for one download
 
     @contextmanager
-    def expect(self, size: int, on_progress: ProgressCallback) -> Iterator[ProgressCallback]:
-        """Add a download; yield a callback for its progress, which also calls `on_progress`."""
-        left = size
-        self.left_bytes += size
-
-        def count(piece: int) -> None:
-            nonlocal left
-            counted = min(piece, left)  # parts with wrong bytes arrive twice
-            left -= counted
-            self.left_bytes -= counted
-            self.rate.add(piece, clock.steady_s())
-            on_progress(piece)
-
+    def expect(self, blobs: Sequence[Blob]) -> Iterator[None]:
+        for blob in blobs:
+            if blob not in self._requests:
+                self.set_left(blob, blob.size)
+            self._requests[blob] += 1
         try:
-            yield count
+            yield
         finally:
-            self.left_bytes -= left
+            for blob in blobs:
+                self._requests[blob] -= 1
+                if not self._requests[blob]:
+                    self.left_bytes -= self._left.pop(blob)
+                    del self._requests[blob]
+
+    def set_left(self, blob: Blob, size: int) -> None:
+        self.left_bytes += size - self._left.get(blob, 0)
+        self._left[blob] = size
+
+    def count(self, blob: Blob, piece: int) -> None:
+        self.rate.add(piece, clock.steady_s())
+        if left := self._left.get(blob):  # parts with wrong bytes arrive twice
+            self.set_left(blob, max(0, left - piece))

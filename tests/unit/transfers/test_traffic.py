@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 from pathlib import Path
 
@@ -24,3 +25,13 @@ async def test_the_remaining_bytes_decrease_to_zero(tmp_path: Path) -> None:
         await bert.fetching.fetch(blobs, lambda _: left.append(bert.fetching.incoming.left_bytes))
         assert left == sorted(left, reverse=True)
         assert left[0] > left[-1] == bert.fetching.incoming.left_bytes == 0
+
+
+async def test_a_file_that_several_tasks_wait_for_counts_once(tmp_path: Path) -> None:
+    async with nodes(tmp_path, 2) as (anna, bert):
+        blobs, incoming = await anna.put(os.urandom(3_000_000)), bert.fetching.incoming
+        left: list[int] = []
+        await asyncio.gather(
+            *(bert.fetching.fetch(blobs, lambda _: left.append(incoming.left_bytes)) for _ in "abc")
+        )
+        assert 3_000_000 > left[0] > left[-1] == incoming.left_bytes == 0

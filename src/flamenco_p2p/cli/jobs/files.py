@@ -120,7 +120,7 @@ def _print_disk_usage(usage: NodeFiles) -> None:
         for one in usage.kept
     ]  # fmt: skip
     columns = ("job", "name", "job files", "results", "kept")
-    print_table(columns, rows, "No job needs these files. They are deleted when space is needed.")
+    print_table(columns, rows, "Files that no running frame uses are deleted when space is needed.")
 
 
 @click.command()
