@@ -289,6 +289,12 @@ def test_an_end_in_the_deadlines_minute_is_not_named_as_another_time() -> None:
     assert describe(outlook, 0) == "It may just miss 00:01."
 
 
+def test_a_deadline_that_has_passed_is_no_longer_in_doubt() -> None:
+    outlook = DeadlineOutlook(done_by_ms=60_000, state=DeadlineState.LATE)
+    assert describe(outlook, 0) == "It may not be done by 00:01."
+    assert describe(outlook, 70_000) == "It was due at 00:01."
+
+
 async def test_a_failed_probe_does_not_fail_its_job(evening: Evening) -> None:
     await evening.submit(8)
     await evening.render()
