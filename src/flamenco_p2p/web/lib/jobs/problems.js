@@ -75,7 +75,9 @@ export function deliveryProblem(job) {
   if (!isDelivering(data)) return null;
   const { home, outputs, trouble } = data;
   const missing = outputs.files - outputs.delivered;
-  const reason = trouble || (home.online ? '' : `${counted(missing, 'file')} not delivered yet: ${home.name || 'the submitting machine'} cannot be reached.`);
+  const late = `${counted(missing, 'file')} not delivered yet`;
+  const mayLast = job.status === 'completed' && farm.cluster?.nodes.some((node) => !node.online); // else they are on their way
+  const reason = trouble || (!home.online ? `${late}: ${home.name || 'the submitting machine'} cannot be reached.` : mayLast ? `${late}.` : '');
   return reason ? { reason, missing } : null;
 }
 
