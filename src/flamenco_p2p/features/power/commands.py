@@ -55,7 +55,9 @@ def when_done(
                 problems.append(f"“{node.name}”: {why}")
                 continue
         rows.append({"node": node.id, "name": node.name, **msgspec.to_builtins(plan)})
-        text = (plan.text or VERBS[plan.action]) if node.online or plan.is_down else "is off"
+        text = plan.text or VERBS[plan.action]
+        if not (node.online or plan.is_down):
+            text = "is not connected" + (", so its choice stays" if action or cancel else "")
         once = "" if plan.once is WhenDone.AUTO else f"this time: {plan.once}; "
         if not wants_json():
             print_line(f"{node.name} {text} ({once}setting: {plan.setting}).")

@@ -89,7 +89,11 @@ def _print_report(answer: AnyJson) -> FarmUpdate:
         print_json(answer)
         return report
     machines = report.machines
-    rows = [(one.name, one.version, one.state, ", ".join(one.copies)) for one in machines]
+    rows = [
+        (one.name, one.version, one.text if one.state == "off" else one.state,
+         ", ".join(one.copies))
+        for one in machines
+    ]  # fmt: skip
     print_table(("Machine", "Version", "Update", "Copied from others"), rows, "No machines.")
     for one in machines:
         if one.state in ("updating", "failed", "by-hand"):
