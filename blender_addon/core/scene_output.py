@@ -11,12 +11,14 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 
 PROBE = 1_234_567  # a frame whose number is recognised in a path
+DEFAULT_DIGITS = 4  # of frame numbers in a name without "#"
 VIDEO_FRAMES = " (farm frames)"  # ends the name of the folder for the frames of a video
 NODE_FOLDERS = "node_folders"  # job types with this setting tell machines where nodes save
 _CHANGING = re.compile(r"\{(camera_name|resolution_[xy]|fps)\b")  # variables of templates
@@ -82,11 +84,16 @@ class SceneOutput:
         return _below(path, self.folder)
 
 
-def output_of(bpy: Any, scene: Any, *, with_nodes: bool) -> SceneOutput:
-    """Return a scene's output. `with_nodes`: the job can follow its File Output nodes."""
+def output_of(bpy: Any, scene: Any, *, with_nodes: bool, frames: Sequence[int] = ()) -> SceneOutput:
+    """Return a scene's output. `with_nodes`: the job can follow its File Output nodes.
+
+    `frames`: those of the job in ascending order, if they are not the scene's.
+    """
     render = scene.render
     output = read_scene_output(
-        lambda frame: render.frame_path(frame=frame),
+        partial(_video_path, scene, frames)
+        if render.is_movie_format
+        else lambda frame: render.frame_path(frame=frame),
         render.file_extension if render.use_file_extension or not with_nodes else "",
         is_video=render.is_movie_format,
         overwrite=render.use_overwrite,
@@ -102,6 +109,18 @@ def output_of(bpy: Any, scene: Any, *, with_nodes: bool) -> SceneOutput:
         root = _common_folder({root, output.project}) or root  # scripts may save anywhere in it
     nodes = [_node_output(bpy, node) for node in _file_output_nodes(scene)]
     return with_node_outputs(replace(output, folder=root), nodes)
+
+
+def _video_path(scene: Any, frames: Sequence[int], _frame: int) -> str:
+    """A video is named for the job's first and last frame, where Blender names the scene's."""
+    path, named = str(scene.render.frame_path()), os.path.basename(scene.render.filepath)
+    frames = frames or range(scene.frame_start, scene.frame_end + 1, scene.frame_step)
+    hashes = re.findall("#+", named)
+    digits = len(hashes[-1]) if hashes else DEFAULT_DIGITS
+    old = f"{scene.frame_start:0{digits}d}-{scene.frame_end:0{digits}d}"
+    if os.path.basename(path).count(old) <= named.count(old):  # its name has no range
+        return path
+    return f"{frames[0]:0{digits}d}-{frames[-1]:0{digits}d}".join(path.rsplit(old, 1))
 
 
 def _may_save_files(texts: Any) -> bool:

@@ -16,6 +16,7 @@ from bpy import props
 
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, default_output_root
 
+from ..core.frames import frames_of
 from ..core.growing_image import IMAGE_JOB_TYPE
 from ..core.scene_output import NODE_FOLDERS, output_of
 from ..core.setting_values import evaluate_all, names_for
@@ -209,7 +210,9 @@ def scene_output(scene, job_type, given):
     is_chosen = scene.flamenco_p2p.output == "SCENE" and has_scene_output(job_type)
     if not is_chosen or given.get(OUTPUT_ROOT) or given.get(OUTPUT_PATH):
         return None
-    return output_of(bpy, scene, with_nodes=job_type.setting(NODE_FOLDERS) is not None)
+    frames = frames_of(str(given.get(FRAMES, ""))) if scene.render.is_movie_format else ()
+    with_nodes = job_type.setting(NODE_FOLDERS) is not None
+    return output_of(bpy, scene, with_nodes=with_nodes, frames=frames)
 
 
 class Context:

@@ -201,6 +201,20 @@ def test_a_scene_that_saves_a_video_leaves_only_that(farm: Farm) -> None:
     assert "renamed or deleted" not in listed
 
 
+@pytest.mark.parametrize(
+    ("name", "whole", "part"),
+    [("shot_", "shot_0008-0010", "shot_0008-0009"), ("#_v1", "8-10_v1", "8-9_v1")],
+)
+def test_a_video_of_other_frames_leaves_that_of_the_scene_alone(farm: Farm, name, whole, part):
+    more = 'scene.render.image_settings.file_format = "FFMPEG"'
+    file = scene(farm.folder / "film", f"//{name}", more=more)
+    (file.parent / f"{whole}.mkv").write_text("the artist's film")
+    said = farm.run("submit", str(file), "--output", "scene", "--frames", "8-9", "--wait")
+    assert "replaced" not in said.stdout + said.stderr
+    assert (file.parent / f"{whole}.mkv").read_text() == "the artist's film"
+    assert (file.parent / f"{part}.mkv").exists()
+
+
 def test_a_result_is_listed_by_the_name_that_it_has_in_the_folder(farm: Farm) -> None:
     file = scene(farm.folder / "film", "//shot_")
     farm.run("submit", str(file), "--output", "scene", "--frames", "8", "--paused", *NO_VIDEO)

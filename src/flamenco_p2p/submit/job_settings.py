@@ -27,6 +27,7 @@ from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.errors import quote_error
 from flamenco_p2p.rules.files.transfer_mode import is_windows_path
+from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.frames.overrides import describe_overrides, override_script
 from flamenco_p2p.rules.units import describe_duration
 from flamenco_p2p.submit.variants import Contents
@@ -191,6 +192,7 @@ class OpenScene:
             given["blendfile"] = str(self.blendfile)
         names = (given.get(one.key) for one in settings if one.eval == "C.scene.name")
         chosen = next((name for name in names if isinstance(name, str)), "")  # "": the active scene
+        frames = parse_frames(str(given["frames"])) if scene_output and given.get("frames") else []
         request = {
             "job_name": job_name,
             "job_type": job_type.name,
@@ -203,6 +205,7 @@ class OpenScene:
             },
             "core": str(ADDON_CORE),
             "scene_output": scene_output,
+            "ends": [*frames[:1], *frames[-1:]],
         }
         answer = await self._ask_node(request, SceneAnswer)
         if answer is None or answer.errors or answer.wrong_overrides:

@@ -11,7 +11,8 @@ that waits for the job calls `answer_and_forget`; see `submissions`.
 
 request  {"job_name": str, "blendfile": path, "settings": […], "given": {key: value},
           "job_type": name, "overrides": {name: script}, "core": folder of these modules,
-          "scene_output": whether to save where the scene says}
+          "scene_output": whether to save where the scene says,
+          "ends": the first and the last of the given frames}
 answer   a `SceneAnswer`, as a file, since Blender prints other text to stdout
 
 The request {"blendfile": path, "contents": true} gets `variants.Contents`. After it, Blender stays
@@ -35,10 +36,11 @@ _HELD_OVERRIDES = Path(__file__).parents[1] / "worker/blender/scripts/held_overr
 _EARLIER_FRAMES = _HELD_OVERRIDES.with_name("earlier_frames.py")
 
 
-def scene_output(bpy: Any, keys: set[str]) -> dict[str, Any]:
+def scene_output(bpy: Any, keys: set[str], frames: list[int]) -> dict[str, Any]:
     """Return those settings among `keys` with which a job writes to where Blender itself would."""
     module = importlib.import_module("scene_output")
-    output = module.output_of(bpy, bpy.context.scene, with_nodes=module.NODE_FOLDERS in keys)
+    with_nodes = module.NODE_FOLDERS in keys
+    output = module.output_of(bpy, bpy.context.scene, with_nodes=with_nodes, frames=frames)
     return {key: value for key, value in output.settings.items() if key in keys}
 
 
@@ -151,7 +153,9 @@ def _evaluate(bpy: Any, request: dict[str, Any]) -> dict[str, Any]:
     sys.path.insert(0, request["core"])
     setting_values = importlib.import_module("setting_values")
     names = setting_values.names_for(bpy, request["blendfile"], request["job_name"])
-    given = request["given"] | (scene_output(bpy, keys) if request["scene_output"] else {})
+    given = dict(request["given"])
+    if request["scene_output"]:
+        given |= scene_output(bpy, keys, request.get("ends", []))
     # Asked here, too, since loading that script takes time.
     spreads = given.get("whole_shot_first", bpy.context.scene.get("flamenco_p2p_whole_shot_first"))
     if spreads:
