@@ -59,11 +59,12 @@ def test_a_finished_job_offers_its_folder_at_once(
     assert opened == [Path("/film")] * 2
 
 
-def deliver_frame(node: NodeInAThread, folder: Path) -> str:
-    """Complete a job with a frame for this folder; return its id."""
+def deliver_frame(node: NodeInAThread, folder: Path, *, is_here: bool = True) -> str:
+    """Complete a job with a frame for this folder; return its id. `is_here`: the frame's file."""
     farm, here = Farm(node.url), format_id(node.farm.node_id)
     give(farm, b"a list of files")
-    give(farm, PICTURE)
+    if is_here:
+        give(farm, PICTURE)
     home_id = node.do(asyncio.to_thread(node.farm.output_folders.add, folder))
     files = named(b"a list of files") | {"home": here, "home_id": home_id}
     job = str(farm.submit(storage={"files": files})["id"])
@@ -103,6 +104,18 @@ def test_a_finished_job_says_why_frames_are_missing_in_its_folder(
     expect(problems).to_contain_text("No problems in this job.")
     expect(summary).not_to_contain_text("cannot be delivered")
     assert (folder / "0001.png").read_bytes() == PICTURE
+
+
+def test_a_finished_job_says_that_frames_are_missing_while_a_machine_is_away(page, tmp_path):
+    usual = {"solo": False, "discovery": False}
+    with NodeInAThread(tmp_path / "anna", **usual) as node:
+        farm = Farm(node.url)
+        with NodeInAThread(tmp_path / "ben", join=(farm.address,), **usual):
+            eventually(lambda: len(node.farm.cluster.view().voters) == 2)
+        job = deliver_frame(node, tmp_path / "renders", is_here=False)
+        page.goto(f"{node.url}/jobs/{job}")
+        expect(page.locator("job-summary")).to_contain_text("1 file not delivered yet.")
+        page.goto("about:blank")
 
 
 def test_the_files_tab_says_what_has_become_of_a_delivered_frame(page, node, tmp_path):

@@ -198,8 +198,16 @@ def test_all_agree_however_a_machine_goes(
         studio.lan.link(bert.number, up=False)
         look.reads(SILENT, SILENT + MOVES, SILENT + WAKES)
 
+        in_terminal(url, "use", "anna", "never")
+        waiting = look.page.locator(".waiting .why")
+        expect(waiting).to_contain_text("anna is set to never render, bert is not responding.")
+        expect(waiting).not_to_contain_text("in use")
+
         look.page.locator(".machine-list").get_by_role("link", name="bert").click()
         expect(look.page.locator("body")).to_contain_text(re.compile("It (is not conn|was last)"))
+
+        look.page.goto(f"{url}/machines")
+        expect(look.page.locator(".data-status")).to_contain_text("reaches no other machine")
 
         studio.lan.link(anna.number, up=False)
         look.time.sleep(5)
