@@ -96,6 +96,8 @@ def pace_of(
         return _pace(own)
     if not own and not earlier:
         return None
+    if own and earlier and _pace(own).usual * _UNCERTAINTY < _pace(earlier).usual:
+        earlier = ()  # its file has changed; slower first frames may only include Blender's start
     quick, usual, slow, _ = _pace(earlier or own)
     return Pace(quick / _UNCERTAINTY, usual, slow * _UNCERTAINTY, is_reliable=bool(earlier))
 

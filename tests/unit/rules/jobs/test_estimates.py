@@ -55,3 +55,11 @@ def test_chunks_are_estimated_by_their_frames() -> None:
 def test_the_usual_time_is_between_the_bounds(sample: list[TaskDuration]) -> None:
     found = pace(sample)
     assert 0 <= found.quick <= found.usual <= found.slow
+
+
+def test_the_previous_job_counts_no_longer_if_the_first_frames_are_far_quicker() -> None:
+    begun, earlier = Tally(total=100, done=2), [TaskDuration(170, 10)]
+    alike = pace_of(begun, [TaskDuration(12, 1)] * 2, earlier)
+    assert (alike.usual, alike.is_reliable) == (17, True)
+    quicker = pace_of(begun, [TaskDuration(1.5, 1)] * 2, earlier)
+    assert (quicker.usual, quicker.is_reliable) == (1.5, False)
