@@ -215,6 +215,21 @@ def test_a_video_of_other_frames_leaves_that_of_the_scene_alone(farm: Farm, name
     assert (file.parent / f"{part}.mkv").exists()
 
 
+def test_a_shot_whose_frame_was_only_a_placeholder_is_out_of_date(farm: Farm) -> None:
+    file = scene(farm.folder / "film", "//out/", overwrite=False)
+    submit = "submit", str(file), "--output", "scene", "--wait", *NO_VIDEO
+    (placeholder := file.parent / "out/0009.png").parent.mkdir()
+    placeholder.touch()
+    farm.run(*submit)
+    said = farm.run(*submit, "--changed", expect=1)
+    assert "The files of 9 are empty: delete them" in " ".join((said.stdout + said.stderr).split())
+    placeholder.unlink()
+    farm.run(*submit, "--changed")
+    assert placeholder.stat().st_size
+    said = farm.run(*submit, "--changed")
+    assert "up to date" in said.stdout + said.stderr
+
+
 def test_a_result_is_listed_by_the_name_that_it_has_in_the_folder(farm: Farm) -> None:
     file = scene(farm.folder / "film", "//shot_")
     farm.run("submit", str(file), "--output", "scene", "--frames", "8", "--paused", *NO_VIDEO)

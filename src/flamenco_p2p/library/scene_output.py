@@ -39,20 +39,26 @@ def skip_existing(settings: dict[str, Any]) -> str:
     files = output_files(settings, parse_frames(settings["frames"]))
     existing = [path for path in files.frames if Path(path).exists()]
     settings |= without_existing(settings, files, existing, format_frames)
+    skipped = {files.frames[path]: Path(path) for path in existing}
     if not settings["frames"]:
         raise AllFramesExist(
             "All of these frames are there already, and the scene does not overwrite them.",
-            remedy="Choose others with --frames, or turn on “Overwrite” in Blender.",
+            remedy=_placeholders_text(skipped)
+            or "Choose others with --frames, or turn on “Overwrite” in Blender.",
         )
-    return skipped_text({files.frames[path]: Path(path) for path in existing}) if existing else ""
+    return skipped_text(skipped) if skipped else ""
 
 
 def skipped_text(existing: Mapping[int, Path]) -> str:
     """Say how many frames are left out, and which are only placeholders. Blocks."""
     text = f"{_count_text(len(existing))} skipped, as the scene does not overwrite files."
+    return f"{text} {_placeholders_text(existing)}".rstrip()
+
+
+def _placeholders_text(existing: Mapping[int, Path]) -> str:
     if empty := [frame for frame, path in existing.items() if not path.stat().st_size]:
-        text += f" The files of {format_frames(empty)} are empty: delete them, and submit again."
-    return text
+        return f"The files of {format_frames(empty)} are empty: delete them, and submit again."
+    return ""
 
 
 class OldFiles:

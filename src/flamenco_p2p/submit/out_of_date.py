@@ -236,6 +236,8 @@ class Comparison:
 
     async def _lost_results(self, source: JobSource) -> str:
         """Say what has become of a completed job's results; "": they are there, or on their way."""
+        if await asyncio.to_thread(_lacks_skipped_frames, source.job["settings"]):
+            return _MISSING
         if not source.output:
             return _MISSING if await asyncio.to_thread(_missing_in_shared_folder, source) else ""
         made = [as_record(one, MadeFile) async for one in self.farm.job_outputs(source.job_id)]
@@ -352,6 +354,17 @@ def fixed_outputs(settings: Mapping[str, Any]) -> list[str]:
 
 def _missing(paths: Iterable[str]) -> list[str]:
     return [one for one in paths if not os.path.exists(one)]  # noqa: PTH110 -- raises nothing
+
+
+def _lacks_skipped_frames(settings: Mapping[str, Any]) -> bool:
+    """Frames that a job has left out may be empty placeholders, or deleted since. Blocks."""
+    if not (skipped := settings.get("skipped_frames")):
+        return False
+    found = set()
+    for path, frame in output_files(settings, frames := parse_frames(skipped)).frames.items():
+        with suppress(OSError):
+            found |= {frame} if Path(path).stat().st_size else set()
+    return len(found) < len(frames)
 
 
 def _missing_in_shared_folder(source: JobSource) -> list[str]:
