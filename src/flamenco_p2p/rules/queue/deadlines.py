@@ -188,7 +188,7 @@ def describe(outlook: DeadlineOutlook, now_ms: int) -> str:
     end = f"{it} is done at {at(outlook.end_ms)}" if outlook.end_ms else ""
     is_close = bool(end) and at(outlook.end_ms) == due
     match outlook.state:
-        case _ if not end and now_ms > outlook.done_by_ms:
+        case _ if (is_close or not end) and now_ms > outlook.done_by_ms:
             return f"It was due at {due}. {outlook.why}".rstrip()
         case DeadlineState.ON_TIME:
             return f"{it} is on time for {due}."

@@ -287,6 +287,7 @@ async def test_a_job_with_fewer_samples_says_nothing_about_the_next_ones_time(
 def test_an_end_in_the_deadlines_minute_is_not_named_as_another_time() -> None:
     outlook = DeadlineOutlook(done_by_ms=60_000, end_ms=90_000, state=DeadlineState.LATE)
     assert describe(outlook, 0) == "It may just miss 00:01."
+    assert describe(outlook, 70_000) == "It was due at 00:01."
 
 
 def test_a_deadline_that_has_passed_is_no_longer_in_doubt() -> None:
