@@ -127,6 +127,18 @@ def test_drafts_other_settings_and_lost_jobs_do_not_count(farm: Farm, film: Film
     assert out_of_date(farm) == ["the last job is deleted"]
 
 
+def test_frames_with_an_override_that_was_removed_do_not_count(farm: Farm, film: Film) -> None:
+    film(a="wood")
+    job = submit(farm, *NO_VIDEO)["a"]["id"]
+    farm.run("override", job, "size=50%")
+    farm.run("resume", job)
+    patiently(lambda: farm.answer("jobs", job)["status"] == "completed")
+    farm.run("override", job, "--none")
+    assert out_of_date(farm, *NO_VIDEO) == ["frames were rendered with other overrides"]
+    farm.run("requeue", job)
+    assert out_of_date(farm, *NO_VIDEO) == []
+
+
 def test_requeue_says_that_it_does_not_take_changed_files(farm: Farm, film: Film) -> None:
     folder = film(a="wood")
     job = submit(farm, "--way", "peer")["a"]["id"]

@@ -205,11 +205,20 @@ class Comparison:
         job = await self._job(source.job_id)
         return datetime.fromisoformat(job.ended).timestamp() if job and job.ended else math.inf
 
+    async def _other_overrides(self, source: JobSource) -> str:
+        if (job := await self._job(source.job_id)) is None:
+            return ""
+        if keys := _differing_keys(job.overrides, source.overrides):
+            return f"settings differ ({join_names(keys, 3)})"
+        if job.overrides.keys() != source.overrides.keys():  # by one that changes no picture
+            return ""
+        details = await self.farm.call(routes.FETCH_JOB_DETAILS, job.id)
+        return "frames were rendered with other overrides" if details.has_earlier_overrides else ""
+
     async def _other_frames(self, source: JobSource, earlier: Sequence[JobSource]) -> list[str]:
         """Return why a job's frames may not be those that it was submitted for."""
-        job = await self._job(source.job_id)
-        if job and (keys := _differing_keys(job.overrides, source.overrides)):
-            return [f"settings differ ({join_names(keys, 3)})"]
+        if cause := await self._other_overrides(source):
+            return [cause]
         at, ended_s = earlier.index(source), await self._ended_s(source)
         for index, later in enumerate(() if source.has_own_folder else earlier):
             if path_key(later.output_path) != path_key(source.output_path):

@@ -74,7 +74,11 @@ class JobReports(ManagerPart):
         at_work, blocklist = self._active_workers(job_id), render_blocklist(blocked, names)
         details = render_details(job, summary, tasks, at_work, blocklist, estimate, remarks)
         copies = await self._history.copies(job) if job.held_frames else (0, 0.0)
-        return structs.replace(details, holds=hold_summary(job, *copies) or UNSET)
+        return structs.replace(
+            details,
+            holds=hold_summary(job, *copies) or UNSET,
+            has_earlier_overrides=await self._history.has_earlier_overrides(job_id),
+        )
 
     async def _remarks(self, job: Job) -> list[str]:
         remarks = [version_remark(job, self._live_state.workers.values()), late_remark(job)]

@@ -80,6 +80,10 @@ class TaskHistory(Reads):
         return int(count), saved_s
 
     @query
+    def has_earlier_overrides(self, db: sqlite3.Connection, job: JobId) -> bool:
+        return bool(db.execute(HISTORY["has_earlier_overrides"], (job,)).fetchone())
+
+    @query
     def outdated(self, db: sqlite3.Connection, job: JobId) -> tuple[list[int], list[int]]:
         """Return the tasks with a result or a running attempt that lacks a change of the job.
 

@@ -30,6 +30,10 @@ SELECT task_no FROM jobs CROSS JOIN attempts USING (job_id) CROSS JOIN tasks USI
  GROUP BY task_no
 HAVING min(attempts.overridden_ms) < jobs.overridden_ms
    AND max(ended_ms IS NULL OR max(ended_ms, tasks.since, attempts.overridden_ms) >= jobs.overridden_ms)
+-- name: has_earlier_overrides
+SELECT 1 FROM jobs CROSS JOIN attempts USING (job_id) CROSS JOIN tasks USING (job_id, task_no)
+ WHERE job_id = ? AND jobs.overridden_ms > 0 AND attempts.epoch = tasks.epoch
+   AND outcome = 'completed' AND attempts.overridden_ms < jobs.overridden_ms LIMIT 1
 -- name: lacking_inputs
 SELECT DISTINCT attempts.task_no FROM (
        SELECT dependencies.task_no AS no, sum(revision) AS revisions
