@@ -33,6 +33,7 @@ from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.rules.frames.blender_arguments import is_image, is_video
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.rules.units import size_text
+from flamenco_p2p.store.reads.files import Holders
 from flamenco_p2p.system.background import background
 from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
@@ -213,6 +214,18 @@ class LocalTaskFiles(TransferPart):
                     are_off = partial(self._are_off, holders)
                     await self._downloader.fetch(missing, count, is_stranded=are_off)
 
+    async def _fetch_results(
+        self, results: Mapping[str, Blob], on_progress: ReportProgress, holders: set[Holders]
+    ) -> None:
+        try:
+            await self._fetch(results.values(), on_progress, holders)
+        except NoSource as error:
+            path = next(path for path, blob in results.items() if blob == error.blob)
+            raise TemporarilyUnavailable(
+                f"No machine that is connected has “{path.rpartition('/')[2]}”.",
+                remedy="Connect the machine that has rendered it.",
+            ) from None
+
     async def _add_awaited_results(
         self, request: TaskFilesRequest, on_progress: ReportProgress
     ) -> TaskInputs:
@@ -224,6 +237,7 @@ class LocalTaskFiles(TransferPart):
         dependencies = await files.job_dependencies(request.task.job)
         added: dict[str, Blob] = {}
         required: list[tuple[AwaitedFiles, bool]] = []
+        holders: set[Holders] = set()
         is_shared = True
         for job in sorted({one.job for one in listed}):  # the newest last
             own, dependency = [one for one in listed if one.job == job], dependencies.get(job)
@@ -236,6 +250,7 @@ class LocalTaskFiles(TransferPart):
             if only_newer and not results.files:
                 continue
             added |= place_results(own, results.files)
+            holders |= results.holders
             is_shared &= results.is_done and not results.is_part
             if dependency is not None:  # else somebody has let it continue anyway
                 required += [(one, results.is_part) for one in own]
@@ -250,7 +265,7 @@ class LocalTaskFiles(TransferPart):
                 require_files(one, places, by_frame=is_part)
             return put_manifest(blobs, (ManifestFile(path, *blob) for path, blob in places.items()))
 
-        await self._fetch(added.values(), on_progress)
+        await self._fetch_results(added, on_progress, holders)
         return TaskInputs(await blobs.in_thread(combine), is_shared)
 
     async def _fetch_earlier_results(
@@ -262,17 +277,10 @@ class LocalTaskFiles(TransferPart):
         if not results:
             return results
         ranges = {blob for path, blob in results.items() if is_range_file(path)}
-        needed = [blob for path, blob in results.items() if not is_range_file(path)]
-        try:
-            if missing := await self._blobs.in_thread(self._blobs.missing, needed):
-                holders = await self._files.holders_of_dependencies(task)
-                await self._fetch(missing, on_progress, holders)
-        except NoSource as error:
-            path = next(path for path, blob in results.items() if blob == error.blob)
-            raise TemporarilyUnavailable(
-                f"No machine that is connected has “{path.rpartition('/')[2]}”.",
-                remedy="Connect the machine that has rendered it.",
-            ) from None
+        needed = {path: blob for path, blob in results.items() if not is_range_file(path)}
+        if await self._blobs.in_thread(self._blobs.missing, needed.values()):
+            holders = await self._files.holders_of_dependencies(task)
+            await self._fetch_results(needed, on_progress, holders)
         await self._fetch(ranges, on_progress, are_ranges=True)
         lost = set(await self._blobs.in_thread(self._blobs.missing, ranges))
         return {path: blob for path, blob in results.items() if blob not in lost}

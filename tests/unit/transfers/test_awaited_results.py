@@ -9,14 +9,18 @@ from collections.abc import Sequence
 import msgspec
 import pytest
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p import clock
+from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.jobs import JobDependency
+from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.rules.files.awaited_results import LIST_PLACE, AwaitedFiles, saved_folders
 from flamenco_p2p.rules.queue.waiting import task_frames
 from flamenco_p2p.store.reads.files import FileReads
+from flamenco_p2p.transfers import download
 from flamenco_p2p.transfers.retention import RetentionFinder
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.queue.test_conditions import change
 from tests.unit.manager.small_farm import Task
 from tests.unit.transfers.farm_with_transfers import Member, ignore_progress
@@ -64,6 +68,25 @@ async def test_frame_by_frame_a_task_gets_its_own_frames_and_leaves_no_folder(
     await render_both(bert)
     assert await frames_of_next_task(carl) == {"1.png": b"old", "2.png": b"two"}
     assert not await asyncio.to_thread(below, carl.folder / "work/inputs")
+
+
+async def test_a_job_soon_says_that_the_frames_before_are_on_a_machine_that_is_off(
+    trio: list[Member], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(download, "STRANDED_TIMEOUT_S", 0)
+    anna, bert, carl = trio
+    job = await chain(anna, by_frame=True)
+    await render_both(bert)
+    bert.go_offline()
+    _, request = await carl.start_task()
+    opening = carl.transfers.task_files.open(request, ignore_progress)
+    with pytest.raises(TemporarilyUnavailable, match=r"that is connected has “2\.png”"):
+        await asyncio.wait_for(opening, download.IDLE_TIMEOUT_S / 2)
+    manager, back = anna.farm.manager, TaskUpdate(task_status=TaskStatus.QUEUED, activity="Missing")
+    manager.workers.files.check_nodes(clock.steady_s())
+    await manager.dispatch.report(carl._worker, request.task, back)
+    _, (reason,) = await manager.job_reports.why_job(job)
+    assert reason.sentence.startswith("Its next step needs earlier results, but ")
 
 
 async def test_the_frames_of_the_job_before_are_read_only_once(

@@ -363,6 +363,11 @@ class FileAvailability(ManagerPart):
     async def record_needed_results(self, job: Job, task: TaskKey) -> None:
         """Note where the results are that a returned task needs, to explain why its job waits."""
         holders = await self._files.holders_of_dependencies(task)
+        for awaited in job.conditions.after:
+            results = await self._files.of_jobs_before.read(
+                task, awaited.job, by_frame=awaited.by_frame, only_newer=False
+            )
+            holders |= results.holders
         self._needed[job.id] = _Needed((job.epoch, job.tally.done), holders)
 
     def forget_declines(self, job: JobId) -> None:

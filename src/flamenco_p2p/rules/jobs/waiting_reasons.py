@@ -149,7 +149,7 @@ def _with_condition(reasons: list[Reason], context: FarmContext) -> list[Reason]
     if reasons and context.provider_trouble:
         remedy = f"{reasons[-1].remedy} {context.provider_trouble}".lstrip()
         reasons = [*reasons[:-1], structs.replace(reasons[-1], remedy=remedy)]
-    if context.condition is None or not reasons:
+    if context.condition is None or not reasons or reasons[0].code is Code.NO_FILES:
         return reasons
     return [context.condition, *(one for one in reasons if one.code is not Code.SOON)]
 

@@ -472,11 +472,13 @@ class AwaitedResults(NamedTuple):
     """`files`: the newest last, as a re-rendered frame comes twice.
 
     `is_done`: all tasks that should make them are completed. `is_part`: only those of some frames.
+    `holders`: the nodes that have the results of each of these tasks.
     """
 
     files: list[OutputFile]
     is_done: bool
     is_part: bool
+    holders: set[Holders]
 
 
 class AwaitedResultReads:
@@ -521,4 +523,5 @@ def _awaited_results(
     tasks = sorted(row for span in spans for row in db.execute(HISTORY["ends"], (awaited, *span)))
     recent = [no for ended_ms, no, _ in tasks if ended_ms >= since_ms]
     files = [file for no in recent for file in _files_of(db, awaited, no)]
-    return AwaitedResults(files, all(is_done for _, _, is_done in tasks), part is not None)
+    holders = {frozenset(nodes) for no in recent if (nodes := _newest_locations(db, awaited, no))}
+    return AwaitedResults(files, all(done for _, _, done in tasks), part is not None, holders)
