@@ -167,7 +167,9 @@ async def test_a_link_works_at_every_node_in_every_form_until_it_is_revoked(stud
     ]
 
     async def statuses() -> set[int]:
-        return {(await call("GET", *form))[0] for form in forms}
+        with suppress(aiohttp.ClientPayloadError):  # a revocation cuts answers that are under way
+            return {(await call("GET", *form))[0] for form in forms}
+        return set()
 
     await until(statuses, {200}.__eq__)
     assert await (await asyncio.to_thread(AsyncFarm, link["url"])).status()

@@ -8,7 +8,7 @@ from pathlib import Path
 from click.testing import CliRunner
 
 from flamenco_p2p.features.lock import commands as access
-from tests.integration.locked.farms import locked_farm, until
+from tests.integration.locked.farms import call, locked_farm, until
 
 
 async def test_they_point_out_equal_names_and_addresses_that_will_not_do(tmp_path: Path) -> None:
@@ -52,3 +52,18 @@ async def test_admit_finds_a_machine_that_has_asked_the_former_manager(tmp_path:
         arguments = ["--yes", "--manager", studio.nodes["ben"].url]
         result = await asyncio.to_thread(CliRunner().invoke, access.admit, arguments)
         assert "“cleo” is admitted" in result.output, result.exception
+
+
+async def test_flamencos_worker_stays_the_same_applicant_for_a_new_manager(tmp_path: Path) -> None:
+    async with locked_farm(tmp_path, "anna", "ben") as studio:
+        ben, url = studio.users["ben"], f"{studio.nodes['ben'].url}/api/v3/worker/register-worker"
+        await until(ben.cluster, lambda now: len(now["voters"]) == 2)
+        worker = {"name": "old", "secret": "s", "platform": "linux", "supported_task_types": []}
+
+        async def admit() -> None:
+            (asking,) = (await until(ben.access, lambda now: now["requests"]))["requests"]
+            await studio.stop("anna")
+            await ben.admit(asking["id"])
+
+        (status, _), _ = await asyncio.gather(call("POST", url, json=worker), admit())
+        assert status == 200

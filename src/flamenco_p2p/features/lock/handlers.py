@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import ipaddress
-import secrets
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -273,7 +272,8 @@ async def _invitation(farm: Farm, key: bytes) -> wire.Invitation:
 
 async def wait_until_admitted(request: web.Request, name: str) -> None:
     """Hold the registration of one of Flamenco's workers, which would end after a refusal."""
-    farm, applicant_id = request.app[FARM], secrets.token_hex(16)
+    # The id stays the same when a node sends the request again, to a new manager.
+    farm, applicant_id = request.app[FARM], api.request_id(request).hex()
     room = farm.manager.waiting_room
     worker = Applicant(name=printable_name(name), address=context_of(request).client_address)
     try:
