@@ -53,7 +53,7 @@ ACTIONS = (
     (PAUSE, "Pause", "Finish running frames first"),
     (RESUME, "Resume", "Resume the job"),
     (REQUEUE, "Requeue", "Render failed and canceled frames again"),
-    (CANCEL, "Cancel", "Stop at once; rendered frames are kept"),
+    (CANCEL, "Cancel", "Stop at once; rendered frames are kept, except in unfinished chunks"),
     (
         ALLOW_CPU,
         "Render on CPUs",

@@ -100,7 +100,7 @@ const ACTION = {
     act: (all) => runAction(all, resume, said('has resumed.', 'have resumed.'), ifRestorable(all, pause)),
   },
   cancel: {
-    name: 'Cancel', title: 'Stop at once; rendered frames are kept',
+    name: 'Cancel', title: 'Stop at once; rendered frames are kept, except in unfinished chunks',
     fits: ({ status }) => !(status in ENDED_KINDS) && status !== 'cancel-requested',
     confirm: confirmLoss('Cancel'),
     act: (all) => runAction(all, cancel, said(`canceled. Rendered frames are kept${all.some(({ settings }) => Number(settings.chunk_size) > 1) ? ', except those of unfinished chunks' : ''}.`), all[0].members ? undefined : ifRestorable(all, uncancel)),
