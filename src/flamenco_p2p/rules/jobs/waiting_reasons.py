@@ -295,7 +295,7 @@ def _in_use_reason(work: str, context: FarmContext, workers: list[WorkerEligibil
 
 
 def _not_awake_reason(work: str, context: FarmContext, workers: list[WorkerEligibility]) -> Reason:
-    text = f"No machine that can {work} is awake."
+    text = f"No machine that can {work} is available."
     if failing := [one.name for one in workers if one.code is WorkerCode.PROBATION]:
         text = f"Only {join_names(failing)} could {work} now, but it failed what others completed."
     elif first := next((one for one in workers if one.code is WorkerCode.DECLINED), None):

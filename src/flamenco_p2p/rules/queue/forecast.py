@@ -36,7 +36,7 @@ from flamenco_p2p.rules.queue.shares import (
 from flamenco_p2p.rules.queue.waiting import limit_reason, time_text
 
 TOO_FEW: Final = "Too few of its frames are finished to say when the job ends."
-NO_MACHINE: Final = "No machine that can work on it is awake."
+NO_MACHINE: Final = "No machine that can work on it is available."
 WAITS: Final = "It waits for a job whose end is unknown."
 OVERDUE: Final = "Its present step takes much longer than the finished ones."
 

@@ -106,7 +106,7 @@ async def test_a_silent_machine_gets_no_work_and_its_old_reason_is_not_shown(
     box = await farm.worker("box", node=BOX)
     said(farm, box, Contact.SILENT)
     assert await farm.gets(box) is None
-    assert (await farm.manager.forecast.forecast()).estimate.why == "No machine is awake."
+    assert (await farm.manager.forecast.forecast()).estimate.why == "No machine is available."
     farm.manager.workers.files.record_decline(await farm.shown(job), box, "Its disk is full.")
     _, [reason] = await farm.manager.job_reports.why_job(job)
     assert [one.sentence for one in reason.workers] == ["It is not responding."]
