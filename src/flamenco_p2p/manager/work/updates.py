@@ -136,7 +136,8 @@ class TaskUpdates(ManagerPart):
         if job and cause is ReturnCause.NOT_SHARED:  # a drive can be mounted at any moment
             self._workers.files.record_decline(job, worker, activity, is_growing=False)
         elif job and job.spec.checkout and not self._live_state.availability_of(worker).reason:
-            await self._workers.files.record_needed_results(job, key)
+            if cause is not ReturnCause.NO_DISK_SPACE:
+                await self._workers.files.record_needed_results(job, key)
             self._workers.files.record_decline(job, worker, activity)
         if cause is ReturnCause.NO_DISK_SPACE and await self._is_impossible_preview(worker, key):
             name = f"“{self._live_state.worker(worker).name}”"
