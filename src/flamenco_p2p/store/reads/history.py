@@ -81,6 +81,8 @@ class TaskHistory(Reads):
 
     @query
     def has_earlier_overrides(self, db: sqlite3.Connection, job: JobId) -> bool:
+        if level_of(db) < OUTDATED_RESULTS:  # the tables lack these columns
+            return False
         return bool(db.execute(HISTORY["has_earlier_overrides"], (job,)).fetchone())
 
     @query
