@@ -122,4 +122,5 @@ def test_another_machine_renders_the_frame_of_one_that_hangs(farm: Farm, broken:
             for attempt in api.ask("GET", f"{P2P}/tasks/{task['id']}/attempts").json()["attempts"]
         ]
     of_berta = {one["message"] for one in attempts if one["worker"]["name"] == "berta"}
-    assert of_berta == {"Another machine was faster"}
+    copied = {one for one in of_berta if "(no rendering)" in one}  # once free, it may copy holds
+    assert of_berta - copied == {"Another machine was faster"}
