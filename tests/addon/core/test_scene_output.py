@@ -119,3 +119,22 @@ def test_only_a_script_that_may_save_widens_the_folder(tmp_path, code, is_run, f
     )  # fmt: skip
     scene = SimpleNamespace(render=render, use_nodes=False)
     assert output_of(bpy, scene, with_nodes=True).folder == str(tmp_path / folder)
+
+
+@pytest.mark.parametrize(
+    ("typed", "blenders", "frames", "name"),
+    [
+        ("shot_", "shot_0001-0012.mkv", [3, 4, 5], "shot_0003-0005.mkv"),
+        ("shot_", "shot_0001-0012.mkv", [], "shot_0001-0011.mkv"),  # every second frame
+        ("##_v1", "01-12_v1.mkv", [3, 5], "03-05_v1.mkv"),
+        ("cut 0001-0012.mkv", "cut 0001-0012.mkv", [3, 5], "cut 0001-0012.mkv"),
+    ],
+)
+def test_a_video_is_named_for_the_frames_of_its_job(typed, blenders, frames, name) -> None:
+    render = SimpleNamespace(
+        filepath=here(f"/0001-0012/{typed}"), frame_path=lambda: here(f"/0001-0012/{blenders}"),
+        is_movie_format=True, file_extension=".mkv", use_file_extension=True, use_overwrite=True,
+    )  # fmt: skip
+    scene = SimpleNamespace(render=render, frame_start=1, frame_end=12, frame_step=2)
+    found = output_of(None, scene, with_nodes=False, frames=frames)
+    assert found.video == here(f"/0001-0012/{name}")
