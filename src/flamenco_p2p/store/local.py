@@ -10,7 +10,6 @@ import sqlite3
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import closing, suppress
-from functools import partial
 from pathlib import Path
 from threading import Lock
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeVar
@@ -535,10 +534,13 @@ class OutboxStore:
 
 
 async def _connect_outbox(path: Path) -> aiosqlite.Connection:
-    """Open the file in a thread of its own, which also runs all later statements."""
+    """Open the file, and start the thread that runs its statements."""
     import aiosqlite  # commands use the other databases, and start without it
 
-    return await aiosqlite.Connection(partial(_open_outbox, path), iter_chunk_size=64)
+    # Not in aiosqlite's thread: after a failure nobody waits for that to end, and it may then
+    # report to an event loop that has closed.
+    db = await asyncio.to_thread(_open_outbox, path)
+    return await aiosqlite.Connection(lambda: db, iter_chunk_size=64)
 
 
 def _open_outbox(path: Path) -> sqlite3.Connection:
