@@ -70,8 +70,19 @@ def forget(page: Page, origin: str) -> None:
 
 
 def skip_time(page: Page, seconds: int) -> None:
-    """Put the clock of the loaded page forward."""
+    """Put the browser's clock forward. The page corrects this for the farm's times at any event."""
     page.evaluate("ms => { const { now } = Date; Date.now = () => now() + ms; }", seconds * 1000)
+
+
+def skip_farm_time(page: Page, seconds: int) -> None:
+    """Put the farm's clock forward as the loaded page sees it, also after later events."""
+    script = """async ms => {
+        const { farm } = await import(document.querySelector('[href$="/farm/farm.js"]').href);
+        let offset = farm.clockOffset;
+        const shifted = { get: () => offset + ms, set: (value) => { offset = value; } };
+        Object.defineProperty(farm, 'clockOffset', shifted);
+    }"""
+    page.evaluate(script, seconds * 1000)
 
 
 @contextmanager

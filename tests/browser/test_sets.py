@@ -10,7 +10,7 @@ from playwright.sync_api import Page, expect
 
 from flamenco_p2p.manager import state_sync
 from tests.browser.accessibility import serious_violations
-from tests.browser.tabs import follow_link, resize, skip_time
+from tests.browser.tabs import follow_link, resize, skip_farm_time
 from tests.integration.api.files.test_thumbnails import frames, hands_in, still
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm, Worker
@@ -112,7 +112,7 @@ def test_the_browser_notifies_once_when_the_whole_set_has_ended(open_tab, desk, 
         farm.set_job(job, "failed").says(204)
     expect(page.locator(".attention li")).to_contain_text("1 of 4 jobs, 2 failed")
     expect(messages).to_have_count(0)
-    skip_time(page, 601)  # the fourth job never comes
+    skip_farm_time(page, 601)  # the fourth job never comes
     page.evaluate(
         """import(document.querySelector('[href*=topics]').href).then(m => m.publish('jobs'))"""
     )
