@@ -242,3 +242,15 @@ def test_a_command_in_a_note_is_shown_as_code(page: Page, node: NodeInAThread) -
       return ['p', 'code'].map((name) => list.querySelector(name)?.textContent);
     }""")
     assert shown == ["Run fetch JOB.", "fetch JOB"]
+
+
+def test_a_percentage_beside_a_chunk_is_said_to_be_one_frames(
+    page: Page, node: NodeInAThread
+) -> None:
+    farm = Farm(node.url)
+    steps = [{"name": "echo", "parameters": {}}] * 3
+    farm.made_to_measure({"name": "render-1-3", "commands": steps})
+    anna = farm.worker("anna")
+    anna.report(anna.gets()["uuid"], frame={"done": 0.5}).says(204)
+    page.goto(f"{node.url}/machines")
+    expect(page.locator("#main")).to_contain_text("frames 1-3, this frame 50 %")

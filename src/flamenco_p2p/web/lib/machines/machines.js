@@ -86,7 +86,7 @@ export function activityText({ worker, node }) {
   const pendingText = pending ? [pending.is_lazy && work ? 'finishes this frame, then' : 'now', PENDING_TEXT[pending.status] ?? pending.status].join(' ') : '';
   if (worker.status === 'offline') return worker.last_seen ? `off since ${formatTime(Date.parse(worker.last_seen))}` : 'off';
   if (isGone(worker) || work?.held) return presenceText(worker);
-  if (work && worker.status === 'awake') return [pendingText, `${job?.name ?? ''} · ${taskNames(work)}`].filter(Boolean).join(': ') + (work.frame ? `, ${frameText(work)}` : '');
+  if (work && worker.status === 'awake') return [pendingText, `${job?.name ?? ''} · ${taskNames(work)}`].filter(Boolean).join(': ') + (work.frame ? `, ${(work.steps_total ?? 0) > 1 ? 'this frame ' : ''}${frameText(work)}` : '');
   if (pendingText) return pendingText;
   if (!['awake', 'failing'].includes(statusOf(worker))) return presenceText(worker);
   return (!worker.availability?.is_asleep && worker.availability?.reason) || (worker.trouble ?? '');
