@@ -185,7 +185,7 @@ def describe(outlook: DeadlineOutlook, now_ms: int) -> str:
 
     due, samples = at(outlook.done_by_ms), count_noun(outlook.samples, "sample")
     it = f"With {samples} it" if outlook.samples else "It"
-    end = f"{it} is done at {at(outlook.end_ms)}" if outlook.end_ms else ""
+    end = f"{it} is done at about {at(outlook.end_ms)}" if outlook.end_ms else ""
     is_close = bool(end) and at(outlook.end_ms) == due
     match outlook.state:
         case _ if (is_close or not end) and now_ms > outlook.done_by_ms:

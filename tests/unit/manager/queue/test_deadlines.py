@@ -123,7 +123,8 @@ async def test_all_frames_get_the_accepted_samples_in_time(evening: Evening, kin
     offer, summary = await evening.until("offer"), await evening.summary()
     assert (next(iter(evening.rendered)) == "bake") == (kind == "bake-then-render")
     assert re.fullmatch(
-        rf"With 512 samples it is done at ..:..\. With {offer.offered}, at ..:..\.", offer.sentence
+        rf"With 512 samples it is done at about ..:..\. With {offer.offered}, at ..:..\.",
+        offer.sentence,
     )
     own, tried = offer.compared
     assert tried.path == f"/out/test/{offer.offered}-samples/{own.frame:06}"
