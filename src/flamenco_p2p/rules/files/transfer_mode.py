@@ -25,6 +25,7 @@ OUTPUTS_REFERENCE: Final = "{outputs}"
 USUAL_REASON: Final = (
     "The file is in no folder that all machines share, so the job's files are copied."
 )
+_LIVE: Final = "Nothing is copied, so changes that you save there affect the remaining frames."
 
 OUTPUT_ROOT_SETTING: Final = "render_output_root"
 OUTPUT_PATH_SETTING: Final = "render_output_path"
@@ -44,7 +45,7 @@ def choose_transfer_mode(
         return TransferChoice("peer", "The job's files are copied to the machines, as you chose.")
     for folder in shared_folders:
         if is_inside(blendfile, folder):
-            return TransferChoice("shared", f"All machines can access the folder {folder}.")
+            return TransferChoice("shared", f"The file is in the shared folder {folder}. {_LIVE}")
     if wanted == "shared":
         return TransferChoice("shared", "All machines can access the file's folder, as you said.")
     return TransferChoice("peer", USUAL_REASON)
@@ -132,18 +133,23 @@ def is_shared(own: FolderView, others: Collection[FolderView]) -> bool:
 
     Where a network drive is not mounted, an empty local folder may have that name. So each machine
     leaves a mark there, and reports which marks it sees. If no two machines agree, the one whose
-    folder was in use is right.
+    folder was in use is right, or the one whose folder the others had before.
     """
     if not others or any(_are_same(own, other) for other in others):
         return True
     if any(_are_same(one, other) for one, other in combinations(others, 2)):
         return False
-    return _was_used(own) and not any(map(_was_used, others))
+    return _was_used(own) and all(not _was_used(one) or _has_left(one, own) for one in others)
 
 
 def _are_same(one: FolderView, other: FolderView) -> bool:
     """Return whether two machines see the same folder: marks are random."""
     return not one.marks.items().isdisjoint(other.marks.items())
+
+
+def _has_left(view: FolderView, earlier: FolderView) -> bool:
+    """A drive that is lost during a task leaves a frame in the local folder, which looks used."""
+    return bool(view.marks) and view.marks.keys() < earlier.marks.keys()
 
 
 def _was_used(view: FolderView) -> bool:

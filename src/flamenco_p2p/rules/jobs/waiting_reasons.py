@@ -471,7 +471,7 @@ def _no_suitable_worker(
         case _:
             name, why = best.name, context.declined[best.id]
             sentence = f"All machines that can run it returned its work. {name}: {why}"
-            remedy = "They will try again in a few minutes."
+            remedy = "They try again by themselves."
     return Reason(code, sentence, remedy)
 
 

@@ -96,9 +96,9 @@ def test_files_are_copied_unless_they_are_on_the_shared_storage(
     storage = {"shared_storage_path": str(tmp_path)}
     own_farm.ask("PATCH", f"{P2P}/settings", storage).says(204)
     found = artist.ask("POST", "/preflight", scene).says(200).json()
-    assert (found["way"], found["why"]) == (
-        "shared",
-        f"All machines can access the folder {tmp_path}.",
+    assert found["way"] == "shared"
+    assert found["why"].startswith(
+        f"The file is in the shared folder {tmp_path}. Nothing is copied"
     )
 
 

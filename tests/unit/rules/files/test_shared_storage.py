@@ -26,6 +26,9 @@ LOCAL = FolderView({CARL: "3"}, is_empty=True)
         (LOCAL, [], True),  # there is nothing to compare with
         (NEW, [LOCAL], True),  # Bert has been there before
         (LOCAL, [NEW], False),
+        (NEW, [FolderView({BERT: "4"})], True),  # Bert has lost the drive, and saved a frame
+        (FolderView({BERT: "4"}), [NEW], False),
+        (NEW, [FolderView({})], False),  # a folder that is only read may be the right one
         (FolderView({ANNA: "1"}), [LOCAL], True),  # it has files
         (FolderView({ANNA: "1"}, is_empty=True), [LOCAL], False),  # who knows?
         (FolderView({ANNA: "1"}), [FolderView({CARL: "3"})], False),
