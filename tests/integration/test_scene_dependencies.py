@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import re
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,7 @@ from flamenco_p2p.submit.blend.data_blocks import Blend
 from flamenco_p2p.submit.blend.dependencies import DependencyTracer
 from flamenco_p2p.submit.blend.scan import scan_blend
 from flamenco_p2p.submit.blend.scan_messages import ScanResult
+from flamenco_p2p.wire.submissions import Problem
 from tests.projects.blenders import OLD
 from tests.projects.older import without_collections
 
@@ -144,6 +146,35 @@ async def test_only_files_that_a_frame_needs_are_reported_as_missing(
         "image “needed”", "image “needed later”", "image “instanced”", "image “cut out”",
         "image “needed in a zone”", "cache file “moves.abc”",
     }  # fmt: skip
+
+
+def traced_problems(blend: Path | str, kind: str) -> list[Problem]:
+    traced = DependencyTracer(str(blend))
+    traced.run()
+    return [one for one in traced.problems if one.kind == kind]
+
+
+def test_a_copy_of_a_scene_without_its_baked_cache_is_reported(
+    projects: Path, tmp_path: Path
+) -> None:
+    baked = projects / "warnings/baked.blend"
+    assert traced_problems(baked, "missing") == []
+    (problem,) = traced_problems(shutil.copy(baked, tmp_path / "v2.blend"), "missing")
+    assert (problem.path, problem.blocks) == (f"{tmp_path}/blendcache_v2", True)
+    assert "a simulation of the object “flag” was baked into it" in problem.sentence
+
+
+@pytest.mark.parametrize("projects", [OLD], indirect=True)  # newer ones are compressed
+def test_a_collection_that_was_renamed_in_its_library_is_reported(projects: Path) -> None:
+    project = projects / "Projekt Größe 1"
+    shot, library = project / "shots/sh 010/shot.blend", project / "lib/set.blend"
+    content = library.read_bytes()
+    library.write_bytes(content.replace(b"GRset\0", b"GRnew\0"))
+    try:
+        (problem,) = traced_problems(shot, "linked")
+    finally:
+        library.write_bytes(content)
+    assert f"“{library}” no longer has the linked collection “set”" in problem.sentence
 
 
 async def test_a_compositor_that_needs_earlier_frames_is_reported(

@@ -160,9 +160,18 @@ def add_to_earlier_frames(scene: Any, folder: Path) -> None:
         node.image.source = "SEQUENCE"
 
 
+def bake_to_disk(path: Path) -> None:
+    cache = add_cloth("flag", start_file().collection).point_cache
+    bpy.ops.wm.save_as_mainfile(filepath=str(path))
+    cache.frame_end, cache.use_disk_cache = 2, True
+    bpy.ops.ptcache.bake_all(bake=True)
+    bpy.ops.wm.save_as_mainfile(filepath=str(path))
+
+
 def main(folder: Path) -> None:
-    """Create both files."""
+    """Create all files."""
     folder.mkdir(parents=True)
+    bake_to_disk(folder / "baked.blend")
     create_library(folder / "lib.blend")
     scene = start_file()
     bpy.ops.wm.save_as_mainfile(filepath=str(folder / "shot.blend"))

@@ -8,6 +8,7 @@ from typing import Final
 from msgspec import structs
 
 from flamenco_p2p.farm.job_reports import CAMERA_TO_CHOOSE
+from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.wire.submissions import Problem
 
@@ -15,7 +16,7 @@ _RESTORE = "Restore the file or choose another one in Blender, or submit the job
 _BAKE = "Bake it in Blender, then save the .blend; or use the job type Bake, Then Render."
 _LASTING: Final = (
     "unbaked", "earlier", "unshared", "engine", "addon", "folder", "fixed", "passes", "preview",
-    "cache", "order",
+    "cache", "order", "linked",
 )  # fmt: skip
 
 MISSING_FILES: Final = frozenset({"missing", "unreadable", "unsaved"})
@@ -146,6 +147,21 @@ def unbaked(path: str, used_by: str) -> Problem:
         "and results may differ a little."
     )
     return _problem("unbaked", path, used_by, sentence, _BAKE)
+
+
+def missing_bake(folder: str, used_by: str) -> Problem:
+    sentence = f"“{folder}” is missing or empty; a simulation of the {used_by} was baked into it."
+    remedy = (
+        "If the .blend was copied or renamed, do the same with that folder. Or delete the bake and "
+        "bake again."
+    )
+    return _problem("missing", folder, used_by, sentence, remedy, blocks=True)
+
+
+def not_in_library(path: str, labels: Sequence[str]) -> Problem:
+    sentence = f"“{path}” no longer has the linked {join_names(labels, 3)}, which frames then lack."
+    remedy = "Restore the name in the library, or link the data again."
+    return _problem("linked", path, labels[0], sentence, remedy)
 
 
 def unbaked_bodies(used_by: str) -> Problem:

@@ -11,7 +11,7 @@ import tempfile
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
-from itertools import islice
+from itertools import islice, starmap
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -43,6 +43,8 @@ from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire.submissions import Problem
 
 _WITH_OWN_NAMES: Final = (ReferenceKind.FOLDER, ReferenceKind.BESIDE, ReferenceKind.BUILT)
+# Blender converts or creates data of other kinds when it opens an old library.
+_STABLE: Final = (b"GR", b"OB", b"MA", b"WO")
 _WARNINGS: Final[Mapping[SceneWarning, Callable[[str], Problem]]] = {
     SceneWarning.UNSAVED: problems.unsaved,
     SceneWarning.UNBAKED: partial(problems.unbaked, ""),
@@ -90,6 +92,7 @@ class DependencyTracer:
         self.searches = self._finder.searches
         self._traced_data_blocks: dict[str, dict[bytes, bool]] = defaultdict(dict)
         self._pending: set[str] = set()
+        self._not_in_library: dict[str, list[str]] = {}
         self._packed: dict[str, Path] = {}  # copies of libraries that other .blend files contain
         self._missing = file_finder.MissingFiles(self.used_by, blendfile.rpartition("/")[0])
         self._unreadable: set[str] = set()
@@ -130,6 +133,7 @@ class DependencyTracer:
         for path, is_sure in overridden:
             self._add_overridden(path, is_sure=is_sure)
         self.problems += self._missing.problems.values()
+        self.problems += starmap(problems.not_in_library, sorted(self._not_in_library.items()))
         if self._reads_texture_cache:
             folders = {f"{path.rpartition('/')[0]}/blender_tx" for path in self.files}
             if folder := min(filter(os.path.isdir, folders), default=""):
@@ -144,6 +148,10 @@ class DependencyTracer:
         blocks = blend.data_blocks
         wanted = [address for address, one in blocks.items() if one.name in names]
         visible = [address for address in wanted if names[blocks[address].name]]
+        lacking = {name for name, is_visible in names.items() if is_visible}
+        lacking -= {blocks[address].name for address in wanted}
+        if labels := sorted(DataBlock(name, []).label for name in lacking if name[:2] in _STABLE):
+            self._not_in_library[blend.path.as_posix()] = labels
         for address in visible:
             if blocks[address].name == self._linked_scene:
                 self._check_scene(blend, address)

@@ -166,7 +166,9 @@ class MissingFiles:
             if placeholder := placeholder_of(path):
                 why = f"it is only in the cloud, and “{Path(placeholder).name}” stands for it"
                 self.problems[path] = problems.without_content(path, used_by, why, blocks=needed)
-            elif named.kind is not ReferenceKind.FOLDER:
+            elif needed and named.kind is ReferenceKind.BESIDE:
+                self.problems[path] = problems.missing_bake(path, used_by)
+            elif named.kind not in (ReferenceKind.FOLDER, ReferenceKind.BESIDE):
                 seen = shown and named.seen
                 there = self._new_place(path) if needed else ""
                 self.problems[path] = problems.missing(

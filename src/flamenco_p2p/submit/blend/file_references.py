@@ -29,7 +29,7 @@ from flamenco_p2p.submit.blend.data_blocks import (
 from flamenco_p2p.submit.blend.linked_files import imported_files
 from flamenco_p2p.submit.blend.render_visibility import unrendered_pieces
 
-_BAKED, _ON_DISK, _EXTERNAL = 1, 64, 512  # flags of a PointCache
+_BAKED, _ON_DISK, _EXTERNAL, _BESIDE_MAIN_FILE = 1, 64, 512, 2048  # flags of a PointCache
 _PACKED_BAKE: Final = 1
 _OWN_FOLDER: Final = 2  # flag of a bake
 _EMITTER, _STILL = 0, 0
@@ -72,7 +72,11 @@ def _point_cache(blend: Blend, cache: BlendFileBlock) -> Iterator[Finding]:
         matching = f"{re.escape(name)}_.*" if name else ""
         yield from path_in(blend, cache, b"path", ReferenceKind.FOLDER, matching=matching)
     elif flag & _ON_DISK:
-        yield FileReference(f"//blendcache_{blend.path.stem}", ReferenceKind.BESIDE, sure=False)
+        yield _disk_cache(blend)._replace(sure=False)
+
+
+def _disk_cache(blend: Blend) -> FileReference:
+    return FileReference(f"//blendcache_{blend.path.stem}", ReferenceKind.BESIDE)
 
 
 def _unbaked(field: bytes, warning: SceneWarning = SceneWarning.UNBAKED) -> Reader:
@@ -80,8 +84,12 @@ def _unbaked(field: bytes, warning: SceneWarning = SceneWarning.UNBAKED) -> Read
 
     def read(blend: Blend, block: BlendFileBlock) -> Iterator[Finding]:
         cache = blend.block_at(block.get(field, 0))
-        if cache is not None and not cache[b"flag"] & (_BAKED | _EXTERNAL):
+        if cache is None or (flag := cache[b"flag"]) & _EXTERNAL:
+            return
+        if not flag & _BAKED:
             yield warning
+        elif flag & (_ON_DISK | _BESIDE_MAIN_FILE) == _ON_DISK:
+            yield _disk_cache(blend)  # without it, nothing moves
 
     return read
 
