@@ -91,13 +91,14 @@ class Delivery(TransferPart):
         return max(failures)[1] if failures else ""
 
     def other_names_notice(self, job: JobId | None = None) -> str:
-        """Tell which results of a job, or of all jobs, have other names, unless it is canceled."""
+        """Tell which results of a job, or of all jobs that are not canceled, have other names."""
         return " ".join(
             f"Some results of “{self._title(one, known.name)}” have other names, such as “{path}”, "
             "because theirs were taken. To get all results with their own names, "
             f"{_how_to_get(one)}."
             for one, path in [*self._renamed.items()]
-            if (known := self._jobs.get(one)) and not known.is_canceled and job in (None, one)
+            if (known := self._jobs.get(one))
+            if job == one or (job is None and not known.is_canceled)
         )
 
     def lost_folders_notice(self, job: JobId | None = None) -> str:

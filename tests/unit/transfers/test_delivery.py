@@ -298,7 +298,7 @@ async def test_people_learn_of_other_names_until_they_fetch_or_delete_the_result
     assert not anna.transfers.problem
 
 
-async def test_other_names_of_a_canceled_job_raise_no_notice(
+async def test_only_a_canceled_job_itself_tells_of_its_other_names(
     farm: SmallFarm, trio: list[Member]
 ) -> None:
     anna, bert, _ = trio
@@ -312,6 +312,7 @@ async def test_other_names_of_a_canceled_job_raise_no_notice(
     await anna.transfers.delivery.deliver()
     assert anna.output_files() == {"one.png": b"new", "one (farm).png": b"old"}
     assert not anna.transfers.problem
+    assert "one (farm).png" in anna.transfers.problem_of(job)
 
 
 OVERWRITE = b'{"overwrite": true}'
