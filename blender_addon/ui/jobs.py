@@ -128,10 +128,9 @@ def draw_deadline(layout, width, job):
         draw_button(column, choose, "Remove Deadline", job=job.id, samples=0)
 
 
-def draw_age(layout, job):
+def draw_age(layout):
     """Draw the time in a popup, which Blender does not redraw while it is open."""
-    if not job.has_ended:
-        layout.label(text=time.strftime("As of %H:%M:%S"), icon="TIME")
+    layout.label(text=time.strftime("As of %H:%M:%S"), icon="TIME")
 
 
 def draw_results(layout, job):
@@ -312,7 +311,7 @@ class FLAMENCO_P2P_OT_job_failed(bpy.types.Operator):
             draw_text(self.layout.column(align=True), DIALOG_WIDTH, ended_text(job), "ERROR")
             draw_remedy(self.layout, job)
             draw_deadline(self.layout, DIALOG_WIDTH, job)
-            draw_age(self.layout, job)
+            draw_age(self.layout)
 
     def execute(self, _context):
         """Do nothing: the buttons do it."""

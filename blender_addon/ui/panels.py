@@ -83,7 +83,7 @@ class FLAMENCO_P2P_PT_popover(bpy.types.Panel):
         FLAMENCO_P2P_PT_farm.draw(self, context)
         for job in session().watch.view.jobs[:1]:
             draw_newest(self.layout, panel_width(self, context), job)
-            draw_age(self.layout, job)
+            draw_age(self.layout)
 
 
 def _draw_findings(layout, width, current):
