@@ -118,7 +118,7 @@ def test_jobs_are_filtered_by_the_day_of_their_submission(
 ) -> None:
     page.goto(f"{farm.url}/jobs?q=pond until:2020-01-01")
     expect(page.get_by_text("No jobs match")).to_be_visible()
-    page.get_by_label("Find jobs").fill("pond since:2020-01-01")
+    page.get_by_label("Find jobs").fill("pond since:2020-01-01 since:yesterday")
     expect(rows(page)).to_have_count(3)
 
 

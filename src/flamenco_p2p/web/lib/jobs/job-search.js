@@ -52,10 +52,11 @@ function termFilter({ name, value }) {
   return (job) => fieldText(job, name).toLowerCase().includes(value);
 }
 
-/** Return the beginning of a day: "today", "7d" (days ago) or "2026-12-01"; NaN if it is something else. @param {string} text */
+/** Return the beginning of a day: "today", "yesterday", "7d" (days ago) or "2026-12-01"; NaN if it is something else. @param {string} text */
 function readDate(text) {
   const midnight = new Date(now()).setHours(0, 0, 0, 0);
   if (text === 'today') return midnight;
+  if (text === 'yesterday') return midnight - DAY_MS;
   if (/^\d+d$/.test(text)) return midnight - (Number(text.slice(0, -1)) - 1) * DAY_MS;
   return /^\d{4}-\d\d-\d\d$/.test(text) ? new Date(`${text}T00:00`).getTime() : NaN;
 }
