@@ -95,7 +95,9 @@ def _location_lines(job: Job, job_files: JobFiles) -> Iterator[str]:
         count = f"; {outputs.delivered} of {outputs.files} so far" * bool(outputs.files)
         yield f"Its results are delivered to {job_files.home.name}{folder}{count}."
     elif outputs.files and outputs.delivered == outputs.files:
-        yield "Its results were fetched. The farm keeps them as long as it has space."
+        had_folder = job.storage and job.storage.files and job.storage.files.home
+        how = "delivered to a machine that has left the farm" if had_folder else "fetched"
+        yield f"Its results were {how}. The farm keeps them as long as it has space."
     else:
         command = f"flamenco-p2p fetch {short_id(job.id)}"
         yield f"The farm keeps its results until you fetch them: `{command}`."

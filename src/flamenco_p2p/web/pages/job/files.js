@@ -102,7 +102,7 @@ const nodeName = (node) => farm.cluster?.nodes.find(({ id }) => id === node)?.na
 /** Return how many input files there are, and which machines have them. @param {any} files */
 const inputSummary = ({ inputs }) => html`<h2>Input files</h2>
   <p>${counted(inputs.files, 'file')}, ${formatSize(inputs.size_bytes)}. ${
-    inputs.holders.length ? `${joinNames(inputs.holders.map((/** @type {Holder} */ one) => one.name))} ${inputs.holders.length === 1 ? 'has' : 'have'} all of them.` : 'No machine has all of them yet.'
+    inputs.holders.length ? `${joinNames(inputs.holders.map((/** @type {Holder} */ one) => one.name || 'a removed machine'))} ${inputs.holders.length === 1 ? 'has' : 'have'} all of them.` : 'No machine has all of them yet.'
   }</p>`;
 
 /** @param {Job} job */
