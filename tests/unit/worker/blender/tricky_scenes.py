@@ -437,6 +437,15 @@ def fragile_handler(folder):
     add_text(FAILS_IN_FRAME_2)
 
 
+def gap_in_a_texture(folder):
+    """A sequence that lacks the picture of frame 2."""
+    start()
+    cube = bpy.data.objects["Cube"]
+    _add_textures(cube, folder)
+    (folder / "lost.png").write_bytes((folder / "sequence0002.png").read_bytes())
+    (folder / "sequence0002.png").unlink()
+
+
 def made_for_a_window(folder):
     """A script that fails in the background."""
     start()
@@ -457,6 +466,7 @@ WARNINGS = {
     broken_rig: ("A driver in the file failed: NameError", (1, 2, 7)),
     fragile_rig: ("A driver in the file failed: IndexError", (2,)),
     fragile_handler: ("Python code in the file failed: KeyError: 2", (2,)),
+    gap_in_a_texture: ("sequence0002.png. Something may be missing", (2,)),
     made_for_a_window: ("Python code in the file failed: RuntimeError", (1, 2, 7)),
     misspelt: ("Python code in the file failed: SyntaxError", (1, 2, 7)),
 }

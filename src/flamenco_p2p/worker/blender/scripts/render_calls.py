@@ -35,6 +35,7 @@ _PREVIEW_SETTINGS = (
 
 _began_s, _previews_s = time.perf_counter(), 0.0
 
+_IMAGE_NODES = ("CompositorNodeImage", "ShaderNodeTexImage", "ShaderNodeTexEnvironment")
 _NUMBER = re.compile(r"\d+(?=[^\d/\\]*$)")
 
 
@@ -367,11 +368,13 @@ def _keep_first_view(scene: Any, path: Path) -> None:
 
 @contextmanager
 def reporting_sequence_gaps(scene: Any) -> Iterator[None]:
-    """Print which pictures of a sequence the frames in this context lack; Blender does not."""
+    """Print which pictures of a sequence the frames in this context lack; Blender may not."""
 
     def look(*_: Any) -> None:
         frame = scene.frame_current
-        paths = {_picture(node, frame) for node in _sequence_nodes(scene)}
+        nodes = [*_sequence_nodes(scene)]
+        paths = {_picture(node, frame) for node in nodes}
+        textures = {_picture(node, frame) for node in nodes if hasattr(node, "image_user")}
         for strip in _image_strips(scene):
             if strip.frame_final_start <= frame < strip.frame_final_end and (
                 element := strip.strip_elem_from_frame(frame)
@@ -379,7 +382,11 @@ def reporting_sequence_gaps(scene: Any) -> Iterator[None]:
                 folder = bpy.path.abspath(strip.directory, library=scene.library)
                 paths.add(os.path.normpath(f"{folder}/{element.filename}"))
         for path in paths:
-            if not os.path.exists(path):
+            if os.path.exists(path):
+                continue
+            if path in textures:  # in the words of newer Cycles, so that there is one warning
+                _say(f"Image file {path} does not exist")
+            else:
                 _say(f"A sequence lacks the picture {path}")
 
     has_sequences = any(_sequence_nodes(scene)) or _image_strips(scene)
@@ -402,28 +409,48 @@ def _image_strips(scene: Any) -> list[Any]:
 
 def _sequence_nodes(scene: Any) -> Iterator[Any]:
     """Yield the nodes that show a sequence, except where keyframes or drivers may choose in it."""
+    if not any(image.source == "SEQUENCE" for image in bpy.data.images):
+        return
     if hasattr(scene, "compositing_node_group"):  # since Blender 5
         first = scene.compositing_node_group
     else:
         first = scene.node_tree if scene.use_nodes else None
     trees = [first] if first is not None and scene.render.use_compositing else []
+    trees += _shader_trees(scene)
     for tree in trees:  # grows meanwhile
         for node in tree.nodes:
             if node.mute or not any(socket.is_linked for socket in node.outputs):
                 continue
-            if node.bl_idname == "CompositorNodeImage" and tree.animation_data is None:
+            if node.bl_idname in _IMAGE_NODES and tree.animation_data is None:
                 if node.image is not None and node.image.source == "SEQUENCE":
                     yield node
             elif (group := getattr(node, "node_tree", None)) is not None and group not in trees:
                 trees.append(group)
 
 
+def _shader_trees(scene: Any) -> set[Any]:
+    """Return those of the world, and of the materials on objects that are rendered."""
+    objects = [one for layer in scene.view_layers if layer.use for one in layer.objects]
+    hidden = {one for some in bpy.data.collections if some.hide_render for one in some.all_objects}
+    owners, instanced = {scene.world}, set()
+    for one in objects:  # grows meanwhile
+        if one.hide_render or one in hidden:
+            continue
+        owners.update(slot.material for slot in one.material_slots)
+        if (collection := one.instance_collection) is not None and collection not in instanced:
+            instanced.add(collection)
+            objects += collection.all_objects
+    has_nodes = bpy.app.version >= (5, 0, 0)  # they can no longer be switched off
+    return {one.node_tree for one in owners if one and (has_nodes or one.use_nodes)} - {None}
+
+
 def _picture(node: Any, frame: int) -> str:
     """Return the file that a node shows in a frame, or at the nearest end of its time."""
-    count = max(1, node.frame_duration)
-    position = frame - node.frame_start
-    position = position % count if node.use_cyclic else min(max(0, position), count - 1)
-    number = position + 1 + node.frame_offset
+    user = getattr(node, "image_user", node)
+    count = max(1, user.frame_duration)
+    position = frame - user.frame_start
+    position = position % count if user.use_cyclic else min(max(0, position), count - 1)
+    number = position + 1 + user.frame_offset
     path: str = bpy.path.abspath(node.image.filepath, library=node.image.library)
     stem, ending = os.path.splitext(path)
     return os.path.normpath(_NUMBER.sub(lambda old: f"{number:0{len(old[0])}d}", stem) + ending)
