@@ -262,7 +262,7 @@ class FarmClient:
             read = None
         if not isinstance(read, dict):
             raise NodeUnreachable(
-                f"There is no flamenco-p2p node at {self.node.url}.", "Check the address."
+                f"There is no flamenco-p2p node at {self.node.address}.", "Check the address."
             )
         return read
 
@@ -298,7 +298,7 @@ class FarmClient:
                 answer = response.read(MAX_BYTES)
         except (OSError, http.client.HTTPException, ValueError) as error:
             raise NodeUnreachable(
-                f"The node at {self.node.url} does not answer: {_describe(error)}."
+                f"The node at {self.node.address} does not answer: {_describe(error)}."
             ) from error
         if response.status == 401 and not urlsplit(self.node.url).path:
             raise RequestRefused(

@@ -29,6 +29,11 @@ class Node:
         """Whether the node runs on this machine and may read its files."""
         return bool(self.token)
 
+    @property
+    def address(self) -> str:
+        """The URL for messages, without the secret of a locked farm's link."""
+        return self.url.partition("/as/")[0]
+
 
 def own_node(environ: Mapping[str, str] = os.environ) -> Node | None:
     """Return this machine's node if it runs, or ran until it was killed. Reads small files."""

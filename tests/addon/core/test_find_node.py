@@ -11,6 +11,8 @@ from pathlib import Path
 import pytest
 
 from blender_addon.core import find_node
+from blender_addon.core.errors import NodeUnreachable
+from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import Node, data_folders, own_node, recorded_program
 from flamenco_p2p import data_folder
 from flamenco_p2p.data_folder import DataFolder, default_folder
@@ -66,6 +68,11 @@ def test_the_node_that_handed_out_the_add_on_is_found_wherever_its_data_is(
         assert own_node({}) == Node("http://127.0.0.1:8090", token)
     finally:
         folder.release()
+
+
+def test_messages_leave_out_the_secret_of_a_link() -> None:
+    with pytest.raises(NodeUnreachable, match="The node at http:// does not answer"):
+        FarmClient(Node("http:///as/0123abcd")).cluster()
 
 
 def test_the_last_start_command_is_returned_while_the_program_exists(tmp_path: Path) -> None:
