@@ -132,6 +132,7 @@ class Job:
     version: int = 0  # among the jobs of its name; 0: it is the only one
     is_test: bool = False  # its test frames are being rendered
     deadline: Deadline = Deadline()
+    ended: str = ""  # when; it changes if frames are rendered again
     set_id: str = ""
     set_name: str = ""
     set_size: int = 0
@@ -287,6 +288,7 @@ def read_job(raw: Json) -> Job:
         done=int(summary.get("done", steps)),
         total=int(summary.get("total") or raw.get("steps_total") or 0),
         steps=steps,
+        ended=str(raw.get("ended") or ""),
         set_id=str(whole.get("id") or ""),
         set_name=str(whole.get("name") or ""),
         set_size=int(whole.get("size") or 0),

@@ -6,15 +6,21 @@ fetches them.
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import json
 import os
 import re
+import secrets
 import subprocess
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from operator import itemgetter
 from pathlib import Path, PurePosixPath
-from typing import Any
+from typing import Any, NamedTuple
 
 from flamenco_p2p.files.output_mark import set_output_mark
 from flamenco_p2p.rules.files.windows_names import escaped
@@ -91,8 +97,9 @@ def _pack(blender: str, scene: str, target: Path) -> None:
         raise FarmError("Blender could not pack the scene.", _START_HERE) from error
     listed = next(line for line in reversed(done.stdout.splitlines()) if line.startswith("["))
     if outside := json.loads(listed):
-        name = Path(outside[0]).name
-        raise FarmError(f"“{name}” cannot be packed into the scene.", _START_HERE)
+        name = Path(outside[0]).name  # Blender lists a disk cache with an empty path
+        what = f"“{name}”" if name else "The disk cache of a simulation"
+        raise FarmError(f"{what} cannot be packed into the scene.", _START_HERE)
 
 
 def _content_of(path: Path) -> dict[str, Any]:
@@ -117,49 +124,98 @@ def _portable(settings: Mapping[str, Any], files: Mapping[str, str], output: str
     return {key: portable(value) for key, value in settings.items()}
 
 
+class _Fetched(NamedTuple):
+    """How far a job's results are, as of a `_progress` of the job. `trouble`: a sentence."""
+
+    progress: tuple[int, str] = (0, "")
+    missing: int = 0
+    trouble: str = ""
+
+
 class Results:
     """Fetches in a thread of its own, so that the panel stays up to date."""
 
     def __init__(self) -> None:
         self._work: Background[None, None] | None = None
-        self._fetched: dict[str, int] = {}  # by job: after how many steps
+        self._fetched: defaultdict[str, _Fetched] = defaultdict(_Fetched)  # by job
+        self.is_behind = False
 
-    def update(self, client: FarmClient, jobs: Sequence[Job]) -> None:
-        """Fetch new results of these jobs, unless that is going on already."""
-        if client.node.is_here or (self._work is not None and not self._work.done):
-            return
-        due = [
-            job
-            for job in jobs
-            if job.metadata.get(RESULTS_FOLDER) and self._fetched.get(job.id, 0) < job.steps
-        ]
-        if due:
+    def update(self, client: FarmClient, rows: Sequence[Job]) -> tuple[Job, ...]:
+        """Fetch new results, unless that is going on; return the rows with what they lack."""
+        due = [] if client.node.is_here else [*filter(self._is_due, _jobs_in(*rows))]
+        self.is_behind = bool(due)
+        if due and (self._work is None or self._work.done):
             self._work = Background("fetches results", lambda _: self._fetch(client, due), None)
+        return tuple(self._with_missing(row, due) for row in rows)
+
+    def _is_due(self, job: Job) -> bool:
+        known = self._fetched[job.id]
+        is_behind = known.progress != _progress(job) or known.missing > 0
+        return is_behind and bool(job.metadata.get(RESULTS_FOLDER))
+
+    def _with_missing(self, row: Job, due: Sequence[Job]) -> Job:
+        states = [self._fetched[one.id] for one in _jobs_in(row) if one in due]
+        if not (missing := sum(one.missing for one in states)):
+            return row
+        return replace(row, missing=missing, why=row.why or max(one.trouble for one in states))
 
     def _fetch(self, client: FarmClient, jobs: Sequence[Job]) -> None:
         for job in jobs:
-            fetch_results(client, job.id, Path(job.metadata[RESULTS_FOLDER]))
-            self._fetched[job.id] = job.steps
+            folder, trouble = Path(job.metadata[RESULTS_FOLDER]), self._fetched[job.id].trouble
+            left = _unsaved(client.outputs(job.id), folder)
+            try:
+                for done, (url, target) in enumerate(left):
+                    self._fetched[job.id] = _Fetched(_progress(job), len(left) - done, trouble)
+                    _save(client, url, target)
+                    trouble = ""
+                self._fetched[job.id] = _Fetched(_progress(job))
+            except (FarmError, OSError) as error:
+                trouble = _trouble_text(error, folder)
+                self._fetched[job.id] = self._fetched[job.id]._replace(trouble=trouble)
 
 
-def fetch_results(client: FarmClient, job_id: str, folder: Path) -> None:
-    """Save a job's results in a folder, except for those that are there. Raises `FarmError`."""
-    for output in client.outputs(job_id):
+def _progress(job: Job) -> tuple[int, str]:
+    return job.steps, job.ended
+
+
+def _jobs_in(*rows: Job) -> list[Job]:
+    return [one for row in rows for one in row.members or [row]]
+
+
+def _unsaved(outputs: Iterable[Mapping[str, Any]], folder: Path) -> list[tuple[str, Path]]:
+    """Return the address and the place of each result that is not in the folder yet."""
+    found = []
+    for output in sorted(outputs, key=itemgetter("at")):
         path = PurePosixPath(output["path"])
         if path.is_absolute() or ".." in path.parts:
             continue  # never write outside of the folder
         if path.parent.name.endswith(VIDEO_FRAMES):
             continue  # Blender leaves only the video
         target = folder / (escaped(str(path)) if os.name == "nt" else path)
-        if target.exists() and target.stat().st_mtime * 1000 >= output["at"]:
-            continue
-        target.parent.mkdir(parents=True, exist_ok=True)
-        number, part = tempfile.mkstemp(dir=target.parent, prefix=".", suffix=".part")
-        try:
-            with os.fdopen(number, "wb") as file:
-                client.download(output["url"], file)
-            os.replace(part, target)  # noqa: PTH105, TID251 -- no `disk` here
-            set_output_mark(str(target))
-        except BaseException:
-            Path(part).unlink(missing_ok=True)
-            raise
+        with suppress(OSError):
+            if target.stat().st_mtime * 1000 >= output["at"]:
+                continue
+        found.append((output["url"], target))
+    return found
+
+
+def _save(client: FarmClient, url: str, target: Path) -> None:
+    target.parent.mkdir(parents=True, exist_ok=True)
+    part = target.with_name(f".{secrets.token_hex(4)}.part")  # `mkstemp` would make it private
+    try:
+        with part.open("xb") as file:
+            client.download(url, file)
+        os.replace(part, target)  # noqa: PTH105, TID251 -- no `disk` here
+        set_output_mark(str(target))
+    except BaseException:
+        part.unlink(missing_ok=True)
+        raise
+
+
+def _trouble_text(error: FarmError | OSError, folder: Path) -> str:
+    cause = error.__cause__  # a download takes a full disk for a broken connection
+    if isinstance(cause, OSError) and cause.errno in (errno.ENOSPC, errno.EDQUOT):
+        error = cause
+    if isinstance(error, OSError):
+        return f"Results cannot be saved in “{folder}”: {error.strerror}."
+    return f"Results cannot be fetched. {error}"

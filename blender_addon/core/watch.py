@@ -151,7 +151,7 @@ class Watch:
         """Return the pause until the next request; None: until the panel is visible."""
         if time.monotonic() - self._viewed_s <= VIEWED_FOR_S:
             return VIEWED_PAUSE_S
-        busy = any(not job.has_ended for job in self.view.jobs)
+        busy = self._results.is_behind or any(not job.has_ended for job in self.view.jobs)
         return HIDDEN_PAUSE_S if busy or any(one.text for one in self.view.plans) else None
 
     def _show(self, view: View) -> None:
@@ -171,8 +171,7 @@ class Watch:
                 save_job_types(self.cache_file, raw)
             tags, cards = client.tags(), client.cards(cluster)
             self._slow_refreshed_s = time.monotonic()
-        jobs = self._load_jobs(client, known)
-        self._results.update(client, [one for job in jobs for one in job.members or [job]])
+        jobs = self._results.update(client, self._load_jobs(client, known))
         return View(
             node=client.node,
             looking=False,
@@ -273,7 +272,7 @@ def _row(client: FarmClient, jobs: list[Job], known: Job | None, *, newest: bool
 
 def _with_details(client: FarmClient, job: Job, known_job: Job | None, *, newest: bool) -> Job:
     """Return a listed job with its details, which are requested only once after it has ended."""
-    state_of = attrgetter("status", "steps", "total", "speed_up", "holds_up", "dismissed")
+    state_of = attrgetter("status", "ended", "steps", "total", "speed_up", "holds_up", "dismissed")
     if (
         known_job is not None
         and job.has_ended
