@@ -44,7 +44,7 @@ from flamenco_p2p.wire.submissions import Problem
 
 _WITH_OWN_NAMES: Final = (ReferenceKind.FOLDER, ReferenceKind.BESIDE, ReferenceKind.BUILT)
 # Blender converts or creates data of other kinds when it opens an old library.
-_STABLE: Final = (b"GR", b"OB", b"MA", b"WO")
+_STABLE: Final = (b"GR", b"OB", b"MA", b"WO", b"ME", b"NT", b"IM", b"LA", b"CA")
 _WARNINGS: Final[Mapping[SceneWarning, Callable[[str], Problem]]] = {
     SceneWarning.UNSAVED: problems.unsaved,
     SceneWarning.UNBAKED: partial(problems.unbaked, ""),
