@@ -17,6 +17,7 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.work.claims import Claim
+from flamenco_p2p.rules.jobs.waiting_reasons import SECOND_ATTEMPT
 from flamenco_p2p.store.reads.lists import JobOrder, JobQuery
 from flamenco_p2p.wire import jobs as wire_jobs
 from flamenco_p2p.wire import workers as wire_workers
@@ -149,7 +150,7 @@ class StateSync(ManagerPart):
             worker_id=format_id(worker),
             job_id=format_id(task.job),
             task_id=format_task_id(task),
-            name="a second attempt",
+            name=SECOND_ATTEMPT,
         )
 
     def _followed_job(self, job: JobId, cells: list[TaskCell]) -> FollowedJob:

@@ -151,7 +151,7 @@ class JobReports(ManagerPart):
         return waiting_reasons.FarmContext(
             workers=tuple(one for one in workers if one.id not in ended),
             task_of_worker={
-                worker: (present.second_attempt, "a second attempt")
+                worker: (present.second_attempt, waiting_reasons.SECOND_ATTEMPT)
                 for worker, present in state.availability.items()
                 if present.second_attempt is not None
             }

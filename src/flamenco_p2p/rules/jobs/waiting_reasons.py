@@ -26,6 +26,8 @@ from flamenco_p2p.rules.jobs.job_summary import job_state, job_summary, progress
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, obstacle
 from flamenco_p2p.rules.workers.presence import presence_of
 
+SECOND_ATTEMPT: Final = "a second attempt"  # in place of a task's name
+
 _CAN_RUN = frozenset({WorkerCode.FREE, WorkerCode.BUSY, WorkerCode.RUNNING, WorkerCode.IN_USE})
 _OBSTACLE_ORDER = list(WorkerCode)
 _FAILED_STATUSES = (TaskStatus.FAILED, TaskStatus.CANCELED)
@@ -210,12 +212,16 @@ def _failure_reason(job: Job) -> Reason:
 
 def _at_work(worker: Worker, task: str, context: FarmContext) -> WorkerEligibility:
     """Return what a worker does with its task: the task waits while a person needs the machine."""
-    code, sentence = WorkerCode.RUNNING, f"It is working on “{task}”."
+    code, sentence = WorkerCode.RUNNING, f"It is working on {_task_text(task)}."
     if (presence := context.presence_of(worker)).is_gone:
         code, sentence = WorkerCode.OFFLINE, f"It is {presence.text}."
     elif (why := context.in_use.get(worker.id)) is not None:
         code, sentence = WorkerCode.IN_USE, f"“{task}” waits there: it is {why}."
     return WorkerEligibility(id=worker.id, name=worker.name, code=code, sentence=sentence)
+
+
+def _task_text(name: str) -> str:
+    return name if name == SECOND_ATTEMPT else f"“{name}”"
 
 
 def _running_reason(workers: Sequence[WorkerEligibility], context: FarmContext) -> Reason:
@@ -424,8 +430,8 @@ def _temporary_obstacle(job: Job, context: FarmContext, worker: Worker) -> tuple
     if assigned is None:
         return WorkerCode.FREE, "It is free."
     if assigned[0].job == job.id:
-        return WorkerCode.RUNNING, f"It is working on “{assigned[1]}” of this job."
-    return WorkerCode.BUSY, f"It is working on “{assigned[1]}” of another job."
+        return WorkerCode.RUNNING, f"It is working on {_task_text(assigned[1])} of this job."
+    return WorkerCode.BUSY, f"It is working on {_task_text(assigned[1])} of another job."
 
 
 def _no_suitable_worker(

@@ -122,4 +122,5 @@ def _tasks_do(names: Sequence[str], verb: str) -> str:
     if len(frames) == len(names) <= _MAX_NAMED:
         text = ",".join(frames).replace(",", ", ")
         return f"frame {text} {verb}s" if text.isdigit() else f"frames {text} {verb}"
-    return f"“{names[0]}” {verb}s" if len(names) == 1 else f"its work {verb}s"
+    is_named = len(names) == 1 and "-slice-" not in names[0]  # people know no slices of an image
+    return f"“{names[0]}” {verb}s" if is_named else f"its work {verb}s"

@@ -27,6 +27,12 @@ def said(farm: SmallFarm, worker: WorkerId, contact: Contact, after_s: int = 5) 
     return state.presence(state.worker(worker)).text
 
 
+async def test_a_slice_of_an_image_is_not_named(farm: SmallFarm) -> None:
+    await farm.job(Task(name="frame-7-slice-11"))
+    await farm.gets(box := await farm.worker("box", node=BOX))
+    assert said(farm, box, Contact.SILENT).startswith("not responding; its work moves")
+
+
 async def test_a_frame_waits_for_a_silent_machine_but_not_for_an_ended_program(
     farm: SmallFarm,
 ) -> None:

@@ -50,7 +50,7 @@ export function progressText(job) {
 /** Return "102 of 120, 2 failed", where there is little room. @param {Job} job */
 export function shortProgressText(job) {
   const { done, total, noun, failures } = summaryOf(job);
-  return isWhole(job) ? counted(total, noun) : `${formatNumber(done)} of ${job.members ? counted(total, noun) : formatNumber(total)}${failures ? `, ${failures}` : ''}`;
+  return isWhole(job) ? counted(total, noun) : `${formatNumber(done)} of ${job.members || noun === 'part' ? counted(total, noun) : formatNumber(total)}${failures ? `, ${failures}` : ''}`;
 }
 
 /** The kind of a job by its state; all others wait. @type {Record<string, string>} */
