@@ -122,7 +122,7 @@ class EphemeralState(ManagerPart):
                 room -= SEEN_BYTES
         availability = []
         for worker, present in self._live_state.availability.items():
-            if room > 0 and present != self._sent.availability.get(worker, Availability()):
+            if room > 0 and present != self._sent.availability.get(worker):
                 availability.append((worker, present))
                 self._sent.availability[worker] = present
                 room -= AVAILABILITY_BYTES

@@ -266,6 +266,8 @@ class Manager:
         self.frame_checks.reset()
         self.second_attempts.reset()
         self.comparisons.reset()
+        for worker in self.live_state.availability:  # as the previous manager has told them
+            self.workers.use.show(worker, second_attempt=None)
         self.outdated_results.reset()
         self.workers.probation.reset()
         self.live_state.desired_of_sets.clear()
