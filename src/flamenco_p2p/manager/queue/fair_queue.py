@@ -113,7 +113,8 @@ class FairQueue(ManagerPart):
                 ahead.append(other)
         if not ahead:
             return [], ""
-        return ahead, why_behind(order, own, self.entry(ahead[0]), ahead[0].spec.name)
+        title = self._live_state.title(ahead[0].id, ahead[0].spec.name)
+        return ahead, why_behind(order, own, self.entry(ahead[0]), title)
 
     def sharers(self, job: Job, ahead: Iterable[Job]) -> tuple[str, ...]:
         """Return who takes turns with a job's account, except those whose jobs are `ahead`."""
