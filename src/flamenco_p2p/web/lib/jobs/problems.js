@@ -72,7 +72,7 @@ export const filesOf = (job) => polledGet(`/api/p2p/v1/jobs/${job.id}/files`, `$
 /** Return why files are missing in the job's folder, and how many, as far as this machine knows. @param {Job} job @returns {{reason: string, missing: number} | null} */
 export function deliveryProblem(job) {
   const { data } = job.storage?.files ? filesOf(job) : {};
-  if (!isDelivering(data)) return null;
+  if (!isDelivering(data)) return data?.trouble ? { reason: data.trouble, missing: 0 } : null;
   const { home, outputs, trouble } = data;
   const missing = outputs.files - outputs.delivered;
   const late = `${counted(missing, 'file')} not delivered yet`;

@@ -54,7 +54,7 @@ function problems(job) {
 /** @param {{reason: string, missing: number}} undelivered */
 const deliveryItem = ({ reason, missing }) => html`<li>
     <p class="message">${withCode(reason)}</p>
-    <p class="dim small">${counted(missing, 'file')} ${missing === 1 ? 'is' : 'are'} missing in the folder. The farm stores ${missing === 1 ? 'it' : 'them'} until then.</p>
+    <p class="dim small" ?hidden=${!missing}>${counted(missing, 'file')} ${missing === 1 ? 'is' : 'are'} missing in the folder. The farm stores ${missing === 1 ? 'it' : 'them'} until then.</p>
     <div class="actions"><a class="small" href=${withQuery({ tab: 'files' })}>Files</a></div>
   </li>`;
 
