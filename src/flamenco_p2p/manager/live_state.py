@@ -235,7 +235,11 @@ class LiveState:
                 machines |= workers
         since_ms = clock.now_ms() - FAILURES_SHOWN_MS
         failed = sum(ended_ms > since_ms for ended_ms in self._failed.values())
-        return headline(states, machines, failed, is_paused=self._is_paused()), dict(+states)
+        is_checking = any(self.repeated_tasks())
+        text = headline(
+            states, machines, failed, is_paused=self._is_paused(), is_checking=is_checking
+        )
+        return text, dict(+states)
 
     # --- ephemeral state
 

@@ -200,9 +200,13 @@ def _with_added(frames: _Frames, settings: bytes, steps: int) -> _Frames:
 
 
 def headline(
-    jobs: Mapping[JobState, int], machines: Collection[WorkerId], failed: int, *, is_paused: bool
-) -> str:
-    """Say what the farm does. `machines`: those at work; `failed`: jobs that need attention."""
+    jobs: Mapping[JobState, int], machines: Collection[WorkerId], failed: int, *,
+    is_paused: bool, is_checking: bool,
+) -> str:  # fmt: skip
+    """Say what the farm does. `machines`: those at work; `failed`: jobs that need attention.
+
+    `is_checking`: a frame is rendered a second time, which may follow its job's end.
+    """
     if is_paused and machines:
         finish = "finishes its frame" if len(machines) == 1 else "finish their frames"
         return f"The farm is paused, and {_count(len(machines), 'machine')} {finish}."
@@ -219,6 +223,8 @@ def headline(
         if count:
             verb = singular if count == 1 else plural
             return f"{_count(count, 'job')} {verb} {rest}.".capitalize()
+    if is_checking:
+        return "Checking a finished frame by rendering it again."
     if failed:
         verb = "needs" if failed == 1 else "need"
         return f"Nothing to render, but {_count(failed, 'failed job')} {verb} attention."

@@ -19,9 +19,11 @@ from flamenco_p2p.farm.job_reports import WorkerCode
 from flamenco_p2p.farm.jobs import Assignment, FrameProgress
 from flamenco_p2p.farm.levels import EARLIER_START
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
+from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.files.artifacts.previews import format_look
 from flamenco_p2p.rules.frames.frame_faults import FALSE_ALARMS_WHILE_IDLE, HEIGHT, WIDTH, FrameLook
 from flamenco_p2p.store.reads.history import TaskHistory
+from flamenco_p2p.wire.cluster.peer_protocol import decode_ephemeral_state
 from flamenco_p2p.wire.tasks import TaskUpdate
 from flamenco_p2p.worker.tasks.task_files import encode_image
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
@@ -283,6 +285,27 @@ async def test_pictures_of_several_attempts_may_arrive_together(
         await machine.completes(given)
     await asyncio.gather(*[machine.shows(given) for machine, given in again])
     assert bad.worker not in await owners(farm, job, 4)
+
+
+async def test_the_farm_says_that_it_checks_a_frame_of_a_finished_job(farm, machines) -> None:
+    await farm.job(*[Task()] * 6, checkout=CHECKOUT)
+    first = Machine(farm, machines[0], lambda no: black(no) if no == 3 else GOOD)
+    while await first.renders():
+        pass
+    second = Machine(farm, machines[1])
+    again = await second.begins()
+    assert farm.manager.live_state.overview()[0].startswith("Checking a finished frame")
+    await second.ends(again)
+    assert farm.manager.live_state.overview()[0] == "Nothing to render."
+
+
+async def test_a_new_manager_forgets_the_second_attempts_of_the_previous_one(farm, machines):
+    state, job = farm.manager.live_state, await farm.job(Task())
+    state.availability[machines[0]] = Availability(second_attempt=TaskKey(job, 1))
+    await farm.manager.start_managing()
+    assert state.presence(state.worker(machines[0])).text == "ready"
+    told = decode_ephemeral_state(farm.manager.ephemeral_state.next_message())
+    assert (machines[0], Availability()) in told.availability
 
 
 async def test_a_canceled_job_ends_its_second_attempts(
