@@ -379,7 +379,9 @@ _PATTERNS: Final = (
     ),
     _fails_task(r"Error: Render error (?:\((.*?)\) )?cannot save: '(.*)'", _cannot_save),
     _warning(r"(?i)shader graph: failed to read file ['\"]?(.+?)['\"]?\.?$", _UNREADABLE),
-    _warning(r"Image file '?(.+?)'? failed to load", _UNREADABLE),
+    _warning(r"Image file '?(.+?)'? failed to (?:load|open)", _UNREADABLE),
+    _warning(r"^(.+): \(EXR_ERR_\w+\) Preparing to read", _UNREADABLE),
+    _warning(r"^libpng error: .*Read error", f"A PNG picture is cut short. {MAYBE_INCOMPLETE}"),
     _warning(
         r"^This Blender was built without OSL",
         f"This Blender ignores scripts in Open Shading Language. {MAYBE_INCOMPLETE}",

@@ -295,9 +295,17 @@ def test_a_full_card_is_not_blamed_on_main_memory(line: str, says: str) -> None:
     assert "out of memory" not in why.lower()
 
 
-def test_a_texture_that_cannot_be_loaded_is_a_warning() -> None:
-    line = "00:01.2  cycles  | WARNING Image file /p/a.png failed to load."
+@pytest.mark.parametrize(
+    ("line", "says"),
+    [
+        ("00:01.2  cycles  | WARNING Image file /p/a.png failed to load.", "not read /p/a.png."),
+        ("00:01.3  cycles  | ERROR Image file '/p/a.jpg' failed to open.", "not read /p/a.jpg."),
+        ("/p/a.exr: (EXR_ERR_BAD_CHUNK_LEADER) Preparing to read scanline 7", "not read /p/a.exr."),
+        ("libpng error: IDAT: Read error: hit end of file", "A PNG picture is cut short."),
+    ],
+)
+def test_a_texture_that_cannot_be_loaded_is_a_warning(line: str, says: str) -> None:
     issue = BlenderOutput().parse_line(line).issue
     assert issue is not None
     assert issue.effect is Effect.WARNING
-    assert "could not read /p/a.png." in issue.sentence
+    assert says in issue.sentence
