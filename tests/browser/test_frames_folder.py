@@ -130,3 +130,13 @@ def test_the_files_tab_says_what_has_become_of_a_delivered_frame(page, node, tmp
     ):
         act()
         expect(row).to_contain_text(words)
+
+
+def test_a_jobs_page_says_that_a_delivered_frame_has_another_name(page, node, tmp_path):
+    (tmp_path / "renders").mkdir()
+    (tmp_path / "renders/0001.png").write_bytes(b"the artist's")
+    job = deliver_frame(node, tmp_path / "renders")
+    eventually((tmp_path / "renders/0001 (farm).png").exists)
+    page.goto(f"{node.url}/jobs/{job}?tab=problems")
+    expect(page.locator("job-summary")).to_contain_text("have other names")
+    expect(page.locator(".problems .message")).to_contain_text("0001 (farm).png")
