@@ -77,7 +77,8 @@ def test_a_missing_texture_or_library_is_reported_with_its_user(
     projects: Path, tmp_path: Path
 ) -> None:
     project, caches = projects / "Projekt Größe 1", alembic(projects)
-    gone = [project / "tex/relative.png", project / "lib/deep/paint.blend", project / "cache"]
+    names = "tex/relative.png", "tex/udim.1002.png", "lib/deep/paint.blend", "cache"
+    gone = [project / name for name in names]
     for path in gone:
         path.rename(f"{path}.away")
     try:
@@ -87,6 +88,7 @@ def test_a_missing_texture_or_library_is_reported_with_its_user(
             Path(f"{path}.away").rename(path)
     assert {(Path(one.path).name, one.used_by) for one in needed.blocking_problems} == {
         ("relative.png", "image “relative”"),
+        ("udim.1002.png", "image “tiles”"),
         ("paint.blend", "library “paint.blend”"),
         ("corners.mdd", "object “cached”"),
         ("cloud.vdb", "volume “cloud”"),

@@ -186,6 +186,16 @@ def frame_name_pattern(name: str) -> re.Pattern[str]:
     return re.compile(re.escape(head) + numbers + re.escape(tail))
 
 
+def tile_name(name: str, tile: int) -> str:
+    """Return the name of the tile with a UDIM number, given another one or a name with a mark."""
+    head, number, tail = split_number(name)
+    if not number:
+        return name
+    row, column = divmod(tile - 1001, 10)
+    is_uv = number == "<UVTILE>" or "_" in number
+    return f"{head}u{column + 1}_v{row + 1}{tail}" if is_uv else f"{head}{tile}{tail}"
+
+
 def tile_name_pattern(name: str) -> re.Pattern[str]:
     """Return a pattern for the names of all tiles, given one of them or a name with a mark."""
     head, number, tail = split_number(name)

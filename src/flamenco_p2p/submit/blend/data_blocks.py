@@ -278,6 +278,7 @@ class FileReference(NamedTuple):
     names: tuple[tuple[str, TextSlot], ...] = ()  # the files meant in a folder
     matching: str = ""  # a pattern for their relative paths
     views: tuple[str, ...] = ()  # the suffixes that tell the views of stereo files apart
+    tiles: tuple[int, ...] = ()  # the UDIM numbers of those that an image has
     sure: bool = True  # it certainly is a path; otherwise only if such a file exists
     needed: bool = True  # without the file, pictures would be wrong
     seen: bool = True  # its absence would be noticed at all

@@ -291,10 +291,8 @@ class DependencyTracer:
             found, named = True, named._replace(sure=False)  # nothing is missing
         if found:
             self.references[blendfile].append(reference)
-        if named.sure and named.kind is ReferenceKind.LISTED:
-            self._missing.add_of_strip(named, target, used_by, shown=shown)
-        elif named.sure and not found:
-            self._missing.add(named, target, used_by, shown=shown)
+        if named.sure:
+            self._missing.check(named, target, used_by, shown=shown, found=found)
 
     def _follow_links(self, path: str, *, shown: bool) -> None:
         """Add the files that other files than a .blend name, and those that these name."""

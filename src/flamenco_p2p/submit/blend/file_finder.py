@@ -160,6 +160,17 @@ class MissingFiles:
         self._by_name: dict[str, dict[str, list[str]]] = {}  # for each folder that was searched
         self.problems: dict[str, Problem] = {}
 
+    def check(
+        self, named: FileReference, target: str, used_by: str, *, shown: bool, found: bool
+    ) -> None:
+        """Report what a path lacks. `found`: it leads to some files."""
+        if named.kind is ReferenceKind.LISTED:
+            self._add_of_strip(named, target, used_by, shown=shown)
+        elif not found:
+            self.add(named, target, used_by, shown=shown)
+        elif shown:
+            self._add_tile(named, target, used_by)
+
     def add(self, named: FileReference, path: str, used_by: str, *, shown: bool) -> None:
         earlier, needed = self.problems.get(path), shown and named.needed
         if earlier is None or (needed and not earlier.blocks):
@@ -196,7 +207,9 @@ class MissingFiles:
             if problem.used_by in users:
                 self.problems[path] = problems.with_users(problem, users[problem.used_by])
 
-    def add_of_strip(self, named: FileReference, folder: str, used_by: str, *, shown: bool) -> None:
+    def _add_of_strip(
+        self, named: FileReference, folder: str, used_by: str, *, shown: bool
+    ) -> None:
         """Report the first file that a strip lacks. Without some of its pictures, it has gaps."""
         paths = [f"{folder}/{name}" for name, _ in named.names]
         missing = [path for path in paths if path not in self._existing]
@@ -211,6 +224,13 @@ class MissingFiles:
         paths = (f"{folder}/{name}" for name in names_of_views(named))
         if path := next((path for path in paths if path not in self._existing), ""):
             self.problems.setdefault(path, problems.missing(path, used_by, blocks=named.needed))
+
+    def _add_tile(self, named: FileReference, target: str, used_by: str) -> None:
+        """Report the first tile that an image lacks, although it has others."""
+        folder, _, name = target.rpartition("/")
+        paths = (f"{folder}/{file_names.tile_name(name, number)}" for number in named.tiles)
+        if path := next((path for path in paths if not os.path.exists(path)), ""):  # noqa: PTH110
+            self.add(named, path, used_by, shown=True)
 
     def add_linked(self, path: str, used_by: str) -> None:
         """Report a file that is named by a file other than a .blend."""

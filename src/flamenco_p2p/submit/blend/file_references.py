@@ -184,7 +184,9 @@ def _image(blend: Blend, image: BlendFileBlock) -> Iterator[Finding]:
     if not (text := text_in(image, b"name")):
         yield SceneWarning.UNSAVED
         return
-    yield FileReference(text, kind, blend.slot(image, b"name"))
+    tiles = list_items(blend, image, b"tiles") if kind is ReferenceKind.TILES else ()
+    numbers = tuple(one[b"tile_number"] for one in tiles)
+    yield FileReference(text, kind, blend.slot(image, b"name"), tiles=numbers)
     for view in list_items(blend, image, b"views"):
         yield from path_in(blend, view, b"filepath", kind, sure=False)
 

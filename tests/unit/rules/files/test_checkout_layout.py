@@ -17,6 +17,7 @@ from flamenco_p2p.rules.files.file_names import (
     PlatformFileNames,
     frame_name_pattern,
     split_number,
+    tile_name,
     tile_name_pattern,
 )
 from flamenco_p2p.wire.files.checkout_manifest import sort_key
@@ -154,3 +155,9 @@ def test_a_blend_refers_to_files_relative_to_itself(place: str, blend_path: str,
     assert resolve_blender_path(text, blend_path) == place
     assert resolve_blender_path("/tex/a.png", blend_path) is None
     assert resolve_blender_path("//../../../../a.png", blend_path) is None
+
+
+def test_a_tile_is_named_as_the_others_are() -> None:
+    names = "a.<UDIM>.png", "a.1001.png", "a.<UVTILE>.png", "a.u1_v1.png", "a.png"
+    expected = ["a.1012.png", "a.1012.png", "a.u2_v2.png", "a.u2_v2.png", "a.png"]
+    assert [tile_name(one, 1012) for one in names] == expected
