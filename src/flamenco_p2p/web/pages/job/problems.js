@@ -40,7 +40,7 @@ function problems(job) {
   if (error) return html`<p>${error}</p>`;
   if (!data || (!details && !data.errors.length)) return html`<p class="dim">Loading…</p>`;
   const undelivered = deliveryProblem(job);
-  if (!undelivered && ![data.errors, blocked, warnings, remarks].some(({ length }) => length)) return html`<p class="nothing">${suspiciousFrames().size ? 'No errors in this job, but frames look suspicious.' : 'No problems in this job.'}</p>`;
+  if (!undelivered && ![data.errors, blocked, warnings, remarks].some(({ length }) => length)) return html`<p class="nothing">${suspiciousFrames().size ? 'No errors in this job, but frames look suspicious.' : 'The farm has noticed no problems in this job.'}</p>`;
   return html`<ul class="problems">${undelivered ? deliveryItem(undelivered) : ''}${repeat(data.errors, stableKeys(job.id), (/** @type {any} */ one) => problem(job, one))}</ul>
     ${warnings.length ? html`<h2>Known when it was submitted</h2><ul class="warnings">${warnings.map((/** @type {string} */ warning) => html`<li>${withCode(warning)}</li>`)}</ul>` : ''}
     ${remarks.length ? html`<h2>Noticed while rendering</h2><ul class="warnings">${remarks.map((remark) => html`<li>${remark}</li>`)}</ul>` : ''}
