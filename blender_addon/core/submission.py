@@ -222,7 +222,8 @@ def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
             if placeholders := placeholders_text(request):
                 raise NoFrameMissing("No frame is left to render.", placeholders)
             raise NoFrameMissing(
-                "All frames are there already.", "Enable Overwrite to render them again."
+                "All frames were there already.",
+                "Enable Overwrite to render them again.",
             )
         request = replace(request, settings=settings) if existing else request
         files, paths = files_of(output, settings), {}

@@ -118,7 +118,7 @@ def test_without_overwrite_only_missing_frames_are_rendered():
     assert module("session").session().placeholders.startswith("“shot_0002.png” was empty")
     for number in (1, 2, 3):
         (folder / f"shot_000{number}.png").write_text("rendered")
-    assert "All frames are there already" in refused()
+    assert "All frames were there already" in refused()
 
 
 def test_what_a_submission_said_goes_with_its_output_and_its_job_with_its_file():

@@ -56,5 +56,5 @@ def test_without_overwrite_existing_frames_are_left_out(tmp_path: Path) -> None:
     with pytest.raises(FarmError, match=r"“shot_0003.png” was empty, .* Delete it, and render"):
         request_for_missing(ELSEWHERE, request(tmp_path, overwrite=False))
     (tmp_path / "shot_0003.png").write_text("rendered")
-    with pytest.raises(FarmError, match="All frames are there already"):
+    with pytest.raises(FarmError, match="All frames were there already"):
         request_for_missing(ELSEWHERE, request(tmp_path, overwrite=False))
