@@ -198,8 +198,8 @@ async def ensure_local(farm: Farm, path: str, blob: Blob) -> None:
         await farm.transfers.downloader.fetch([blob], idle_timeout_s=FETCH_TIMEOUT_S)
     except NoSource:
         raise TemporarilyUnavailable(
-            f"“{path}” is unavailable: no machine that is on has it.",
-            remedy="Start the machine that rendered it. The output folder may have it, too.",
+            f"“{path}” is unavailable: no machine that can be reached has it.",
+            remedy="Connect the machine that rendered it, or look in the output folder.",
         ) from None
 
 
