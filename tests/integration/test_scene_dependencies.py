@@ -148,6 +148,9 @@ async def test_only_files_that_a_frame_needs_are_reported_as_missing(
         "image “needed”", "image “needed later”", "image “instanced”", "image “cut out”",
         "image “needed in a zone”", "cache file “moves.abc”",
     }  # fmt: skip
+    unshown = {one.used_by for one in needed.problems}
+    assert "image “brush”" in unshown
+    assert "image “viewed”" not in unshown  # the add-on has opened it
 
 
 def traced_problems(blend: Path | str, kind: str) -> list[Problem]:

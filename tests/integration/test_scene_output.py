@@ -230,6 +230,16 @@ def test_a_shot_whose_frame_was_only_a_placeholder_is_out_of_date(farm: Farm) ->
     assert "up to date" in said.stdout + said.stderr
 
 
+def test_a_shot_is_not_outdated_by_its_own_frame(farm: Farm) -> None:
+    opened = "i = bpy.data.images.new('f', 1, 1); i.source = 'FILE'; i.filepath = '//out/0009.png'"
+    file = scene(farm.folder / "film", "//out/", more=f"{opened}; i.use_fake_user = True")
+    submit = "submit", str(file), "--output", "scene", "--frames", "9", *NO_VIDEO
+    farm.run(*submit, "--wait", "--override", "size=50%")
+    farm.run(*submit, "--wait")  # it has read the small frame, and replaces it
+    said = farm.run(*submit, "--changed", "--check")
+    assert "up to date" in said.stdout + said.stderr
+
+
 def test_a_result_is_listed_by_the_name_that_it_has_in_the_folder(farm: Farm) -> None:
     file = scene(farm.folder / "film", "//shot_")
     farm.run("submit", str(file), "--output", "scene", "--frames", "8", "--paused", *NO_VIDEO)

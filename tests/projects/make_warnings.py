@@ -199,6 +199,9 @@ def main(folder: Path) -> None:
     visible.objects.link(reference)
     scene.camera.data.background_images.new().image = missing_image("background")
     paint_with(missing_image("brush"))
+    viewed = missing_image("viewed")
+    viewed.use_fake_user = viewed["flamenco_p2p_shown"] = True
+    bpy.data.images["needed"]["flamenco_p2p_shown"] = True
     other = add_square("other scene", bpy.data.scenes.new("other").collection)
     simulate_body(other, "ACTIVE")
     simulate_body(bpy.data.objects["needed"], "PASSIVE")  # nothing moves

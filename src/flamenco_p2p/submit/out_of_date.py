@@ -278,10 +278,12 @@ class Comparison:
             # A sequence in the job's output folder may be another job's, unlike "all files".
             takes_all = search.kind == "below" or search.pattern.endswith(b".*")
             is_result = takes_all and any(is_inside(path, one) for one in folders)
-            if not is_result and path_key(path) not in own:
+            if not is_result:
                 changes[path] = "is new"
         causes = []
         for path, change in sorted(one for one in changes.items() if one[1]):
+            if path_key(path) in own:  # such as a frame that is open in the scene's Image Editor
+                continue
             with suppress(OSError):
                 if (
                     any(is_inside(path, one) for one in awaited)

@@ -37,7 +37,7 @@ from flamenco_p2p.submit.blend.data_blocks import (
 from flamenco_p2p.submit.blend.file_finder import LARGE_BYTES, MAX_IN_FOLDER
 from flamenco_p2p.submit.blend.file_references import file_references
 from flamenco_p2p.submit.blend.linked_files import Link, links_in
-from flamenco_p2p.submit.blend.render_visibility import visible_in_render
+from flamenco_p2p.submit.blend.render_visibility import viewed_frames, visible_in_render
 from flamenco_p2p.submit.blend.scan_messages import NeededFile, Search
 from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire.submissions import Problem
@@ -121,7 +121,9 @@ class DependencyTracer:
             blocks = blend.data_blocks
             named = [address for address, one in blocks.items() if shown and one.title in shown]
             added = reachable(named, lambda one: blend.dependencies_of(blocks[one]))
-            self._trace(blend, blocks, visible_in_render(blend, scenes).union(added))
+            viewed = viewed_frames(blend)
+            traced = [address for address in blocks if address not in viewed]
+            self._trace(blend, traced, visible_in_render(blend, scenes).union(added))
         while self._pending:
             path = self._pending.pop()
             try:

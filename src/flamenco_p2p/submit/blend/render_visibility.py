@@ -37,7 +37,22 @@ _WITH_FORMER_TEXTURES: Final = (b"MA", b"LA", b"WO")  # since 2.80, their textur
 _MEMBERS: Final = frozenset({b"Base", b"CollectionObject", b"CollectionChild"})
 _COLLECTIONS_VERSION: Final = 280  # before Blender 2.80, scenes contained their objects directly
 
+_SHOWN_FRAME: Final = b"flamenco_p2p_shown"  # the add-on's property
+_WINDOWS: Final = (b"SR", b"WS", b"WM")
+
 _ALWAYS_VERSION: Final = 500  # since Blender 5, nodes cannot be switched off
+
+
+def viewed_frames(blend: Blend) -> set[int]:
+    """Return the frames that the add-on has opened to look at, unless the scene uses them."""
+    viewed = {
+        address
+        for address, one in blend.data_blocks.items()
+        if one.kind == b"IM"
+        if any(piece[b"name"] == _SHOWN_FRAME for piece in blend.pieces_of(one, b"IDProperty"))
+    }
+    users = (one for one in blend.data_blocks.values() if one.kind not in _WINDOWS)
+    return viewed and viewed.difference(*map(blend.dependencies_of, users))
 
 
 def visible_in_render(blend: Blend, start: Iterable[int]) -> set[int]:
