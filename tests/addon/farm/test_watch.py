@@ -112,7 +112,7 @@ def test_a_job_that_was_overtaken_says_who_is_ahead(watch: Watch, farm: Farm) ->
     job = watch.refresh().jobs[0]
     assert (job.status, job.state) == ("active", "waiting")
     assert "Ahead of it" in job.why
-    assert status_bar_text(job).endswith("“urgent” has the priority 90")
+    assert status_bar_text(job).endswith("“urgent v2” has the priority 90")
 
 
 def test_a_job_that_needs_a_graphics_card_can_be_opened_to_processors(

@@ -181,7 +181,7 @@ def test_jobs_with_a_higher_priority_are_counted(own_farm: Farm) -> None:
     own_farm.worker("anna", "misc").gets()
     (reason,) = ours(own_farm, f"/jobs/{late}/why")["reasons"]
     assert reason["code"] == "busy"
-    assert "in the queue: 1 job, as “a test's job” has the priority 90." in reason["sentence"]
+    assert "in the queue: 1 job, as “a test's job v2” has the priority 90." in reason["sentence"]
 
 
 def test_a_task_that_waits_for_a_failed_one_names_it(own_farm: Farm) -> None:
