@@ -276,6 +276,7 @@ def read_job(raw: Json) -> Job:
     whole = {} if whole.get("size") == 1 else whole  # its job is shown by itself, as on the page
     steps, status = int(raw.get("steps_completed") or 0), str(raw.get("status") or "")
     summary = raw.get("summary") or {}  # nodes of version 0.1.0 have none
+    known = (f"When it was submitted: {one}" for one in raw.get("warnings") or ())
     dismissed = status == "failed" and "failure" in summary and not summary.get("needs_attention")
     return _read(
         Job,
@@ -305,7 +306,7 @@ def read_job(raw: Json) -> Job:
         speed_up=float((summary.get("speed_up") or {}).get("factor") or 0),
         holds=str((raw.get("holds") or {}).get("sentence") or ""),
         is_failing=bool(eta.get("is_failing")),
-        warnings=tuple(map(str, raw.get("remarks") or raw.get("warnings") or ())),
+        warnings=tuple(map(str, raw.get("remarks") or known)),
     )
 
 
