@@ -6,7 +6,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import PurePath
 
+from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, NewJob
+
 from .answers import Job
+from .growing_image import IMAGE_JOB_TYPE
 
 REQUEUE, ALLOW_CPU, DISMISS = "requeueing", "allow-cpu", "dismiss"
 
@@ -55,7 +58,18 @@ def jobs_to_help(jobs: Sequence[Job]) -> list[Job]:
     return found
 
 
+def replaced_tests(jobs: Sequence[Job], new: NewJob) -> list[Job]:
+    """Return the waiting tests that a new job replaces; an image or a script replaces none."""
+    if new.job_type in (IMAGE_JOB_TYPE, "single-image-render", SCRIPT_JOB_TYPE):
+        return []
+    return [job for job in jobs if job.awaits_approval and _scene_of(job) == _scene_of(new)]
+
+
+def _scene_of(job: Job | NewJob) -> tuple[object, ...]:
+    return job.name, job.metadata.get("project"), job.settings.get("scene")
+
+
 def earlier_versions(jobs: Sequence[Job]) -> list[Job]:
-    """Return the ended jobs that have a later version of their type. Newest first."""
-    series = [(job.name, job.metadata.get("project"), job.type, not job.members) for job in jobs]
+    """Return the ended jobs that have a later version of their scene and type. Newest first."""
+    series = [(_scene_of(job), job.type, not job.members) for job in jobs]
     return [job for at, job in enumerate(jobs) if job.has_ended and series[at] in series[:at]]

@@ -20,6 +20,7 @@ from flamenco_p2p.worker.blender.scripts.earlier_frames import order_settings
 from ..core.errors import FarmError
 from ..core.formatting import submission_text
 from ..core.growing_image import is_one_image
+from ..core.remedies import replaced_tests
 from ..core.sets import submit_set
 from ..core.submission import JobRequest, placeholders_text, request_for_missing, submit_scene
 from . import combinations, job_settings
@@ -241,8 +242,7 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         current = session()
         client = current.client
         save()
-        jobs = current.watch.view.jobs
-        waiting_tests = [job for job in jobs if job.awaits_approval and job.name == request.name]
+        waiting_tests = replaced_tests(current.watch.view.jobs, request)
 
         def submit_members(reporter):
             placeholders = max(map(placeholders_text, members))

@@ -7,8 +7,9 @@ from typing import Any
 
 from blender_addon.core.answers import Job, Repair, read_job
 from blender_addon.core.formatting import ended_text
-from blender_addon.core.remedies import Remedy, jobs_to_help, remedy_for
+from blender_addon.core.remedies import Remedy, jobs_to_help, remedy_for, replaced_tests
 from blender_addon.core.watch import has_stopped
+from flamenco_p2p.submit.new_job import NewJob
 
 FAILED = {
     "state": "failed", "failure": "The scene has no camera.", "can_retry": True,
@@ -50,3 +51,15 @@ def test_a_job_that_no_machine_can_render_is_announced_once_with_its_reason() ->
     assert not has_stopped(stuck, stuck)
     assert ended_text(stuck) == "Shot waits: No card is on."
     assert ended_text(replace(stuck, why="It waits for Bake.")) == "Shot waits for Bake."
+
+
+def test_only_the_same_animation_replaces_a_waiting_test() -> None:
+    source = {"name": "shot", "settings": {"scene": "Day"}, "metadata": {"project": "film"}}
+    test, again = replace(job("paused", state="to approve"), **source), NewJob(**source)
+    assert replaced_tests([test, replace(job(), **source)], again) == [test]
+    for other in (
+        {"settings": {"scene": "Night"}},
+        {"metadata": {"project": "ad"}},
+        {"job_type": "render-image"},
+    ):
+        assert replaced_tests([test], replace(again, **other)) == []

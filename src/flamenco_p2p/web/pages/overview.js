@@ -45,7 +45,7 @@ const hasPicture = (job) => jobsIn([job]).some(({ id }) => farm.thumbnails.has(i
 
 /** Return those of the ended jobs that have a later version with a picture; an image does not stand for an animation. @param {Job[]} ended @param {Job[]} others */
 function earlierVersions(ended, others) {
-  const series = (/** @type {Job} */ job) => JSON.stringify([job.name, job.metadata.project, job.type, Boolean(job.members)]);
+  const series = (/** @type {Job} */ job) => JSON.stringify([job.name, job.metadata.project, job.settings.scene, job.type, Boolean(job.members)]);
   const number = (/** @type {Job} */ job) => summaryOf(job).version ?? 0;
   const pictured = [...ended, ...others].filter(hasPicture).sort((a, b) => number(a) - number(b));
   const latest = new Map(pictured.map((job) => [series(job), number(job)]));
