@@ -112,9 +112,12 @@ def patiently(condition: Callable[[], object], within_s: float = LIMIT_S) -> Non
 
 def final_status(farm: terminal.Farm, job: str) -> str:
     """Wait until the job with this id is completed or has failed; return which of them."""
+    seen = []  # a replaced frame may open the job again before a second request
     with farm.api() as api:
-        patiently(lambda: api.job(job)["status"] in ("completed", "failed"))
-        return api.job(job)["status"]
+        patiently(
+            lambda: seen.append(api.job(job)["status"]) or seen[-1] in ("completed", "failed")
+        )
+    return seen[-1]
 
 
 def save_scenes(changes: dict[Path, str]) -> None:
