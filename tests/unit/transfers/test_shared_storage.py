@@ -122,3 +122,17 @@ async def test_windows_before_a_login_leaves_jobs_on_network_drives_to_others(
     with pytest.raises(shared_storage.NoNetworkDrive) as refusal:
         await require_shared([path])
     assert f"“{drive}”" in str(refusal.value)
+
+
+@pytest.mark.not_in_wine("it makes no symbolic links")
+async def test_a_frame_on_a_lost_drives_mount_point_stops_only_that_machine(
+    trio: list[Member], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(shared_storage, "COMPARE_EVERY_S", 0.0)
+    anna, bert, carl = trio
+    carl.go_offline()
+    await mount(tmp_path / "nas", anna, bert)
+    assert [await may_render(anna), await may_render(bert)] == [True, True]
+    await unmount(bert)
+    await asyncio.to_thread(Path(bert.mount_point, "0002.png").touch)
+    assert [await may_render(anna), await may_render(bert)] == [True, False]
