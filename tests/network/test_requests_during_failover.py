@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import uuid
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from functools import partial
 from typing import Any
 
@@ -15,6 +16,7 @@ from tests.on_disk import files_below
 
 StudioFactory = Callable[..., Studio]
 WORDS = "Fra:1 Mem:42M | Saved: '/render/000001.png'\n" * 1000
+STREAMS = 30
 
 
 def started(studio: Studio) -> tuple[Machine, list[Machine]]:
@@ -76,16 +78,21 @@ def test_a_log_is_readable_at_every_node_and_survives_its_manager(
     studio.wait(lambda: all_show_it(studio.machines, task["uuid"]), "the log is whole everywhere")
 
 
-def test_an_event_stream_of_a_follower_survives_the_manager(make_studio: StudioFactory) -> None:
+def test_event_streams_of_a_follower_survive_the_manager(make_studio: StudioFactory) -> None:
     studio = make_studio(3)
-    manager, (listener, other) = started(studio)
-    with listener.events("/jobs") as events:
-        before = submit(other)
-        assert before in (event.get("id") for event in events)
+    studio.start()
+    studio.wait_voters(3)  # with two, a survivor may get a snapshot, which ends streams
+    manager = studio.manager()
+    listener, other = studio.others(manager)
+    with ExitStack() as opened:
+        with Load(studio) as load:  # some streams begin while the follower lags
+            load.wait_progress()
+            streams = [opened.enter_context(listener.events("/jobs")) for _ in range(STREAMS)]
         manager.kill()
         again = partial(submit, other, str(uuid.uuid4()))
         after = studio.wait(again, "a job is accepted without the manager")
-        assert after in (event.get("id") for event in events)
+        for events in streams:
+            assert after in (event.get("id") for event in events)
 
 
 def test_commands_at_a_follower_survive_the_manager(make_studio: StudioFactory) -> None:

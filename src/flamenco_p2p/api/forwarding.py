@@ -43,7 +43,7 @@ from flamenco_p2p.wire.route import Routing
 
 MANAGER_WAIT_S = 10.0
 RETRY_DELAY_S = 0.05
-_READS: Final = (Routing.FRESH_REPLICA, Routing.MANAGER_READ)
+_READS: Final = (Routing.FRESH_REPLICA, Routing.ANY_REPLICA, Routing.MANAGER_READ)
 _WITHOUT_ERRORS: Final = (Routing.WORKER_REPORT, Routing.WORKER_POLL, Routing.WORKER_KEEP_ALIVE)
 
 NOT_MANAGER: Final = "X-Flamenco-Not-Manager"
@@ -127,6 +127,8 @@ class Forwarding:
     async def _can_answer_locally(
         self, request: web.Request, manager: Manager, policy: Routing
     ) -> bool:
+        if policy is Routing.ANY_REPLICA:
+            return manager.here or self._cluster.replica.applies_log
         if _wants_latest(request):
             return await self._has_latest_state() and (
                 manager.here or policy is Routing.FRESH_REPLICA

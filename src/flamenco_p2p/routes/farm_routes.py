@@ -206,7 +206,7 @@ CHECK_REACHABILITY = Route[None, farm_info.Reach](
 STREAM_EVENTS = Route[None, route.EventStream](
     "GET", "/api/p2p/v1/events", "events.stream_events",
     "Stream events.",
-    Role.LOOK, Routing.FRESH_REPLICA, released_as="events")
+    Role.LOOK, Routing.ANY_REPLICA, released_as="events")
 STREAM_STATE = Route[None, route.EventStream](
     "GET", "/api/p2p/v1/follow", "events.stream_state",
     "Stream the state of the farm, then its changes, as `News`.",

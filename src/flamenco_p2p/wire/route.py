@@ -58,6 +58,8 @@ class Routing(Enum):
     NAMED_NODE = auto()
     # Any node with a fresh copy of the farm's data. Without a manager: any copy, with its age.
     FRESH_REPLICA = auto()
+    # Any node that applies the log, also if it lags: a forwarded stream ends with its manager.
+    ANY_REPLICA = auto()
     # The manager, which has the files. Without one: the receiving node, with the age of its data.
     MANAGER_READ = auto()
     # The manager. Without one: 503 after 10 s.

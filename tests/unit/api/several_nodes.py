@@ -62,7 +62,7 @@ class Node:
         self.requests: list[ReceivedRequest] = []
         self.got_request = asyncio.Event()
         self.handler: RequestHandler = self.answer_with_name
-        self.fresh = True
+        self.fresh = self.applies_log = True
         self.applied = 0
         self.index: int | None = 0
         self.waited_for: list[int] = []

@@ -481,7 +481,18 @@ async def test_an_outdated_node_forwards_reads_to_the_manager(
     assert (await Call(web_client, three[1], operation)())[2] == {"by": "anna"}
 
 
-@with_policies(Routing.FRESH_REPLICA, Routing.MANAGER_READ)
+async def test_events_are_forwarded_only_by_a_node_that_gets_no_changes(
+    three: list[Node], web_client: aiohttp.ClientSession
+) -> None:
+    _, bert, _ = three
+    events = await request_for(web_client, bert, "events")
+    bert.fresh = False
+    assert (await events())[2] == {"by": "bert"}
+    bert.applies_log = False
+    assert (await events())[2] == {"by": "anna"}
+
+
+@with_policies(Routing.FRESH_REPLICA, Routing.ANY_REPLICA, Routing.MANAGER_READ)
 async def test_reads_without_a_manager_have_an_age(
     three: list[Node], web_client: aiohttp.ClientSession, election: Election, operation: Route
 ) -> None:

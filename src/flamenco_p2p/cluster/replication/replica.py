@@ -203,6 +203,12 @@ class Replica:
         return self._core.unused and self.too_old is None
 
     @property
+    def applies_log(self) -> bool:
+        """Whether the farm's changes reach this node's tables, sooner or later."""
+        is_member = self.status.role is not e.MemberRole.NON_MEMBER
+        return is_member and self.has_own_generation and not self._is_observer
+
+    @property
     def lag(self) -> int:
         """Number of committed entries that are not applied here yet."""
         return max(0, self._core.known_commit_index - self.applied_index)
