@@ -107,6 +107,11 @@ class FarmClient:
     def files(self, job_id: str) -> Mapping[str, Any]:
         return self._json("GET", f"{_P2P}/jobs/{job_id}/files")
 
+    def changes(self, job_id: str) -> Sequence[str]:
+        """Return why a job is out of date, such as "wood.png changed"."""
+        answer = self._json("GET", f"{_P2P}/jobs/{job_id}/changes", timeout_s=None)
+        return tuple(answer.get("causes") or ())
+
     def why(self, job_id: str) -> str:
         """Return the first reason why a job waits, with its remedy."""
         reasons = self._json("GET", f"{_P2P}/jobs/{job_id}/why").get("reasons") or [{}]

@@ -11,7 +11,14 @@ from bpy.props import EnumProperty, IntProperty, StringProperty
 
 from ..core.errors import FarmError, RequestRefused
 from ..core.farm_client import FarmClient
-from ..core.formatting import ended_text, job_strip, job_text, short_job_text, time_left_text
+from ..core.formatting import (
+    ended_text,
+    job_strip,
+    job_text,
+    join_names,
+    short_job_text,
+    time_left_text,
+)
 from ..core.growing_image import is_one_image
 from ..core.open_folder import newest_frame, open_folder
 from ..core.remedies import ALLOW_CPU, DISMISS, REQUEUE, remedy_for
@@ -165,7 +172,7 @@ def _draw_name(layout, job, progress=""):
     return right
 
 
-def _change_job(operator, request, *arguments, alone=False, **body):
+def _change_job(operator, request, *arguments, alone=False, then=None, **body):
     """Call a method of `FarmClient` for the operator's job in a thread, then update the panel."""
     current, job = session(), operator.job
     try:
@@ -189,8 +196,23 @@ def _change_job(operator, request, *arguments, alone=False, **body):
                         request(client, one.id, *arguments, **body)
         current.watch.refresh_soon()
 
-    current.run_in_background("changes a job", change)
+    current.run_in_background("changes a job", change, then)
     return {"FINISHED"}
+
+
+def _warn_of_changed_files(job, _result):
+    def changes():
+        with suppress(FarmError):  # an older node
+            are_copied = current.client.files(job).get("way") == "peer"
+            return current.client.changes(job) if are_copied else ()
+
+    def warn(causes):
+        if causes:
+            text = f"It renders its files as they were submitted, although {join_names(causes)}"
+            show_message(f"{text}. To render the present ones, submit it again", "WARNING")
+
+    current = session()
+    current.run_in_background("compares a job's files", changes, warn)
 
 
 class FLAMENCO_P2P_OT_change_job(bpy.types.Operator):
@@ -209,7 +231,9 @@ class FLAMENCO_P2P_OT_change_job(bpy.types.Operator):
     def execute(self, _context):
         if self.wish in (ALLOW_CPU, "continue", DISMISS):
             return _change_job(self, FarmClient.act, self.wish)
-        return _change_job(self, FarmClient.set_status, self.wish, "asked for in Blender")
+        then = partial(_warn_of_changed_files, self.job) if self.wish == REQUEUE else None
+        reason = "asked for in Blender"
+        return _change_job(self, FarmClient.set_status, self.wish, reason, then=then)
 
 
 class FLAMENCO_P2P_OT_repair_job(bpy.types.Operator):

@@ -1,6 +1,8 @@
 """Tests of submitting that run inside Blender; see `inside`."""
 
+import io
 import sys
+from contextlib import redirect_stdout
 from pathlib import Path
 
 import addon_utils
@@ -168,6 +170,26 @@ def test_frames_arrive_in_the_folder_of_the_scene():
     bpy.ops.flamenco_p2p.choose_frames(source="CURRENT")
     assert scene.flamenco_p2p_settings.frames == "1"
     submit(paused=False)
+
+
+def test_requeue_says_that_it_does_not_take_a_changed_scene():
+    def change(wish):
+        bpy.ops.flamenco_p2p.change_job(job=job.id, wish=wish)
+        with redirect_stdout(io.StringIO()) as said:
+            until(lambda: not module("timer")._finish_calls(module("session").session()))
+        return said.getvalue()
+
+    saved_scene()
+    first = submit()
+    module("session").session().watch.refresh()
+    bpy.context.scene.flamenco_p2p_conditions.after_menu = first.id  # so the next one never runs
+    job = submit()
+    change("cancel-requested")
+    assert change("requeueing") == ""
+    change("cancel-requested")
+    bpy.context.scene.frame_end = 12
+    bpy.ops.wm.save_mainfile()
+    assert "as they were submitted, although shot.blend changed" in change("requeueing")
 
 
 def test_a_job_waits_for_the_one_that_is_chosen():
