@@ -173,12 +173,18 @@ async def fetch_results(
             count = FetchCount(count.files + 1, count.new + is_new)
             on_progress(count, path)
     if first:
-        fetched = f"Fetched {count.files:,} of {count_noun(len(newest), 'file')}."
-        raise FarmSaid(first.answered, f"{fetched} {first.message}")
+        raise _incomplete(count.files, len(newest), first)
     if release_copies and undelivered:
         with suppress(FarmError):  # the next download reports it again
             await _report_delivered(farm, job, undelivered)
     return count
+
+
+def _incomplete(fetched: int, total: int, first: FarmSaid) -> FarmSaid:
+    text = f"Fetched {fetched:,} of {count_noun(total, 'file')}."
+    if total - fetched > 1:
+        text += f" {total - fetched:,} are missing, for example:"
+    return FarmSaid(first.answered, f"{text} {first.message}")
 
 
 def download_history() -> OutputFolders:

@@ -120,11 +120,12 @@ def test_fetch_says_how_far_it_came_when_a_file_is_unavailable(
 ) -> None:
     monkeypatch.setattr(outputs, "FETCH_TIMEOUT_S", 0.0)
     give(own_farm, PICTURE)
-    files = {"path": "0001.png", **named(b"never given")}, {"path": "0002.png", **named(PICTURE)}
+    contents = b"never given", PICTURE, b"nor this"
+    files = [{"path": f"000{no}.png", **named(one)} for no, one in enumerate(contents, 1)]
     job = job_that_made(node, own_farm, *files)
     said = CliRunner().invoke(program, ["--manager", node.url, "fetch", job, str(tmp_path / "out")])
     assert said.exit_code
-    assert "Fetched 1 of 2 files. “0001.png” is unavailable" in said.output
+    assert "Fetched 1 of 3 files. 2 are missing, for example: “0001.png” is" in said.output
     assert (tmp_path / "out/0002.png").read_bytes() == PICTURE
 
 
