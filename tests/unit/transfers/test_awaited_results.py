@@ -86,7 +86,7 @@ async def test_a_job_soon_says_that_the_frames_before_are_on_a_machine_that_is_o
     manager.workers.files.check_nodes(clock.steady_s())
     await manager.dispatch.report(carl._worker, request.task, back)
     _, (reason,) = await manager.job_reports.why_job(job)
-    assert reason.sentence.startswith("Its next step needs earlier results, but ")
+    assert "needs earlier results, but " in reason.sentence
 
 
 async def test_the_frames_of_the_job_before_are_read_only_once(

@@ -274,6 +274,7 @@ class _Needed(NamedTuple):
     """The holders of the results that a returned task needs, while its job is in this `state`."""
 
     state: tuple[int, int]
+    step: str  # the task's name
     holders: Collection[Holders]
 
 
@@ -368,7 +369,8 @@ class FileAvailability(ManagerPart):
                 task, awaited.job, by_frame=awaited.by_frame, only_newer=False
             )
             holders |= results.holders
-        self._needed[job.id] = _Needed((job.epoch, job.tally.done), holders)
+        if found := await self._reads.task(task):
+            self._needed[job.id] = _Needed((job.epoch, job.tally.done), found[0].name, holders)
 
     def forget_declines(self, job: JobId) -> None:
         """Let all workers have tasks of a job again, since the reason for returning one is gone."""
@@ -418,7 +420,8 @@ class FileAvailability(ManagerPart):
     def _stranded_reason(self, job: Job) -> str:
         if job.tally.active or not (off := self._missing_holders(job)):
             return ""
-        return f"Its next step needs earlier results, but {self._named(off)} cannot be reached."
+        step = f"Its next step, “{self._needed[job.id].step}”,"
+        return f"{step} needs earlier results, but {self._named(off)} cannot be reached."
 
     def _missing_holders(self, job: Job) -> set[NodeId]:
         """Return the nodes that are off, and alone have results that a returned task needs."""

@@ -345,7 +345,9 @@ async def test_a_step_whose_input_is_on_a_machine_that_is_off_names_that_machine
     back = TaskUpdate(task_status=TaskStatus.QUEUED, activity="A file is missing.")
     await farm.manager.dispatch.report(worker, await farm.gets(worker), back)
     _, (reason,) = await farm.manager.job_reports.why_job(job)
-    assert reason.sentence == "Its next step needs earlier results, but “third” cannot be reached."
+    assert reason.sentence == (
+        "Its next step, “task 2”, needs earlier results, but “third” cannot be reached."
+    )
     assert (await farm.manager.job_reports.details(job)).eta.why == reason.sentence
     up(farm, HOME, OTHER, THIRD)
     _, (reason,) = await farm.manager.job_reports.why_job(job)
