@@ -47,15 +47,10 @@ class Artist:
         with self.machine.command(
             "submit", *self.manager, scene, *job, "--paused", "--wait"
         ) as waiting:
-            self.studio.wait(self.is_submitted, "the job is in the farm", LONG_S)
+            self.studio.wait(lambda: "is submitted" in waiting.output, "it is accepted", LONG_S)
             shutil.copyfile(self.disk / OTHER_TEXTURE, self.disk / TEXTURE)
             self.run_command("resume", self.machine.name)
             return waiting.wait_output(LONG_S)
-
-    def is_submitted(self) -> bool:
-        """Return whether the farm has the job."""
-        jobs = self.studio.machines[0].get("/api/v3/jobs")["jobs"]
-        return self.machine.name in [job["name"] for job in jobs]
 
 
 @pytest.fixture(scope="module")
@@ -95,7 +90,6 @@ def test_a_project_renders_identically_on_machines_without_its_files(
     here = rendered_here(blender, artist.disk)
     output = artist.disk / "my frames"
     said = artist.submit_frame("//../../../my frames")
-    assert "is submitted" in said
     assert "no folder that all machines share" not in said
     (frame,) = output.rglob(f"{FRAME:06}.png")
     saved = frame.parent / "passes" / PASS

@@ -93,13 +93,16 @@ class Command:
         """Whether the command is still running."""
         return self._program.poll() is None
 
+    @property
+    def output(self) -> str:
+        """What the command has printed so far."""
+        return os.pread(self._output.fileno(), 2**24, 0).decode(errors="replace")
+
     def wait_output(self, within_s: float = COMMAND_WITHIN_S, status: int = 0) -> str:
         """Wait for the end of the command; return its output. Fails with another exit status."""
         ended = self._program.wait(within_s)
-        self._output.seek(0)
-        text = self._output.read().decode()
-        assert ended == status, text
-        return text
+        assert ended == status, self.output
+        return self.output
 
 
 class Machine:
