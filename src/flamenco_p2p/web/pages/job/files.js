@@ -70,7 +70,7 @@ class FileTransfers extends Component {
   }
 }
 
-/** Return where the output files are, in a sentence or two. @param {any} files @param {boolean} isVideo its frames were deleted */
+/** Return where the output files are, in a sentence or two. @param {any} files @param {boolean} isVideo frames of it were deleted */
 function outputSummary({ outputs, home, folder, trouble }, isVideo) {
   const where = folder ? html`<code>${folder}</code>` : home ? home.name || 'a removed machine' : '';
   const { files, delivered, safe } = outputs;
@@ -79,7 +79,7 @@ function outputSummary({ outputs, home, folder, trouble }, isVideo) {
       !files ? 'No results yet.' : !home ? `${counted(files, 'file')}, ${formatSize(outputs.size_bytes)}, ${undelivered ? 'stored by the farm' : 'downloaded; the farm also keeps them while there is space'}.`
         : undelivered ? `${formatNumber(delivered)} of ${counted(files, 'file')} delivered` : `${files === 1 ? 'The file was' : `All ${counted(files, 'file')} were`} delivered`
     }${files && home ? html` to ${where}, ${formatSize(outputs.size_bytes)} in all.` : ''}
-    ${isVideo ? html`<span>The frames were deleted there when their video arrived.</span>` : ''}
+    ${isVideo ? html`<span>The frames marked “in the video” were deleted there when it arrived.</span>` : ''}
     ${delivered && home ? html`<span class="dim">Later jobs may have replaced files there.</span>` : ''}
     ${files && !home ? html`<span class="dim">In a terminal: <code>flamenco-p2p fetch</code>.</span>` : ''}
     ${undelivered && home && !home.online ? html`<span>${home.name} cannot be reached. The remaining files are delivered when it is back.</span>` : ''}</p>
