@@ -89,11 +89,13 @@ def ended_text(job: Job) -> str:
         return job.title + job.why.removeprefix("It")
     if job.is_stuck:
         return f"{job.title} waits: {job.why}"
-    if job.deadline.state:
-        return f"{job.title} may miss its deadline."
-    if job.status != "failed":
+    if job.status == "failed":
+        return f"{job.title} has failed: {job.why or job.reason or progress_text(job)}"
+    if job.status == "completed":
         return f"{job.title} is done"
-    return f"{job.title} has failed: {job.why or job.reason or progress_text(job)}"
+    if job.deadline.is_in_danger:
+        return f"{job.title} may miss its deadline."
+    return status_bar_text(job)
 
 
 def current_job(jobs: Sequence[Job], submitted: str) -> Job | None:

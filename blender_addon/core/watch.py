@@ -133,7 +133,9 @@ class Watch:
             if not self.view.job_types:
                 self._show(replace(self.view, job_types=load_job_types(self.cache_file)))
             try:
+                before = self.view
                 self._show(self._load_view())
+                self._note_stopped_jobs(before if before.node == self.view.node else View())
             except FarmError as error:
                 self._show(self._offline_view(error))
             except (LookupError, TypeError, ValueError, AttributeError):
@@ -188,19 +190,21 @@ class Watch:
         )
 
     def _load_jobs(self, client: FarmClient, before: View) -> tuple[Job, ...]:
-        """Return the artist's jobs, newest first; note those that ended or got stuck meanwhile."""
+        """Return the artist's jobs, newest first."""
         rows = grouped(client.newest_jobs(self.submitter, MAX_JOBS), MAX_JOBS)
-        jobs = tuple(
+        return tuple(
             _row(client, row, before.job(row[0].id), newest=row is rows[0]) for row in rows
         )
-        for job in jobs:
+
+    def _note_stopped_jobs(self, before: View) -> None:
+        """Note jobs that ended or got stuck, once `view` has them: their popup draws from it."""
+        for job in self.view.jobs:
             # A job of this Blender may end before it was ever listed as running.
             is_news = job.has_ended and job.id in self._submitted and job.id not in self._announced
             if is_news or has_stopped(job, before.job(job.id)):
                 self.ended_jobs.append(job)
                 if job.has_ended:
                     self._announced.add(job.id)
-        return jobs
 
     def _connect(self) -> tuple[FarmClient, Mapping[str, Any]]:
         """Prefer the node here to the address from the preferences. Raises `FarmError`."""

@@ -41,6 +41,8 @@ def test_a_job_with_failed_frames_says_how_many_and_one_that_was_stopped_says_wh
     job = read_job(raw)
     assert (job_text(job), short_job_text(job)) == ("Failed, 38 of 40 frames, 2 failed", "2 failed")
     assert ended_text(job) == "Shot has failed: 38 of 40 frames, 2 failed"
+    requeued = read_job(raw | {"status": "active", "summary": summary | {"state": "rendering"}})
+    assert ended_text(requeued).startswith("Shot: Rendering")
     summary |= {"failure": "The scene has no camera.", "needs_attention": True}
     stopped = read_job(raw | {"summary": summary})
     assert ended_text(stopped) == "Shot has failed: The scene has no camera."

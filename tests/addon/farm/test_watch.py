@@ -10,6 +10,7 @@ from contextlib import closing
 from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from PIL import Image
@@ -199,6 +200,18 @@ def test_an_ended_job_is_reported_once(watch: Watch, farm: Farm) -> None:
     watch.refresh()
     watch.refresh()
     assert [(one.name, one.status) for one in watch.ended_jobs] == [("shot", "canceled")]
+
+
+def test_a_job_is_reported_only_once_the_view_shows_its_end(
+    watch: Watch, farm: Farm, client: FarmClient
+) -> None:
+    shown = []  # Blender's main thread may open the popup at once, which draws from the view
+    watch.ended_jobs = SimpleNamespace(append=lambda one: shown.append(watch.view.job(one.id)))
+    job = farm.submit(submitter=ME)["id"]
+    watch.refresh()
+    client.set_status(job, "failed", "test")
+    watch.refresh()
+    assert [one.status for one in shown] == ["failed"]
 
 
 @pytest.mark.parametrize("steps", ["end expect", "end list expect", "list end list expect"])
