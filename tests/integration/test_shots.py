@@ -15,7 +15,7 @@ import flamenco_p2p
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.submit import job_settings
 from flamenco_p2p.system.node_search import read_token
-from tests.integration.studio import NO_VIDEO, ONE_TRY, P2P, patiently
+from tests.integration.studio import NO_VIDEO, ONE_TRY, P2P, patiently, save_scenes
 from tests.integration.terminal import Farm
 from tests.projects.shots import make_film, paint, save_templates
 
@@ -145,6 +145,17 @@ def test_requeue_says_that_it_does_not_take_changed_files(farm: Farm, film: Film
     farm.run("cancel", job)
     paint(folder / "wood.png", "red")
     assert "as they were submitted, although wood.png changed" in farm.run("requeue", job).stderr
+
+
+def test_a_job_of_another_scene_is_not_a_newer_one(farm: Farm, tmp_path: Path) -> None:
+    save_scenes({tmp_path / name: f"scene.name = {name!r}" for name in ("Day", "Night")})
+
+    def job_of(scene: str) -> str:
+        shutil.copy(tmp_path / scene, tmp_path / "shot.blend")
+        return farm.answer("submit", str(tmp_path / "shot.blend"), "--paused")["id"]
+
+    day, again, _ = map(job_of, ("Day", "Day", "Night"))
+    assert ask(farm, "GET", f"/jobs/{day}/changes").json()["newer_job"] == again
 
 
 def test_a_failed_job_does_not_count(farm: Farm, film: Film) -> None:

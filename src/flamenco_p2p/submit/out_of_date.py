@@ -183,7 +183,8 @@ class Comparison:
         for one in await asyncio.to_thread(self.sources.find, paths=[source.wanted.blendfile]):
             if one.job_id == source.job_id:
                 break
-            if not _differences(source.job["type"], source.recipe, one, {}):
+            scenes = {each.job["settings"].get("scene") for each in (source, one)} - {None, ""}
+            if len(scenes) < 2 and not _differences(source.job["type"], source.recipe, one, {}):
                 status = await self.status(one.job_id)
                 if status == "completed" or not (only_completed or status in _WITHOUT_RESULT):
                     return one
