@@ -132,5 +132,5 @@ def submit_files(
         for one in state["failures"]
     ]
     jobs = state["job_ids"]
-    summary = f"{state['notice']} Submitted {counted(len(jobs), 'job')}.".strip()
-    return jobs[-1] if jobs else "", summary, problems
+    summary = f"{state['notice']} Submitted {counted(len(jobs), 'job')}. {state.get('warning', '')}"
+    return jobs[-1] if jobs else "", summary.strip(), problems

@@ -180,6 +180,16 @@ def test_combinations_are_compared_and_rendered_again_one_by_one(farm: Farm, fil
     assert (causes(farm, side), causes(farm, again)) == (["wood.png changed"], [])
 
 
+def test_rendering_again_says_that_it_has_renamed_a_foreign_frame(farm: Farm, film: Film) -> None:
+    folder = film(a="wood")
+    job = submit(farm, "--output", "scene", *NO_VIDEO)["a"]
+    (folder / "frames").mkdir(exist_ok=True)
+    paint(folder / "frames/0001.png", "red")
+    answer = ask(farm, "POST", f"/jobs/{job['id']}/render-again").json()
+    assert answer["warning"] == "1 file not written by the farm got the ending “.old”."
+    assert (folder / "frames/0001.png.old").exists()
+
+
 def test_a_combination_with_a_vector_is_rendered_again(farm: Farm, film: Film) -> None:
     film(a="wood")
     red, _ = submit(farm, "--each", "render.stamp_foreground=(1,0,0,1),(0,0.5,0,1)").values()

@@ -20,6 +20,7 @@ import msgspec
 from msgspec import structs
 
 from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.library.job_builder import JobRequest
 from flamenco_p2p.library.set_submission import plan
 from flamenco_p2p.library.shots import Shots
@@ -35,6 +36,7 @@ class _Child(Submitter):
     def __init__(self, order: ShotsOrder) -> None:
         super().__init__(TargetNode(Path(os.fsdecode(order.data_dir)), is_named=True))
         self._order, self._state = order, ShotsSubmission(id=order.id)
+        self._backups = 0
 
     async def run(self) -> None:
         wanted, notice = self._order.wanted, ""
@@ -87,6 +89,10 @@ class _Child(Submitter):
         self.show_step(f"Submitting {planned.job['name']}")
         submitted = await super().send(planned)
         self._report(job_ids=(*self._state.job_ids, submitted.job.id))
+        if submitted.backups:
+            self._backups += submitted.backups
+            files = count_noun(self._backups, "file")
+            self._report(warning=f"{files} not written by the farm got the ending “.old”.")
         return submitted
 
     def show_step(self, text: str) -> None:

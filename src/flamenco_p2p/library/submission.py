@@ -62,6 +62,7 @@ class Submitted:
     data: AnyJson  # the job as the API returns it
     output: str = ""  # the folder on this machine to which results are delivered
     transfer_reason: str = ""  # a sentence on how machines get its files
+    backups: int = 0  # files in its output's place that were renamed
 
     @cached_property
     def job(self) -> Job:
@@ -143,7 +144,7 @@ class Submitter:
             async with backed_up(others):
                 done = await self.submit_files(wanted, may_lack_files=request.missing_ok is None)
             data = await self.call(lambda farm: farm.job_now(done.job_id or ""))
-            submitted = Submitted(data, done.output or "", done.why)
+            submitted = Submitted(data, done.output or "", done.why, len(others))
         await self._warn_of_ignored_fields(job, submitted)
         return submitted
 

@@ -46,11 +46,13 @@ class ShotsSubmission(Struct, frozen=True, kw_only=True):
     """The progress of a submission of saved files.
 
     `notice`: the present step; at the end, what was out of date. `job_ids`: the jobs so far.
+    `warning`: that files in the place of their results were renamed.
     """
 
     id: str
     state: Literal["submitting", "done", "failed", "aborted"] = "submitting"
     notice: str = ""
+    warning: str = ""
     job_ids: tuple[str, ...] = ()
     failures: tuple[ShotFailure, ...] = ()
 

@@ -49,11 +49,13 @@ class JobChanges extends Component {
     if (submitting.has(id)) return;
     submitting.add(id);
     this.redraw();
+    let message = 'Submitted again.';
     const submit = async () => {
-      const [created] = (await request('POST', `/api/p2p/v1/jobs/${id}/render-again`)).job_ids;
+      const { job_ids: [created], warning } = await request('POST', `/api/p2p/v1/jobs/${id}/render-again`);
+      if (warning) message += ` ${warning}`;
       if (created && route.id === id) navigate(`/jobs/${created}`);
     };
-    await runAction([id], submit, () => 'Submitted again.');
+    await runAction([id], submit, () => message);
     submitting.delete(id);
     this.redraw();
   }
