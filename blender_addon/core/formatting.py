@@ -123,6 +123,8 @@ def short_job_text(job: Job) -> str:
         return job.failures
     if job.state == NO_CONNECTION:
         return job.state.capitalize()
+    if job.status == "completed" and job.missing:
+        return "Not delivered"
     if job.is_test and job.state == "rendering":
         return "Testing"
     is_counting = job.state == "rendering" or (job.done and not job.has_ended)

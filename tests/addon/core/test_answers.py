@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from blender_addon.core.answers import read_job, read_tasks
 from blender_addon.core.formatting import ended_text, job_text, short_job_text, time_left_text
 
@@ -33,6 +35,11 @@ def test_a_job_that_has_all_frames_says_that_it_makes_the_video() -> None:
 def test_a_node_of_version_0_1_0_tells_the_state_of_a_job_by_its_status() -> None:
     old = {"id": "1", "status": "active", "steps_completed": 3, "steps_total": 4}
     assert job_text(read_job(old)) == "Rendering, 3 of 4 frames"
+
+
+def test_a_row_is_not_done_while_files_are_on_their_way() -> None:
+    job = read_job({"id": "1", "name": "Shot", "status": "completed", "summary": {"state": "done"}})
+    assert [short_job_text(replace(job, missing=n)) for n in (0, 3)] == ["Done", "Not delivered"]
 
 
 def test_a_job_with_failed_frames_says_how_many_and_one_that_was_stopped_says_why() -> None:
