@@ -17,7 +17,7 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.farm_requests import call_node
 from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
 from flamenco_p2p.cli.jobs.progress import JobProgress, display
-from flamenco_p2p.cli.jobs.watch import follow
+from flamenco_p2p.cli.jobs.watch import follow_until_delivered
 from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
 from flamenco_p2p.cli.summary import why_waiting
 from flamenco_p2p.cli.tables import print_table
@@ -28,7 +28,6 @@ from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.text import count_noun, join_names
 from flamenco_p2p.library.members import Members
-from flamenco_p2p.library.results import wait_for_results
 from flamenco_p2p.library.set_submission import SubmittedSet
 from flamenco_p2p.library.shot_files import common_folder
 from flamenco_p2p.library.submission import Submitted, with_local_paths
@@ -176,13 +175,11 @@ async def _holds_sentence(members: Members, job: str) -> str:
 
 async def _wait(members: Members, done: SubmittedSet, *, quiet: bool) -> bool:
     """Follow one job after the other, as the farm renders them; return whether all completed."""
-    started_s, statuses, own_node = clock.steady_s(), Counter[str](), members.current
+    started_s, statuses = clock.steady_s(), Counter[str]()
     with display(quiet=quiet) as screen:
         for number, one in enumerate(done.jobs, 1):
             job = JobProgress(one.job.id, f"[{number}/{len(done.jobs)}] {one.job.name}")
-            await follow(members, job, screen)
-            members.current = own_node  # only that node knows why it cannot deliver
-            await wait_for_results(members, job.id, one.output, screen.notice, print_note)
+            await follow_until_delivered(members, job, one.output, screen)
             statuses[job.status] += 1
             if job.status == "failed":
                 log = f"flamenco-p2p log {short_id(job.id)}"

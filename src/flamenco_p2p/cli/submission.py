@@ -23,8 +23,8 @@ from flamenco_p2p.cli.command_list import OptionGroupsCommand
 from flamenco_p2p.cli.farm_requests import call_node
 from flamenco_p2p.cli.hints import typed_command
 from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
-from flamenco_p2p.cli.jobs.progress import Display, JobProgress, display
-from flamenco_p2p.cli.jobs.watch import follow
+from flamenco_p2p.cli.jobs.progress import JobProgress, display
+from flamenco_p2p.cli.jobs.watch import follow_until_delivered
 from flamenco_p2p.cli.options import complete_job_type, condition_options
 from flamenco_p2p.cli.output import (
     can_ask,
@@ -54,7 +54,7 @@ from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.lookup import TypedConditions, title
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.node_submission import run_preflight
-from flamenco_p2p.library.results import result_folder, wait_for_results
+from flamenco_p2p.library.results import result_folder
 from flamenco_p2p.library.set_submission import plan, submit_each
 from flamenco_p2p.library.shot_files import names_many
 from flamenco_p2p.library.submission import Submitted, Submitter, with_local_paths
@@ -537,19 +537,13 @@ def _wait_until_finished(terminal: Terminal, submitted: Submitted) -> None:
     """Show the job's progress until its results are delivered; exit with 1 unless it completes."""
     job = JobProgress(submitted.job.id, submitted.job.name)
     members = Members([terminal.target], math.inf)
-
-    async def wait(screen: Display) -> None:
-        await follow(members, job, screen)
-        members.current = terminal.target  # only that node knows why it cannot deliver
-        await wait_for_results(members, job.id, submitted.output, screen.notice, print_note)
-
     started_s = clock.steady_s()
     try:
         if not terminal.quiet:
             asyncio.run(_print_confirmation(terminal.target, submitted, wait=True))
             _follow_deadline(terminal, submitted.job)
         with display(quiet=terminal.quiet) as screen:
-            asyncio.run(wait(screen))
+            asyncio.run(follow_until_delivered(members, job, submitted.output, screen))
     except KeyboardInterrupt:
         print_note(f"The job continues. Cancel it with `flamenco-p2p cancel {short_id(job.id)}`.")
         click.get_current_context().exit(EXIT_INTERRUPTED)

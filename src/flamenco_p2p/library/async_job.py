@@ -26,7 +26,7 @@ from flamenco_p2p.library.arguments import AnyPath, path_text, require, seconds
 from flamenco_p2p.library.job_builder import output_folder
 from flamenco_p2p.library.lookup import deadline_for_api, find_tag_id
 from flamenco_p2p.library.members import Members, follow_job
-from flamenco_p2p.library.results import fetch_job, job_files, read_log, wait_for_results
+from flamenco_p2p.library.results import Say, fetch_job, job_files, read_log, wait_for_results
 from flamenco_p2p.library.script_submission import Frames, frames_text, typed_time
 from flamenco_p2p.library.target import local_node_token
 from flamenco_p2p.rules.files.transfer_mode import local_path
@@ -228,7 +228,7 @@ class AsyncJob(JobFields):
             must_wait()
 
         try:
-            async with limit, aclosing(follow_job(self._members, self.id, self._poll)) as polls:
+            async with limit, aclosing(self._polls_until_delivered(notice)) as polls:
                 try:
                     await self._members.answering()
                 except FarmError:
@@ -241,10 +241,20 @@ class AsyncJob(JobFields):
                     if not self.is_finished:
                         await _refuse_held_up(others)
                         must_wait()
-                await self._members.call(self._find_output, patience_s=math.inf)
-                await wait_for_results(self._members, self.id, self._output, notice, log.warning)
         except TimeoutError:
             raise TimeoutError(f"After {timeout_s} s, {self._state()} {delay}".rstrip()) from None
+
+    async def _polls_until_delivered(self, notice: Say) -> AsyncGenerator[None, None]:
+        """Yield after each poll. A job may be reopened while its results are on their way."""
+        ended_as = None
+        while ended_as != self.status:
+            async with aclosing(follow_job(self._members, self.id, self._poll)) as polls:
+                async for _ in polls:
+                    yield
+            ended_as = self.status
+            await self._members.call(self._find_output, patience_s=math.inf)
+            await wait_for_results(self._members, self.id, self._output, notice, log.warning)
+            await self._poll()
 
     def _state(self) -> str:
         state = f"“{self.name}” is {self.status}: {self.done} of {self.total} are done."

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from contextlib import suppress
 from http import HTTPStatus
 from typing import Final
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.jobs.progress import FAILED_STATUSES, Display, JobProgress, TaskFailure
+from flamenco_p2p.cli.output import print_note
 from flamenco_p2p.cli.summary import (
     deadline_lines,
     offers_speed_up,
@@ -23,7 +25,8 @@ from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.library.members import NO_NODE_NOTICE, Event, follow_job
+from flamenco_p2p.library.members import NO_NODE_NOTICE, Event, Members, follow_job
+from flamenco_p2p.library.results import wait_for_results
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.rules.errors import cause_in
 from flamenco_p2p.wire.events import EventJobUpdate, EventTaskUpdate
@@ -43,6 +46,26 @@ async def follow(target: Connectable, job: JobProgress, display: Display) -> Non
     watcher = _Watcher(target, job, display)
     async for _ in follow_job(target, job.id, watcher.poll, watcher.apply_events):
         pass
+
+
+async def follow_until_delivered(
+    members: Members, job: JobProgress, output: str, display: Display
+) -> None:
+    """Follow a job until it has ended and its results are in `output`, also if it is reopened."""
+    while True:
+        await follow(members, job, display)
+        members.current = members.named[0]  # only that node knows why it cannot deliver
+        await wait_for_results(members, job.id, output, display.notice, print_note)
+        if not await _has_other_status(members, job):
+            return
+
+
+async def _has_other_status(target: Connectable, job: JobProgress) -> bool:
+    with suppress(FarmError):  # the job or the farm has gone since
+        async with target.connect() as farm:
+            now = await farm.call(routes.FETCH_JOB, job.id, fresh=True)
+            return job.status not in (now.status, "deleted")
+    return False
 
 
 async def wait_until_midway(job: JobProgress, is_enough: Callable[[int, int], bool]) -> None:
