@@ -46,8 +46,10 @@ def broken(shared: Farm, tmp_path_factory: pytest.TempPathFactory) -> Iterator[P
     script = f"--python '{folder / 'spoil.py'}'"
     blender.write_text(f'#!/bin/sh\nexec {shutil.which("blender")} {script} "$@"\n')
     blender.chmod(0o755)
+    # It does not vote: under load the manager would change, and forget who has rendered what.
     node = start_process(
         command("--host", "127.0.0.1", "--port", "0", "--no-discovery", "--name", "berta",
+                "--temporary", "--leave-after", "1h",
                 "--join", shared.url.removeprefix("http://")),
         env=environment(folder / "data") | {"PATH": f"{folder}{os.pathsep}{os.environ['PATH']}"},
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
@@ -60,8 +62,13 @@ def broken(shared: Farm, tmp_path_factory: pytest.TempPathFactory) -> Iterator[P
         node.wait(LIMIT_S)
 
 
+def given(name: str) -> str:
+    """Return a worker's name without the ending that a temporary node adds."""
+    return name.partition("-")[0]
+
+
 def statuses(farm: Farm) -> dict[str, str]:
-    return {one["name"]: one["status"] for one in farm.answer("workers")["workers"]}
+    return {given(one["name"]): one["status"] for one in farm.answer("workers")["workers"]}
 
 
 def submit(farm: Farm, scene: Path) -> str:
@@ -72,11 +79,13 @@ def submit(farm: Farm, scene: Path) -> str:
 
 def render_only_on(farm: Farm, worker: str, job: str, *, status: str, count: int) -> None:
     """Let only one worker render until so many of its tasks have a status."""
-    for name in ("anna", "berta"):
-        farm.run("worker", name, "wake" if name == worker else "sleep")
+    for name in sorted(one["name"] for one in farm.answer("workers")["workers"]):
+        farm.run("worker", name, "wake" if given(name) == worker else "sleep")
 
     def reached() -> bool:
-        states = [(task["status"], task.get("worker", {}).get("name")) for task in api.tasks(job)]
+        states = [
+            (one["status"], given(one.get("worker", {}).get("name", ""))) for one in api.tasks(job)
+        ]
         return states.count((status, worker)) >= count
 
     with farm.api() as api:
@@ -105,7 +114,7 @@ def test_black_frames_of_one_machine_are_replaced(farm: Farm, broken: Path) -> N
     frames = files_below(farm.folder / "made", "*.png")
     assert len(frames) == FRAMES
     patiently(lambda: not black_frames(farm.folder / "made"))
-    assert [one["worker_name"] for one in farm.answer("jobs", job)["blocklist"]] == ["berta"]
+    assert [given(one["worker_name"]) for one in farm.answer("jobs", job)["blocklist"]] == ["berta"]
 
 
 def test_another_machine_renders_the_frame_of_one_that_hangs(farm: Farm, broken: Path) -> None:
@@ -121,6 +130,6 @@ def test_another_machine_renders_the_frame_of_one_that_hangs(farm: Farm, broken:
             for task in api.tasks(job)
             for attempt in api.ask("GET", f"{P2P}/tasks/{task['id']}/attempts").json()["attempts"]
         ]
-    of_berta = {one["message"] for one in attempts if one["worker"]["name"] == "berta"}
+    of_berta = {one["message"] for one in attempts if given(one["worker"]["name"]) == "berta"}
     copied = {one for one in of_berta if "(no rendering)" in one}  # once free, it may copy holds
     assert of_berta - copied == {"Another machine was faster"}
