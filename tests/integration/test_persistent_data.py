@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -68,6 +69,14 @@ def test_a_scene_that_gains_is_offered_it_after_its_test_frames_and_at_the_next_
     assert offer in in_terminal(farm.url, "jobs", job)
     assert offer in submit(farm, tmp_path, scenes / "heavy.blend", "--frames", "1-9")[1]
     assert offer in in_terminal(farm.url, "status")
+
+
+def test_the_time_of_a_handler_counts_in_the_gain(
+    farm: Farm, scenes: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    submit(farm, tmp_path, scenes / "scripted.blend", "--set", "test_first=true")
+    patiently(lambda: findings(caplog))
+    assert float(re.search(r"takes (\S+) s", findings(caplog)[0])[1]) > 0.3  # 2, but for delays
 
 
 def test_a_scene_whose_pictures_change_is_not_offered_it(

@@ -24,6 +24,17 @@ grids = bpy.context.object.modifiers.new("many", "ARRAY")  # the file stays smal
 grids.count, grids.show_viewport = 100, False
 bpy.ops.wm.save_as_mainfile(filepath=str(folder / "heavy.blend"))
 
+text = bpy.data.texts.new("slow.py")
+text.write("""import bpy, time
+def wait(*_):
+    time.sleep(2)
+wait.forgets_frames = True
+bpy.app.handlers.render_pre.append(wait)
+""")
+text.use_module = True
+bpy.ops.wm.save_as_mainfile(filepath=str(folder / "scripted.blend"))
+bpy.data.texts.remove(text)
+
 grids.count = 30
 cube.modifiers.new("smooth", "SUBSURF").render_levels = 3
 scene.render.use_simplify = True

@@ -41,7 +41,7 @@ LAST_FRAME_S: Final = 1.0
 
 _MOST_REMARKS: Final = 32 * 1024  # characters; one report has them twice, and must fit a request
 
-_BETWEEN_FRAMES_S: Final = 0.03  # that Blender's times leave out; very short frames gain less
+_BETWEEN_FRAMES_S: Final = 0.03  # at least; very short frames gain less
 
 
 class _Frame(Struct):
@@ -258,9 +258,10 @@ class Comparison(Purpose, CommandContext):
         if not usual.items() <= kept.items():
             return f"Frame {frame} has other pixels with Persistent Data.", 0.0
         # The frame before was prepared in full, too. The shorter time promises less.
-        usual_s, kept_s = min(self._frames_s[:2]), self._frames_s[2]
+        between_s = max(_BETWEEN_FRAMES_S, self.stopwatch.between_frames_s)
+        usual_s, kept_s = min(self._frames_s[:2]) + between_s, self._frames_s[2] + between_s
         sentence = f"Frame {frame} is the same, and takes {kept_s:.2f} s instead of {usual_s:.2f}."
-        return sentence, (usual_s + _BETWEEN_FRAMES_S) / (kept_s + _BETWEEN_FRAMES_S)
+        return sentence, usual_s / kept_s
 
     async def _render(
         self, commands: Sequence[Command], frames: str, *, is_persistent: bool

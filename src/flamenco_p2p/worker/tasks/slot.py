@@ -76,12 +76,13 @@ class TaskStopwatch:
 
     `is_complete`: whether all frames are measured. Programs of other job types, and a Blender with
     `--quiet`, may render without saying so. `last_frame_s`: how long the last frame took, with
-    saving it. `preparation`: of that frame, if Blender has told.
+    saving it. `between_frames_s`: the time before it that Blender's clock leaves out, as of the
+    file's handlers. `preparation`: of that frame, if Blender has told.
     """
 
     def __init__(self, *, is_assigned: bool = True) -> None:
         self.is_complete = True
-        self.last_frame_s = 0.0
+        self.last_frame_s = self.between_frames_s = self._frame_ended_s = 0.0
         self.preparation: Preparation | None = None
         self._first_sample_s: float | None = None
         self._assigned_s = steady_s() if is_assigned else math.inf
@@ -135,6 +136,8 @@ class TaskStopwatch:
         before_s = sum(length_s for end_s, length_s in self._suspensions if end_s <= opened_s)
         self._suspensions.clear()
         self.last_frame_s = rendering_s + saving_s
+        self.between_frames_s = frame_began_s - max(opened_s, self._frame_ended_s)
+        self._frame_ended_s = frame_began_s + self.last_frame_s
         preparing_s, self._first_sample_s = self._first_sample_s, None
         if preparing_s is not None and not in_frame_s:
             is_first = self._opening is not None
