@@ -37,13 +37,16 @@ def remedy_for(job: Job) -> Remedy | None:
 
 
 def job_to_speed_up(jobs: Sequence[Job], blendfile: str, scene: str) -> Job | None:
-    """Return the newest job of a scene that was faster with Persistent Data."""
+    """Return the newest job of a scene, if it is faster with Persistent Data.
+
+    The gain of an earlier job says nothing: the scene may have changed.
+    """
     path = PurePath(blendfile)
     for job in jobs:
         name = PurePath(str(job.settings.get("blendfile"))).name  # it may be that of a copy
         source = job.metadata.get("project"), name, job.settings.get("scene", scene)
-        if job.speed_up and source == (path.parent.name, path.name, scene):
-            return job
+        if source == (path.parent.name, path.name, scene):
+            return job if job.speed_up else None
     return None
 
 

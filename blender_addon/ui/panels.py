@@ -107,7 +107,7 @@ def _draw_findings(layout, width, current):
 
 
 def _draw_speed_up(layout, width, scene, jobs):
-    """Offer Persistent Data until the scene has it, if one of its jobs was faster with it."""
+    """Offer Persistent Data until the scene has it, if its newest job is faster with it."""
     if scene.render.use_persistent_data or scene.render.engine != "CYCLES":
         return
     if (job := job_to_speed_up(jobs, bpy.data.filepath, scene.name)) is not None:

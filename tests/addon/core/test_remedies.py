@@ -7,7 +7,13 @@ from typing import Any
 
 from blender_addon.core.answers import Job, Repair, read_job
 from blender_addon.core.formatting import ended_text
-from blender_addon.core.remedies import Remedy, jobs_to_help, remedy_for, replaced_tests
+from blender_addon.core.remedies import (
+    Remedy,
+    job_to_speed_up,
+    jobs_to_help,
+    remedy_for,
+    replaced_tests,
+)
 from blender_addon.core.watch import has_stopped
 from flamenco_p2p.submit.new_job import NewJob
 
@@ -63,3 +69,13 @@ def test_only_the_same_animation_replaces_a_waiting_test() -> None:
         {"job_type": "render-image"},
     ):
         assert replaced_tests([test], replace(again, **other)) == []
+
+
+def test_only_the_newest_job_of_a_scene_offers_persistent_data() -> None:
+    plain = replace(job(), settings={"blendfile": "/shot.blend"}, metadata={"project": "film"})
+    faster, other = (
+        replace(plain, speed_up=3.0),
+        replace(plain, settings={"blendfile": "/ad.blend"}),
+    )
+    assert job_to_speed_up([other, faster, plain], "/film/shot.blend", "Scene") is faster
+    assert job_to_speed_up([plain, faster], "/film/shot.blend", "Scene") is None
