@@ -138,3 +138,12 @@ def test_the_buttons_of_a_set_also_take_jobs_that_arrive_later(page: Page, node:
     page.locator(".why").get_by_role("button", name="Resume").click()
     expect(page.get_by_text("“chair” has resumed.")).to_be_visible()
     assert farm.job(late)["status"] == "queued"
+
+
+def test_the_last_finished_job_may_be_in_a_set_that_has_failed(page: Page, node: NodeInAThread):
+    farm = Farm(node.url)
+    _, (_, other) = submit_set(farm, "chair", variant=["red", "blue"])
+    farm.ask("POST", f"/api/v3/jobs/{other}/setstatus", {"status": "failed", "reason": "test"})
+    renders(farm.worker("anna", "blender"))
+    page.goto(node.url)
+    expect(page.locator(".headline")).to_contain_text("The last finished job was chair · red")

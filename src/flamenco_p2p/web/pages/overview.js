@@ -87,7 +87,7 @@ class FarmOverview extends Component {
       ...failedJobs.map((job, at) => ({ key: `failed ${job.id}`, text: failedItem(job, at < MAX_EXPLAINED && !job.members) })),
       ...[...silentMachines(), ...farmNotes()].map((text, at) => ({ key: at, text })),
     ];
-    return html`<header class="headline"><div>${headline(recent)}</div>
+    return html`<header class="headline"><div>${headline(jobs)}</div>
         <button ?hidden=${farm.readOnly} title=${isFarmPaused() ? 'Render again' : 'Finish running frames, and start no others'} @click=${() => pauseFarm(!isFarmPaused())}>${isFarmPaused() ? 'Resume farm' : 'Pause farm'}</button></header>
       <div class="overview">
         <section class="wall" ?data-few=${tiles.length <= FEW_TILES} aria-label="Newest frames">${repeat(tiles, (job) => job.id, tile)}
@@ -115,10 +115,11 @@ function remainingSteps() {
     html`<li>${chip(status, name)}<span class="visually-hidden">: ${statusText(status)}</span></li>`)}</ul></section>` : '';
 }
 
-/** Return what the farm does, and until when or since when. @param {Job[]} recent */
-function headline(recent) {
+/** Return what the farm does, and until when or since when. @param {Job[]} jobs */
+function headline(jobs) {
   const [, rendering = '', rest = farm.headline] = /^(Rendering)(.*)$/.exec(farm.headline) ?? [];
-  const last = recent.find((job) => kindOf(job) === 'done');
+  const [last] = jobs.flatMap((job) => (kindOf(job) === 'done' ? [job] : job.members ?? [])).filter((job) => kindOf(job) === 'done')
+    .sort((a, b) => Date.parse(lastActive(b)) - Date.parse(lastActive(a)));
   return html`<h1><span class="works">${rendering}</span>${rest}</h1>${rendering ? html`<p>${queueEstimate()}</p>`
     : last ? html`<p>The last finished job was <a href=${`/jobs/${last.id}`}>${titleOf(last)}</a>, ${formatTime(Date.parse(lastActive(last)))}.</p>` : ''}`;
 }
