@@ -7,7 +7,7 @@ replicated: when a worker was last seen, and how far its task is.
 from __future__ import annotations
 
 import asyncio
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -51,6 +51,7 @@ WORK_AVAILABLE = "work"
 FAILURES_SHOWN_MS: Final = 24 * 3600 * 1000
 MAX_GAINS: Final = 50
 MAX_DEPARTED: Final = 1000
+MAX_LEFT_EARLY: Final = 200
 
 BETWEEN_TASKS_MS: Final = 3000
 """For this long after its last task, a worker still counts as at work: it gets the next one soon.
@@ -81,6 +82,7 @@ class LiveState:
         self._failed: dict[JobId, int] = {}  # jobs that need attention, and since when
         self._steps: dict[JobId, int] = {}
         self._last_task: dict[WorkerId, tuple[JobId, int]] = {}  # of idle workers: job, its end
+        self._left_early = deque[tuple[JobId, int]](maxlen=MAX_LEFT_EARLY)  # for another job; when
 
     async def load(self, now_ms: int) -> None:
         """Load the present state. No events may arrive meanwhile."""
@@ -190,7 +192,8 @@ class LiveState:
 
     def left_by_workers(self, after_ms: int, until_ms: int) -> set[JobId]:
         """Return the jobs on which workers stopped to be at work in this time, without an event."""
-        return {
+        early = {job for job, at_ms in self._left_early if after_ms <= at_ms <= until_ms}
+        return early | {
             job
             for job, ended_ms in self._last_task.values()
             if after_ms < ended_ms + BETWEEN_TASKS_MS <= until_ms
@@ -342,7 +345,8 @@ class LiveState:
             lease = self.claims.begin_lease(event.worker, event.task, event.attempt)
             lease.name, lease.steps_total = event.name, event.steps_total
             lease.last_report_ms = self.seen_ms.get(event.worker, 0)
-            self._last_task.pop(event.worker, None)
+            if (last := self._last_task.pop(event.worker, None)) and last[0] != event.task.job:
+                self._left_early.append((last[0], clock.now_ms()))
         self._wake_ups.wake(event.worker)
 
     def _update_worker(self, worker: Worker) -> None:

@@ -145,6 +145,14 @@ async def test_a_job_is_rendered_also_between_two_tasks(
     assert (summary.state, summary.machines) == (JobState.WAITING, 0)
 
 
+async def test_pages_learn_that_a_worker_has_gone_on_to_another_job(farm: SmallFarm) -> None:
+    first, anna = await farm.job(Task(), Task()), await farm.worker()
+    await farm.completes(anna, await farm.gets(anna))
+    looked_ms, urgent = clock.now_ms(), await farm.job(Task(), priority=90)
+    assert (await farm.gets(anna)).job == urgent
+    assert farm.manager.live_state.left_by_workers(looked_ms, clock.now_ms()) == {first}
+
+
 async def test_a_task_that_waits_for_a_person_is_not_being_rendered(farm: SmallFarm) -> None:
     job = await farm.job(Task())
     anna = await farm.worker()
