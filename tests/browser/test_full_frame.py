@@ -21,7 +21,7 @@ from flamenco_p2p.api.files import pictures
 from flamenco_p2p.worker.blender.pictures import Conversion, convert
 from flamenco_p2p.worker.programs import Programs, find_blenders
 from tests.browser.accessibility import serious_violations
-from tests.browser.farm import eventually
+from tests.browser.farm import JOB_TYPES, eventually
 from tests.browser.tabs import follow_link
 from tests.browser.test_access import REFUSED
 from tests.integration.api.node_in_a_thread import NodeInAThread
@@ -76,6 +76,7 @@ def shots(farm, tmp_path_factory):
         return next((folder / job).rglob(name))
 
     joining = {"solo": False, "discovery": False, "join": (farm.url,), "farm": "Lantern Studio"}
+    joining["job_types"] = str(JOB_TYPES)  # under load, it may become the manager
     with pytest.MonkeyPatch.context() as patch, NodeInAThread(folder / "nas", **joining) as nas:
         patch.setattr(pictures, "find_blenders", lambda: asyncio.sleep(0, Programs()))
         eventually(lambda: nas.farm.manager.live_state.workers)
