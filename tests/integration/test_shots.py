@@ -16,7 +16,7 @@ from flamenco_p2p.library import job_builder
 from flamenco_p2p.submit import job_settings
 from flamenco_p2p.system.node_search import read_token
 from tests.integration.studio import NO_VIDEO, ONE_TRY, P2P, patiently, save_scenes
-from tests.integration.terminal import Farm
+from tests.integration.terminal import LIMIT_S, Farm
 from tests.projects.shots import make_film, paint, save_templates
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_nodes")]
@@ -237,7 +237,9 @@ def test_a_file_waits_for_the_one_that_it_reads_and_is_out_of_date_with_it(
 ) -> None:
     folder = film(plate="wood", comp="comp")
     options = ("--output", "scene", "--way", way, "--no-missing-ok", *NO_VIDEO)
-    plate, comp = farm.answer("submit", "shots", "--wait", *options)
+    plate, comp = submit(farm, *options).values()  # paused, or comp may be scanned with the frame
+    for job in (plate, comp):
+        flamenco_p2p.Farm(data_dir=farm.data_dir).job(job["id"]).resume().wait(LIMIT_S)
     assert awaited(farm, comp) == [plate["id"]]
     assert causes(farm, comp) == out_of_date(farm, *options) == []
     (folder / "frames/0001.png").unlink()
