@@ -112,9 +112,11 @@ def output_of(bpy: Any, scene: Any, *, with_nodes: bool, frames: Sequence[int] =
 
 
 def _video_path(scene: Any, frames: Sequence[int], _frame: int) -> str:
-    """A video is named for the job's first and last frame, where Blender names the scene's."""
+    """A video of other frames than the scene's is named for its own first and last one."""
     path, named = str(scene.render.frame_path()), os.path.basename(scene.render.filepath)
-    frames = frames or range(scene.frame_start, scene.frame_end + 1, scene.frame_step)
+    whole = range(scene.frame_start, scene.frame_end + 1, scene.frame_step)
+    if not frames or (frames[0], frames[-1], len(frames)) == (whole[0], whole[-1], len(whole)):
+        return path
     hashes = re.findall("#+", named)
     digits = len(hashes[-1]) if hashes else DEFAULT_DIGITS
     old = f"{scene.frame_start:0{digits}d}-{scene.frame_end:0{digits}d}"

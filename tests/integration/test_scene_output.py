@@ -215,6 +215,13 @@ def test_a_video_of_other_frames_leaves_that_of_the_scene_alone(farm: Farm, name
     assert (file.parent / f"{part}.mkv").exists()
 
 
+def test_a_video_with_a_frame_step_has_blenders_name(farm: Farm) -> None:
+    more = 'scene.render.image_settings.file_format, scene.frame_step = "FFMPEG", 3'
+    file = scene(farm.folder / "film", "//render/shot_", more=more)
+    farm.run("submit", str(file), "--output", "scene", "--wait")
+    assert [one.name for one in file.parent.glob("render/*.mkv")] == ["shot_0008-0010.mkv"]
+
+
 def test_a_shot_whose_frame_was_only_a_placeholder_is_out_of_date(farm: Farm) -> None:
     file = scene(farm.folder / "film", "//out/", overwrite=False)
     submit = "submit", str(file), "--output", "scene", "--wait", *NO_VIDEO

@@ -125,7 +125,9 @@ def test_only_a_script_that_may_save_widens_the_folder(tmp_path, code, is_run, f
     ("typed", "blenders", "frames", "name"),
     [
         ("shot_", "shot_0001-0012.mkv", [3, 4, 5], "shot_0003-0005.mkv"),
-        ("shot_", "shot_0001-0012.mkv", [], "shot_0001-0011.mkv"),  # every second frame
+        ("shot_", "shot_0001-0012.mkv", [], "shot_0001-0012.mkv"),  # every second frame
+        ("shot_", "shot_0001-0012.mkv", range(1, 12, 2), "shot_0001-0012.mkv"),
+        ("shot_", "shot_0001-0012.mkv", range(1, 12), "shot_0001-0011.mkv"),
         ("##_v1", "01-12_v1.mkv", [3, 5], "03-05_v1.mkv"),
         ("cut 0001-0012.mkv", "cut 0001-0012.mkv", [3, 5], "cut 0001-0012.mkv"),
     ],

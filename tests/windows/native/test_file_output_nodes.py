@@ -33,7 +33,7 @@ assert (node.directory, node.file_name) == ("//why?/", "a|b_")
 scene.render.image_settings.media_type, scene.render.filepath = "VIDEO", "//cut?.mp4"
 scene.render.ffmpeg.format = "MPEG4"
 video_path = runpy.run_path(scripts + "/video_rendering.py")["video_path"]
-request = {"video": "scene", "named_for": (1, 1), "folder": outputs}
+request = {"video": "scene", "named_for": (1, 1), "frames": [""], "folder": outputs}
 open(video_path(scene, scene.render, request), "wb").close()
 os._exit(0)
 """

@@ -387,7 +387,10 @@ def video_path(scene: Any, video: Any, request: dict[str, Any]) -> str:
     if sys.platform == "win32":
         names = runpy.run_path(str(Path(__file__).parents[3] / "rules/files/windows_names.py"))
         name = names["template_with_stand_ins"](name)
-    named.frame_start, named.frame_end = request["named_for"]
+    whole = range(scene.frame_start, scene.frame_end + 1, scene.frame_step)
+    # With a frame step, Blender's name may end with a frame that is not rendered.
+    if (*request["named_for"], len(request["frames"])) != (whole[0], whole[-1], len(whole)):
+        named.frame_start, named.frame_end = request["named_for"]
     named.render.filepath = f"{escape_braces(request['folder'])}/{name}"
     path = Path(named.render.frame_path())
     bpy.data.scenes.remove(named)
