@@ -46,7 +46,7 @@ def broken(shared: Farm, tmp_path_factory: pytest.TempPathFactory) -> Iterator[P
     script = f"--python '{folder / 'spoil.py'}'"
     blender.write_text(f'#!/bin/sh\nexec {shutil.which("blender")} {script} "$@"\n')
     blender.chmod(0o755)
-    # It does not vote: under load the manager would change, and forget who has rendered what.
+    # It does not vote: under load the manager could change just as the job ends.
     node = start_process(
         command("--host", "127.0.0.1", "--port", "0", "--no-discovery", "--name", "berta",
                 "--temporary", "--leave-after", "1h",

@@ -137,7 +137,7 @@ class Manager:
         self.failures = Failures(context, workers, self.ready_tasks)
         self.task_updates = TaskUpdates(context, workers, self.failures)
         self.task_timeouts = TaskTimeouts(context, workers, self.failures, queue)
-        self.frame_checks = FrameChecks(thumbnails, reads.job, TaskHistory(reads).small_tests)
+        self.frame_checks = FrameChecks(thumbnails, reads.job, TaskHistory(reads))
         self.second_attempts = SecondAttempts(context, workers, self.frame_checks, thumbnails)
         self.comparisons = Comparisons(context, workers)
         self.output_tracking = OutputTracking(context, workers.files)

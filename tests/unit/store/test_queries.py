@@ -106,6 +106,7 @@ WHOLE_JOBS_ALLOWED = {
     "history.lacking_": "after a merge, for the jobs that took part",
     "tasks.input_revisions": "for a task with dependencies, in a job with requeued tasks",
     "history.small_tests": "once for a job whose frames the manager compares",
+    "history.renderers": "once for a job whose frames the manager compares",
     "history.any_done": "stops at the first; else only if many tasks failed and none succeeded",
     "history.tries_of_type": "only while no task of the job is completed, which soon ends it",
     "history.past_work": "only jobs of the last days; when a node starts, and after a merge",

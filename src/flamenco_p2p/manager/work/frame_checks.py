@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from bisect import bisect_left, insort
 from collections import OrderedDict
-from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import dropwhile, groupby, islice, pairwise, takewhile
-from typing import Final
+from typing import Final, Protocol
 
 import msgspec
 from msgspec import Struct
@@ -21,6 +21,7 @@ from flamenco_p2p.files.artifacts.previews import Thumbnail, Thumbnails, read_lo
 from flamenco_p2p.rules.frames import frame_faults as rules
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.jobs.job_summary import RUNS_SCRIPT
+from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 
 MAX_FRAMES: Final = 100_000
 """How many frames are kept in memory; each takes 0.7 KB. The job used last is always kept."""
@@ -33,8 +34,13 @@ _TOLERANCE: Final = 2.0  # for the farther ones
 Picture = tuple[TaskKey, int, bytes]  # a task, its frame, and the thumbnail
 
 
+class JobHistory(Protocol):
+    def small_tests(self, job: JobId, /) -> Awaitable[Collection[int]]: ...
+    def renderers(self, job: JobId, /) -> Awaitable[Mapping[int, WorkerId]]: ...
+
+
 class SeenFrame(Struct, frozen=True):
-    """A rendered frame. `worker`: None if it was rendered before this node managed the farm."""
+    """A rendered frame. `worker`: None if its job had ended before this node read it."""
 
     task: int
     worker: WorkerId | None
@@ -64,13 +70,15 @@ class _JobFrames:
             insort(self.order, frame)
         self.frames[frame] = seen
 
-    def add_copied(self, thumbnails: Iterable[tuple[Thumbnail, bytes]]) -> None:
+    def add_copied(
+        self, thumbnails: Iterable[tuple[Thumbnail, bytes]], renderers: Mapping[int, WorkerId]
+    ) -> None:
         """Add frames of another manager. What is known about an equal picture stays."""
         changed = set()
         for (frame, task, _), beginning in thumbnails:
             look, known = read_look(beginning), self.frames.get(frame)
             if look is not None and (known is None or known.look != look):
-                self.add(frame, SeenFrame(task, None, look))
+                self.add(frame, SeenFrame(task, renderers.get(task), look))
                 changed.add(frame)
         self.accepted -= changed
         for frame in sorted({near for new in changed for near in self.around(new)}):
@@ -165,9 +173,9 @@ class FrameChecks:
         self,
         thumbnails: Thumbnails,
         find_job: Callable[[JobId], Awaitable[Job | None]],
-        find_tests: Callable[[JobId], Awaitable[Collection[int]]],
+        history: JobHistory,
     ) -> None:
-        self._find_job, self._find_tests = find_job, find_tests
+        self._find_job, self._history = find_job, history
         self._thumbnails = thumbnails
         self._jobs: OrderedDict[JobId, _JobFrames] = OrderedDict()
         self._incomplete: set[JobId] = set()  # more thumbnails have arrived since they were read
@@ -244,20 +252,28 @@ class FrameChecks:
     async def _load(self, job_id: JobId) -> _JobFrames:
         if job_id in self._incomplete and (loaded := self._jobs.get(job_id)):
             self._incomplete.remove(job_id)
-            loaded.add_copied(await self._thumbnails.beginnings(job_id))
+            known = await self._thumbnails.beginnings(job_id)
+            loaded.add_copied(known, await self._renderers(await self._find_job(job_id)))
         if job_id not in self._jobs:
             async with self._loading:
                 if job_id not in self._jobs:  # else another request was faster
                     known = await self._thumbnails.beginnings(job_id)
-                    found, tests = await self._find_job(job_id), await self._find_tests(job_id)
+                    found = await self._find_job(job_id)
+                    facts = await self._history.small_tests(job_id), await self._renderers(found)
                     # This takes seconds for large jobs.
-                    self._jobs[job_id] = await asyncio.to_thread(_check_all, known, found, tests)
+                    self._jobs[job_id] = await asyncio.to_thread(_check_all, known, found, *facts)
         job = self._jobs[job_id]
         self._jobs.move_to_end(job_id)
         kept = self._jobs.values()
         while len(kept) > 1 and sum(len(one.order) for one in kept) > MAX_FRAMES:
             self._jobs.popitem(last=False)
         return job
+
+    async def _renderers(self, job: Job | None) -> Mapping[int, WorkerId]:
+        """Return none for an ended job: its black end would be doubted again, though confirmed."""
+        if job is None or job.status in ENDED_STATUSES:
+            return {}
+        return await self._history.renderers(job.id)
 
 
 def _known_step(job: Job) -> int:
@@ -271,14 +287,17 @@ def _known_step(job: Job) -> int:
 
 
 def _check_all(
-    thumbnails: Iterable[tuple[Thumbnail, bytes]], of: Job | None, tests: Collection[int]
+    thumbnails: Iterable[tuple[Thumbnail, bytes]],
+    of: Job | None,
+    tests: Collection[int],
+    renderers: Mapping[int, WorkerId],
 ) -> _JobFrames:
     job = _JobFrames(tests=tests)
     if of is not None:
         job.step, job.is_film = _known_step(of), of.spec.type != RUNS_SCRIPT
     for thumbnail, beginning in thumbnails:
         if (look := read_look(beginning)) is not None:
-            job.add(thumbnail.frame, SeenFrame(thumbnail.task, None, look))
+            job.add(thumbnail.frame, SeenFrame(thumbnail.task, renderers.get(thumbnail.task), look))
     for frame in job.order:
         job.check(frame)
     return job

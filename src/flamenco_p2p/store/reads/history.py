@@ -112,6 +112,11 @@ class TaskHistory(Reads):
         return {no for (no,) in db.execute(HISTORY["small_tests"], (job,))}
 
     @query
+    def renderers(self, db: sqlite3.Connection, job: JobId) -> dict[int, WorkerId]:
+        """Return who has completed each task last."""
+        return dict(db.execute(HISTORY["renderers"], (job,)))
+
+    @query
     def tasks_for_holds(
         self, db: sqlite3.Connection, job: Job
     ) -> list[tuple[Sequence[int], Position]]:

@@ -47,6 +47,8 @@ SELECT DISTINCT attempts.task_no FROM (
 SELECT job_id FROM jobs WHERE mod >= ? AND complete = 1 AND (overridden_ms > 0 OR epoch > 1)
 -- name: small_tests
 SELECT task_no FROM tasks WHERE job_id = ? AND name GLOB 'test-*'
+-- name: renderers
+SELECT task_no, worker_id FROM attempts WHERE job_id = ? AND outcome = 'completed' ORDER BY ended_ms
 -- name: tasks_for_holds
 SELECT task_no, priority, name, commands FROM tasks CROSS JOIN task_commands USING (job_id, task_no)
  WHERE job_id = ? AND type = 'blender' AND state = 0 AND failed_at = 0 AND epoch <= ?

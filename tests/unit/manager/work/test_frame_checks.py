@@ -11,6 +11,7 @@ from msgspec import json, structs
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import ThumbnailsCopied
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.files.artifacts.previews import Thumbnail, format_look
 from flamenco_p2p.manager.work import frame_checks
 from flamenco_p2p.manager.work.frame_checks import FrameChecks
@@ -40,6 +41,16 @@ class Thumbnails:
         return [(Thumbnail(frame, frame, 0), thumbnail(frame)) for frame in range(1, 11)]
 
 
+class History:
+    """Anna has rendered frame 5, and somebody else those before it."""
+
+    async def small_tests(self, job: JobId) -> set[int]:
+        return set()
+
+    async def renderers(self, job: JobId) -> dict[int, WorkerId]:
+        return dict.fromkeys(range(1, 5), WorkerId(b"berta")) | {5: ANNA}
+
+
 @pytest.fixture
 def thumbnails() -> Thumbnails:
     return Thumbnails()
@@ -47,7 +58,7 @@ def thumbnails() -> Thumbnails:
 
 @pytest.fixture
 def checks(thumbnails: Thumbnails) -> FrameChecks:
-    return FrameChecks(thumbnails, lambda _: asyncio.sleep(0), lambda _: asyncio.sleep(0, ()))
+    return FrameChecks(thumbnails, lambda _: asyncio.sleep(0), History())
 
 
 async def test_earlier_frames_are_read_once_and_checked(
@@ -70,6 +81,15 @@ async def test_frames_are_checked_anew_when_those_of_another_manager_arrive(chec
     assert await checks.faults(JOB) == {}, "a confirmed picture stays confirmed"
 
 
+@pytest.mark.parametrize(("status", "faults"), [("active", {5: "black"}), ("completed", {})])
+async def test_a_new_manager_doubts_the_black_end_of_a_running_job(thumbnails, status, faults):
+    stored = await thumbnails.beginnings(JOB)
+    thumbnails.beginnings = lambda _: asyncio.sleep(0, stored[:5])
+    job = structs.replace(some_job(), status=JobStatus(status))
+    checks = FrameChecks(thumbnails, lambda _: asyncio.sleep(0, job), History())
+    assert await checks.faults(JOB) == faults
+
+
 async def test_the_jobs_used_last_stay_in_memory(
     checks: FrameChecks, thumbnails: Thumbnails, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -90,9 +110,7 @@ async def test_distant_frames_and_pictures_of_scripts_are_no_neighbours(
     job = some_job()
     job = structs.replace(job, spec=structs.replace(job.spec, type=job_type, settings=settings))
     thumbnails.beginnings = lambda _: asyncio.sleep(0, [])
-    checks = FrameChecks(
-        thumbnails, lambda _: asyncio.sleep(0, job), lambda _: asyncio.sleep(0, ())
-    )
+    checks = FrameChecks(thumbnails, lambda _: asyncio.sleep(0, job), History())
     for frames, doubtful in (((16, 32, 48), early), ((31, 33), late)):
         for frame in frames:
             picture = thumbnail(frame, GOOD[::-1] if frame == 32 else GOOD)
