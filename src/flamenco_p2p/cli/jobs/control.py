@@ -195,15 +195,17 @@ def repair(*, job: Job) -> None:
 
 
 @click.command()
-@job_argument
+@click.argument("job", shell_complete=complete_job)
 @node_options
-def dismiss(*, job: Job) -> None:
-    """Dismiss JOB's failure.
+def dismiss(*, job: str) -> None:
+    """Dismiss JOB's failure, or those of a set.
 
     This happens automatically when a later job of the same file is done.
     """
-    call(routes.DISMISS_FAILURE, job.id)
-    print_line(f"The failure of {label(job)} is dismissed.")
+    jobs = jobs_in(call_farm(find_job_or_set, job))
+    for one in [one for one in jobs if one.status == JobStatus.FAILED] or jobs[-1:]:
+        call(routes.DISMISS_FAILURE, one.id)
+        print_line(f"The failure of {label(one)} is dismissed.")
 
 
 @click.command()

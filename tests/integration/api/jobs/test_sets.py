@@ -106,6 +106,8 @@ def test_sixty_jobs_are_one_line_and_one_persons_share(own_farm, run):
     assert len(json.loads(run("jobs", "--json"))["jobs"]) == 61
     assert "has 60 jobs: 12 failed, 45 waiting, 3 rendering." in (status := run("status"))
     assert sum("chair" in line for line in status.splitlines()) <= 3
+    assert run("dismiss", "chair").count("is dismissed") == 12
+    assert not own_farm.job(jobs[-1])["summary"].get("needs_attention")
 
 
 def test_only_the_same_variant_dismisses_a_failure(own_farm):
