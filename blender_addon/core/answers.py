@@ -130,6 +130,7 @@ class Job:
     is_failing: bool = False  # its last attempts have failed
     warnings: tuple[str, ...] = ()  # how its frames may be wrong
     version: int = 0  # among the jobs of its name; 0: it is the only one
+    scene: str = ""  # if those jobs render several
     is_test: bool = False  # its test frames are being rendered
     deadline: Deadline = Deadline()
     ended: str = ""  # when; it changes if frames are rendered again
@@ -140,7 +141,7 @@ class Job:
 
     @property
     def title(self) -> str:
-        return job_title(self.name, self.version)
+        return job_title(self.name, self.version, self.scene)
 
     @property
     def awaits_approval(self) -> bool:

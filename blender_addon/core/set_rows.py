@@ -49,6 +49,7 @@ def set_row(jobs: Sequence[Job], lead: Job) -> Job:
         id=jobs[0].id,
         name=lead.set_name,
         version=0,
+        scene="",
         members=tuple(jobs),
         noun="job",
         done=sum(job.status == "completed" for job in jobs),

@@ -284,7 +284,7 @@ def _with_details(client: FarmClient, job: Job, known_job: Job | None, *, newest
         and not known_job.missing
         and (not newest or _is_final(known_job.picture))
     ):
-        return replace(known_job, version=job.version)
+        return replace(known_job, version=job.version, scene=job.scene)
     try:
         full = client.job(job.id)
         if newest and full.total <= MAX_TASKS:  # the others have no strip

@@ -233,12 +233,12 @@ def test_a_machine_that_fails_what_others_complete_is_used_again_with_one_click(
     assert "trouble" not in bert.shown()
 
 
-def render(farm: Farm, name: str, chunk_size: int = 1, **more: object) -> str:
+def render(farm: Farm, name: str, chunk_size: int = 1, scene: str = "", **more: object) -> str:
     """Submit a job with eight frames; return its id."""
     settings = {
         "frames": "1-8", "chunk_size": chunk_size, "blendfile": "/film/a.blend", "fps": 24,
         "format": "PNG", "image_file_extension": ".png", "render_output_path": "/film/######",
-    }  # fmt: skip
+    } | ({"scene": scene} if scene else {})  # fmt: skip
     return str(
         farm.submit(name=name, type="simple-blender-render", settings=settings, **more)["id"]
     )

@@ -45,6 +45,19 @@ def test_page_terminal_and_add_on_give_a_job_the_same_version(
     assert farm.job(second)["summary"]["version"] == 2
 
 
+def test_versions_of_several_scenes_name_theirs(page: Page, node: NodeInAThread) -> None:
+    farm = Farm(node.url)
+    first = render(farm, "shot", scene="Day")
+    render(farm, "shot", scene="Day")
+    page.goto(f"{node.url}/jobs/{first}")
+    expect(page.locator("job-view h1")).to_have_text("shot v1")
+    night = render(farm, "shot", scene="Night")
+    expect(page.locator("job-view h1")).to_have_text("shot v1 (Day)")
+    assert read_job(farm.job(night)).title == "shot v3 (Night)"
+    in_terminal(node.url, "conditions", "shot v3", "--after", "shot v2 (Day)")
+    assert "It waits for “shot v2 (Day)”." in in_terminal(node.url, "why", "shot v3")
+
+
 def test_a_waiting_job_has_a_tile_that_says_who_is_ahead(page: Page, node: NodeInAThread) -> None:
     farm = Farm(node.url)
     render(farm, "urgent", priority=90, submitter="ben@studio", metadata={"project": "Moss"})

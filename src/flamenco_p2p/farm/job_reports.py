@@ -80,7 +80,8 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     Persistent Data gains, if a frame had the same pixels with it. `waits_for`: other jobs or a
     time, in a sentence; `is_held_up`: these will not end by themselves. `holds_up`: the jobs that
     wait for this one in vain, in a sentence. `version`: its number among the jobs of its name and
-    project, if there are several. `is_test`: its test frames are being rendered.
+    project, if there are several; `scene`: its scene, if they render several. `is_test`: its test
+    frames are being rendered.
     """
 
     state: JobState
@@ -99,6 +100,7 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     is_held_up: bool = False
     holds_up: str = ""
     version: int = 0
+    scene: str = ""
     is_test: bool = False
     deadline: Deadline | None = None
 

@@ -192,7 +192,15 @@ def deadline_for_api(text: str, typed_ms: int = 0) -> str:
 def title(named: _Named) -> str:
     if isinstance(named, ListedSet):
         return f"set {named.name}"
-    return job_title(named.name, named.summary.version) if isinstance(named, Job) else named.name
+    if not isinstance(named, Job):
+        return named.name
+    return job_title(named.name, named.summary.version, named.summary.scene)
+
+
+def _titles(named: _Named) -> set[str]:
+    """People need not type a job's scene."""
+    short = [job_title(named.name, named.summary.version)] if isinstance(named, Job) else []
+    return {title(named), *short}
 
 
 def _with_details(named: _Named) -> str:
@@ -207,7 +215,7 @@ def match_one(text: str, noun: str, candidates: Sequence[N]) -> N:
     """Return the candidate with this name, id or beginning of an id. Raises `Refused`."""
     spellings = {text, normalize_name(text)}
     matches = [one for one in candidates if spellings & {one.id, one.name}]
-    matches = matches or [one for one in candidates if title(one) in spellings]
+    matches = matches or [one for one in candidates if spellings & _titles(one)]
     if text and not matches:
         matches = [one for one in candidates if str(one.id).startswith(text.lower())]
     if len(matches) == 1:

@@ -36,7 +36,7 @@ from flamenco_p2p.features.power.rules import down_text
 from flamenco_p2p.manager.jobs.versions import JobVersions
 from flamenco_p2p.manager.queue.waiting_jobs import WaitingJobs
 from flamenco_p2p.manager.work.claims import Claim, Claims
-from flamenco_p2p.rules.jobs.job_summary import headline, job_state, job_summary
+from flamenco_p2p.rules.jobs.job_summary import headline, job_state, job_summary, scene_name
 from flamenco_p2p.rules.jobs.persistent_data import scene_key, speed_up
 from flamenco_p2p.rules.jobs.repairs import Obstacle, obstacle
 from flamenco_p2p.rules.jobs.scheduling import can_work_on, is_schedulable
@@ -73,7 +73,7 @@ class LiveState:
         self.seen_ms: dict[WorkerId, int] = {}
         self.availability: dict[WorkerId, Availability] = {}
         self.jobs: dict[JobId, Job] = {}
-        self.waiting_jobs = WaitingJobs()
+        self.waiting_jobs = WaitingJobs(self.title)
         self.versions = JobVersions()
         self.desired_of_sets: dict[str, DesiredState | None] = {}  # for jobs that arrive later
         self.finished_holds: dict[JobId, int] = {}  # see `HoldOwners.count_finished`
@@ -201,8 +201,7 @@ class LiveState:
 
     def title(self, job: JobId, name: str) -> str:
         """Return a job's name with its version, as lists show it."""
-        version = self.versions.number(job)
-        return f"{name} v{version}" if version else name
+        return self.versions.title(job, name)
 
     def with_summaries(self, jobs: Iterable[Job]) -> Iterator[tuple[Job, JobSummary]]:
         at_work = self.at_work(clock.now_ms())
@@ -213,7 +212,8 @@ class LiveState:
             if (faster := speed_up(current, self.gains)) is not None:
                 summary = structs.replace(summary, speed_up=faster)
             if version := self.versions.number(job.id):
-                summary = structs.replace(summary, version=version)
+                scene = self.versions.scene(job.id)
+                summary = structs.replace(summary, version=version, scene=scene)
             if job.conditions.done_by_ms:
                 summary = with_deadline(job, summary, clock.now_ms())
             yield current, self.waiting_jobs.explain(current, summary)
@@ -377,7 +377,7 @@ class LiveState:
     def _update_job(self, job: Job) -> None:
         if job.complete:
             project = job.spec.metadata.get("project", "")
-            self.versions.add(job.id, job.spec.name, project, job.created_ms)
+            self.versions.add(job.id, job.spec.name, project, job.created_ms, scene_name(job))
         if (before := self.jobs.get(job.id)) is not None:
             self._count_state(before, -1)
         if job.status is JobStatus.FAILED and not job.dismissed and not job.is_deleted:

@@ -67,6 +67,6 @@ async def follow_submission(
     return submission
 
 
-def job_title(name: str, version: int) -> str:
-    """Return "shot010 v2". `version`: among the jobs of this name; 0 for the only one."""
-    return f"{name} v{version}" if version else name
+def job_title(name: str, version: int, scene: str = "") -> str:
+    """Return "shot010 v2", or "shot010 v2 (Night)". `version`: 0 for the only job of its name."""
+    return name + f" v{version}" * bool(version) + f" ({scene})" * bool(scene)

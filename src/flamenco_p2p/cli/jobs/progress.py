@@ -60,7 +60,8 @@ class JobProgress:
 
     @property
     def title(self) -> str:
-        return job_title(self.name, self.summary.version if self.summary else 0)
+        summary = self.summary
+        return job_title(self.name, summary.version, summary.scene) if summary else self.name
 
     @property
     def state(self) -> str:

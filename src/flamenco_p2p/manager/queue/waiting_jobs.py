@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from datetime import datetime, tzinfo
 from functools import lru_cache
 
@@ -28,7 +28,8 @@ class WaitingJobs:
     The methods that change it return whether some job may go on that could not before.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, title: Callable[[JobId, str], str]) -> None:
+        self._title = title
         self.held: set[JobId] = set()
         self.unfinished: dict[JobId, waiting.Unfinished] = {}
         self._jobs: dict[JobId, Job] = {}  # with dependencies or a time, and not ended
@@ -110,9 +111,8 @@ class WaitingJobs:
         if job.id not in self._jobs:
             return None
         unmet, now_ms = self.unmet_dependencies(job), clock.now_ms()
-        found = (
-            waiting.dependency_reason(unmet, self.unfinished, self._cycle(job)) if unmet else None
-        )
+        titled = {one.job: self._titled(one.job) for one in unmet}
+        found = waiting.dependency_reason(unmet, titled, self._cycle(job)) if unmet else None
         start_ms = job.conditions.not_before_ms
         if start_ms > now_ms and (found is None or found.code is not Code.HELD_UP):
             start = waiting.start_reason(local_time(job, start_ms), local_time(job, now_ms))
@@ -126,7 +126,11 @@ class WaitingJobs:
         if reason is None or reason.code is Code.HELD_UP:
             return reason
         earlier = reachable(self._before(job.id), self._before)
-        return waiting.with_cause(reason, (self.unfinished[one] for one in earlier))
+        return waiting.with_cause(reason, map(self._titled, earlier))
+
+    def _titled(self, job_id: JobId) -> waiting.Unfinished:
+        found = self.unfinished[job_id]
+        return found._replace(name=self._title(job_id, found.name))
 
     def _before(self, job_id: JobId) -> list[JobId]:
         job = self._jobs.get(job_id)
@@ -143,7 +147,7 @@ class WaitingJobs:
         own = self.unfinished.get(job.id) if job.id in self._followers else None
         if own is not None and own.trouble:
             later = reachable(self.followers(job.id), self.followers)
-            names = join_names([f"“{self.unfinished[one].name}”" for one in later])
+            names = join_names([f"“{self._titled(one).name}”" for one in later])
             return structs.replace(summary, holds_up=f"It holds up {names}.")
         return summary
 

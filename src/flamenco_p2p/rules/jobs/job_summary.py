@@ -114,6 +114,17 @@ def renders_first_test(job: Job) -> bool:
     return has_test and job_summary(job, machines=0).is_test
 
 
+def scene_name(job: Job) -> str:
+    """Return the scene that a job's settings name; "" if they do not."""
+    return _scene_in(job.spec.settings)
+
+
+@lru_cache(4096)
+def _scene_in(settings: bytes) -> str:
+    name = msgspec.json.decode(settings or b"{}").get("scene")
+    return name if isinstance(name, str) else ""
+
+
 def _count_cameras(settings: bytes) -> int:
     names = str(msgspec.json.decode(settings).get("cameras") or "").split(",")
     return len({name.strip() for name in names} - {""}) or 1

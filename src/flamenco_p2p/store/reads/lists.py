@@ -132,8 +132,8 @@ class Lists(Reads):
         return [*sets.values()]
 
     @query
-    def job_names(self, db: sqlite3.Connection) -> list[tuple[JobId, str, str, int]]:
-        """Return id, name, project and time of submission of all jobs, deleted ones included."""
+    def job_names(self, db: sqlite3.Connection) -> list[tuple[JobId, str, str, int, str]]:
+        """Return id, name, project, time of submission and scene of all jobs, also deleted ones."""
         return db.execute(LISTS["job_names"]).fetchall()
 
     @query

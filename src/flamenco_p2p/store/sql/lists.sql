@@ -13,7 +13,8 @@ SELECT * FROM jobs WHERE complete = 1 AND json_valid(in_set) AND json_extract(in
 -- name: notes
 SELECT job_id, note FROM jobs WHERE note <> ''
 -- name: job_names
-SELECT job_id, name, coalesce(json_extract(CAST(metadata AS TEXT), '$.project'), ''), created_ms
+SELECT job_id, name, coalesce(json_extract(CAST(metadata AS TEXT), '$.project'), ''), created_ms,
+       iif(json_type(CAST(settings AS TEXT), '$.scene') = 'text', json_extract(CAST(settings AS TEXT), '$.scene'), '')
   FROM jobs WHERE complete = 1 ORDER BY created_ms
 -- name: count_jobs
 SELECT status, count(*) FROM jobs WHERE complete = 1 AND binned = 0 GROUP BY status

@@ -25,7 +25,8 @@ export function otherVersions(job) {
   const isVersion = (/** @type {Job} */ other) =>
     other !== job && other.settings.blendfile === job.settings.blendfile && other.metadata.project === job.metadata.project && farm.thumbnails.has(other.id);
   const isLater = (/** @type {Job} */ other) => Number(Date.parse(other.created) > Date.parse(job.created));
-  return [...farm.jobs.values()].filter(isVersion).sort((a, b) => isLater(a) - isLater(b) || Date.parse(b.created) - Date.parse(a.created));
+  const isOtherScene = (/** @type {Job} */ other) => Number(other.settings.scene !== job.settings.scene);
+  return [...farm.jobs.values()].filter(isVersion).sort((a, b) => isOtherScene(a) - isOtherScene(b) || isLater(a) - isLater(b) || Date.parse(b.created) - Date.parse(a.created));
 }
 
 /** @param {string} status @param {string} reason */
