@@ -162,9 +162,8 @@ class Manager:
         self.job_control = JobControl(context)
         self.outdated_results = OutdatedResults(context)
         self.job_reports = JobReports(
-            context, self.ready_tasks, workers.files, sleep, workers.use, queue, self.forecast,
-            self.provider,
-        )  # fmt: skip
+            context, self.ready_tasks, workers, sleep, queue, self.forecast, self.provider
+        )
         self.repairs = Repairs(context, self.job_control, self.job_reports)
         removal = JobRemoval(context, shaman)
         self.state_sync = StateSync(context)

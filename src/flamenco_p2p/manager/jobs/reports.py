@@ -26,7 +26,7 @@ from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.manager.work.one_blender import with_processors
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
-from flamenco_p2p.manager.workers.availability import FileAvailability, WorkerAvailability
+from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.rules.errors import describe_failure, group_errors, tasks_to_describe
 from flamenco_p2p.rules.frames.holds import hold_summary
@@ -49,9 +49,8 @@ class JobReports(ManagerPart):
     """Answers questions about jobs and tasks. All methods raise `Unknown`."""
 
     _ready_tasks: ReadyTasks
-    _file_availability: FileAvailability
+    _workers: CapableWorkers
     _sleep_scheduler: SleepScheduler
-    _worker_availability: WorkerAvailability
     _fair_queue: FairQueue
     _forecast: Forecast
     _provider: ProviderRequests
@@ -141,7 +140,8 @@ class JobReports(ManagerPart):
     async def _scheduling_context(self, job: Job, *tasks: Task) -> waiting_reasons.FarmContext:
         """Return what explains why these tasks wait, of which each has another type."""
         provider_trouble = await self._provider.trouble_for(job.id)
-        ahead, place = self._fair_queue.place_of(job)
+        competes = self._workers.rivals_of(job)
+        ahead, place = self._fair_queue.place_of(job, competes)
         state = self._live_state
         waiting_jobs = state.waiting_jobs
         workers = sorted(state.workers.values(), key=lambda worker: (worker.name, worker.id))
@@ -163,18 +163,18 @@ class JobReports(ManagerPart):
             place=place,
             has_provider=self._settings.has_provider,
             provider_trouble=provider_trouble,
-            sharers=self._fair_queue.sharers(job, ahead),
+            sharers=self._fair_queue.sharers(job, ahead, competes),
             condition=waiting_jobs.full_reason(job) or self._fair_queue.limit_reason(job),
             is_held=job.id in waiting_jobs.held and not job.tally.active,
             farm_is_paused=self._settings.now.is_paused,
             held_back=job.id in self._ready_tasks.held_back,
-            missing_files_reason=self._file_availability.unavailable_reason(job),
-            declined=self._file_availability.declined_by(job),
+            missing_files_reason=self._workers.files.unavailable_reason(job),
+            declined=self._workers.files.declined_by(job),
             presence={one.id: state.presence(one) for one in workers},
             in_use={
                 id_: use_text(availability)
                 for id_, availability in state.availability.items()
-                if not self._worker_availability.renders(id_, job)
+                if not self._workers.use.renders(id_, job)
             },
             trouble={id_: one.trouble for id_, one in state.availability.items() if one.trouble},
             wakeable=frozenset(id_ for id_, one in state.availability.items() if one.is_asleep),

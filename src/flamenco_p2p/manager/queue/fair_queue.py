@@ -6,7 +6,7 @@ change. In between they follow the leases.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import events
@@ -97,10 +97,11 @@ class FairQueue(ManagerPart):
         ]
         return limit_reason(*reached, holders)
 
-    def place_of(self, job: Job) -> tuple[list[Job], str]:
+    def place_of(self, job: Job, competes: Callable[[Job], bool]) -> tuple[list[Job], str]:
         """Return the jobs that the next free machine would get before this one, and why.
 
-        A job that has machines is not behind those with which it takes turns.
+        A job that has machines is not behind those with which it takes turns. `competes`: whether
+        another job can have one of this job's machines.
         """
         order, own, ahead = self.order, self.entry(job), []
         for one in order.for_machine(None, None, clock.steady_s()):
@@ -109,14 +110,16 @@ class FairQueue(ManagerPart):
             if job.tally.active and order.take_turns(own, one):
                 continue
             other = self._live_state.jobs[one.id]
-            if other.tally.ready and self._may_run(one, None):
+            if other.tally.ready and self._may_run(one, None) and competes(other):
                 ahead.append(other)
         if not ahead:
             return [], ""
         title = self._live_state.title(ahead[0].id, ahead[0].spec.name)
         return ahead, why_behind(order, own, self.entry(ahead[0]), title)
 
-    def sharers(self, job: Job, ahead: Iterable[Job]) -> tuple[str, ...]:
+    def sharers(
+        self, job: Job, ahead: Iterable[Job], competes: Callable[[Job], bool]
+    ) -> tuple[str, ...]:
         """Return who takes turns with a job's account, except those whose jobs are `ahead`."""
         own, jobs = self.entry(job), self._live_state.jobs
         accounts = {
@@ -126,6 +129,7 @@ class FairQueue(ManagerPart):
             and (
                 jobs[one.id].tally.active or (jobs[one.id].tally.ready and self._may_run(one, None))
             )
+            and competes(jobs[one.id])
         }
         return tuple(sorted(map(account_name, accounts - {self.entry(j).account for j in ahead})))
 

@@ -212,6 +212,9 @@ class Forecast(ManagerPart):
         of_job = {}
         for job in jobs:
             spec = job.spec
+            if not job.tally.active and self._workers.files.unavailable_reason(job):
+                of_job[job.id] = pools.setdefault(frozenset(), len(pools))
+                continue
             needs = (
                 spec.worker_tag, spec.blender, spec.device, spec.checkout is None, spec.submitter,
                 opens_file(job),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
@@ -20,7 +20,7 @@ from flamenco_p2p.farm.workers import Availability, Takes, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.rules.jobs.retry_policy import NO_STREAK, LosingStreak, losing_streak
-from flamenco_p2p.rules.jobs.scheduling import allowed_task_types
+from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, can_work_on
 from flamenco_p2p.rules.workers.machine_use import is_own_job, submitter_name
 from flamenco_p2p.store.reads.files import Holders
 from flamenco_p2p.system.background import repeat
@@ -63,6 +63,14 @@ class CapableWorkers(ManagerPart):
     def takes(self, worker: Worker, job: Job) -> bool:
         """Return whether a worker renders for a job's owner now, and can get its files."""
         return self.use.renders(worker.id, job) and self.files.can_access_files(job, worker)
+
+    def rivals_of(self, job: Job) -> Callable[[Job], bool]:
+        """Return whether another job could now have a worker that suits this one."""
+        workers = [one for one in self._live_state.responding_workers() if can_work_on(job, one)]
+        return lambda other: (
+            not self.files.unavailable_reason(other)
+            and any(can_work_on(other, one) and self.takes(one, other) for one in workers)
+        )
 
     def is_at_fault(self, worker: WorkerId, job: Job, task_type: str) -> bool:
         """Return whether a worker fails everything because of itself.

@@ -354,6 +354,23 @@ async def test_a_step_whose_input_is_on_a_machine_that_is_off_names_that_machine
     assert reason.code is Code.SOON
 
 
+async def test_a_job_that_lacks_its_files_is_not_ahead_in_the_queue(farm):
+    up(farm, HOME, OTHER, THIRD)
+    gone, worker = await farm.worker("gone", node=THIRD), await farm.worker(node=OTHER)
+    await job_with_files(farm, Task(), Task(after=[1]), priority=80)
+    await renders(farm, gone, FRAME)
+    up(farm, HOME, OTHER, down=(THIRD,))
+    back = TaskUpdate(task_status=TaskStatus.QUEUED, activity="A file is missing.")
+    await farm.manager.dispatch.report(worker, await farm.gets(worker), back)
+    await farm.manager.worker_sessions.sign_off(gone, clock.fresh_request_id())
+    job = await farm.job(Task(), Task())
+    assert (await farm.gets(worker)).job == job
+    _, reasons = await farm.manager.job_reports.why_job(job)
+    assert reasons[-1].sentence.endswith("already work on it.")
+    queue, _, _ = await farm.manager.forecast.place_of(await farm.reads.job(job))
+    assert sorted(queue.periods[0].machines[one.pool] for one in queue.jobs) == [0, 1]
+
+
 async def test_the_artists_machine_says_which_missing_machine_has_its_results(farm):
     up(farm, HOME, THIRD)
     await job_with_files(farm)

@@ -56,6 +56,17 @@ async def test_a_job_with_a_tag_goes_only_to_workers_that_have_it(farm: SmallFar
     assert await farm.gets(berta) == TaskKey(tagged, 1)
 
 
+async def test_a_job_for_other_workers_is_not_ahead_in_the_queue(farm: SmallFarm) -> None:
+    await create(farm, GPU)
+    anna = await farm.worker()
+    await farm.job(Task(), worker_tag=GPU.id, priority=90)
+    job = await farm.job(Task(), Task())
+    await farm.gets(anna)
+    assert "Ahead" not in (await farm.manager.job_reports.why_job(job))[1][-1].sentence
+    await give(farm, anna, GPU)
+    assert "Ahead" in (await farm.manager.job_reports.why_job(job))[1][-1].sentence
+
+
 async def test_a_waiting_worker_gets_its_task_when_it_gets_the_tag(farm: SmallFarm) -> None:
     await create(farm, GPU)
     anna = await farm.worker()
