@@ -93,6 +93,12 @@ def test_new_vanished_and_changed_files_are_named(farm: Farm, film: Film, way: s
     assert causes(farm, job) == named
 
 
+def test_waiting_ends_with_the_texture_that_was_missing(farm: Farm, film: Film) -> None:
+    (film(a="wood") / "wood.png").unlink()
+    said = farm.run("submit", "shots/a.blend", "--missing-ok", "--wait", *NO_VIDEO)
+    assert "wood.png" in said.stderr.partition("is submitted")[2]
+
+
 def test_broken_files_are_listed_and_the_others_go(farm: Farm, film: Film) -> None:
     folder = film(a="wood", b="smoke", c="wood")
     (folder / "bad.blend").write_text("no scene")

@@ -580,5 +580,6 @@ async def _remarks(farm: FarmClient, final: JobProgress) -> list[str]:
     """Return remarks on a completed job, such as a missing preview video; or what has failed."""
     job = await farm.call(routes.FETCH_JOB_DETAILS, final.id)
     if final.status == "completed":
-        return [*job.remarks, *([job.holds.sentence] if job.holds else []), *speed_up_lines(job)]
+        remarks = job.remarks or [f"When it was submitted: {one}" for one in job.warnings]
+        return [*remarks, *([job.holds.sentence] if job.holds else []), *speed_up_lines(job)]
     return list(failure_lines(job, (await farm.call(routes.FETCH_JOB_ERRORS, final.id)).errors))
