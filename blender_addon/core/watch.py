@@ -40,6 +40,7 @@ INCOMPATIBLE = FarmError(
 )
 
 MAX_JOBS = 5
+MAX_UNFINISHED_JOBS = 20  # older ones are not looked for: the list is requested every second
 MAX_TASKS = 5000  # reading more would hold up Blender's main thread
 
 
@@ -190,8 +191,15 @@ class Watch:
         )
 
     def _load_jobs(self, client: FarmClient, before: View) -> tuple[Job, ...]:
-        """Return the artist's jobs, newest first."""
-        rows = grouped(client.newest_jobs(self.submitter, MAX_JOBS), MAX_JOBS)
+        """Return the artist's newest jobs and the unfinished ones, newest first."""
+        rows = grouped(client.newest_jobs(self.submitter, MAX_UNFINISHED_JOBS), MAX_UNFINISHED_JOBS)
+        # An older job that ends stays until the next submission, or nobody would see its end.
+        is_same = bool(rows and before.jobs) and rows[0][0].id == before.jobs[0].id
+        rows[MAX_JOBS:] = [
+            row
+            for row in rows[MAX_JOBS:]
+            if not all(job.has_ended for job in row) or (is_same and before.job(row[0].id))
+        ]
         return tuple(
             _row(client, row, before.job(row[0].id), newest=row is rows[0]) for row in rows
         )

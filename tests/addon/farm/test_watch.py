@@ -53,6 +53,17 @@ def test_only_the_artists_own_jobs_are_shown_the_newest_first(watch: Watch, farm
     assert "No machine" in jobs[0].why
 
 
+def test_an_older_job_is_shown_until_its_end_was_seen(watch: Watch, farm: Farm) -> None:
+    jobs = [farm.submit(submitter=ME)["id"] for _ in range(7)]
+    farm.set_job(jobs[1], "canceled").says(204)
+    assert [job.id for job in watch.refresh().jobs] == [*jobs[:1:-1], jobs[0]]
+    farm.set_job(jobs[0], "failed").says(204)
+    assert watch.refresh().jobs[-1].status == watch.refresh().jobs[-1].status == "failed"
+    assert [job.id for job in watch.ended_jobs] == jobs[:1]
+    farm.submit(submitter=ME)
+    assert watch.refresh().jobs[-1].id == jobs[2]
+
+
 @pytest.mark.parametrize("count", [9, 701])
 def test_the_strip_colours_the_finished_frames(watch: Watch, farm: Farm, count: int) -> None:
     settings = {
