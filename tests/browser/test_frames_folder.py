@@ -112,6 +112,8 @@ def test_a_finished_job_says_that_frames_are_missing_while_a_machine_is_away(pag
         farm = Farm(node.url)
         with NodeInAThread(tmp_path / "ben", join=(farm.address,), **usual):
             eventually(lambda: len(node.farm.cluster.view().voters) == 2)
+        # Else the farm renders the frame again as soon as it notices that nobody has it.
+        farm.ask("PATCH", f"{P2P}/settings", {"files.lost_after": "0s"}).says(204)
         job = deliver_frame(node, tmp_path / "renders", is_here=False)
         page.goto(f"{node.url}/jobs/{job}")
         expect(page.locator("job-summary")).to_contain_text("1 file not delivered yet.")
