@@ -202,4 +202,5 @@ def test_a_job_waits_for_the_one_that_is_chosen():
     chosen.after_menu, chosen.not_before = first.id, "tonight"
     assert "not a time" in refused()
     chosen.not_before = ""
-    assert submit(paused=False).waits_for == f"It waits for “{first.name}”."
+    second = submit(paused=False)
+    assert second.waits_for == f"It waits for “{first.name} v{second.version - 1}”."

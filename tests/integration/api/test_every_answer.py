@@ -50,6 +50,7 @@ FIELDS_ELSEWHERE = {
         "is_test",
         "reason",
         "repair",
+        "scene",
         "speed_up",
     },
     "Worker": {"trouble"},
