@@ -104,6 +104,8 @@ class FairQueue(ManagerPart):
         another job can have one of this job's machines.
         """
         order, own, ahead = self.order, self.entry(job), []
+        if job.tally.active and order.reached_limit(own, None):
+            return [], ""  # it has all the machines that it may have
         for one in order.for_machine(None, None, clock.steady_s()):
             if one.id == job.id:
                 break

@@ -171,6 +171,14 @@ async def test_a_machine_keeps_its_place_in_a_limited_job_between_two_tasks(
     assert await farm.gets(ben) == TaskKey(job, 3)
 
 
+async def test_no_job_is_ahead_of_one_that_has_all_its_machines(farm: SmallFarm) -> None:
+    job = await farm.job(Task(), Task())
+    await change(farm, job, max_machines=1)
+    await farm.gets(await farm.worker("anna"))
+    await farm.job(Task(), priority=90)
+    assert "Ahead" not in (await why(farm, job))[Code.BUSY]
+
+
 async def test_jobs_share_a_limit_also_with_the_frames_that_run_already(farm: SmallFarm) -> None:
     await farm.set(limits="Nuke 3")
     jobs = [await farm.job(*[Task()] * 20, submitter=name) for name in ("ana", "ben")]
