@@ -55,10 +55,10 @@ class JobsView extends Component {
     const sort = route.query.get('sort') ?? '';
     const showsDeleted = kind === 'bin';
     const fits = jobFilter(query);
-    const found = matching(farm.jobs.values(), fits);
+    const found = [...farm.jobs.values()].filter(fits);
     /** @type {Job[] | undefined} */
     const deleted = showsDeleted ? cachedGet(DELETED_JOBS, farm.jobs.size).data?.jobs : [];
-    const shown = sortJobs(showsDeleted ? matching(deleted ?? [], fits) : found.filter((job) => !kind || kindOf(job) === kind), sort);
+    const shown = sortJobs(showsDeleted ? matching(deleted ?? [], fits) : matching(farm.jobs.values(), (job) => (!kind || kindOf(job) === kind) && fits(job)), sort);
     const selected = shown.filter((job) => this.#selected.has(job.id));
     const loadOlder = () => showsDeleted || loadArchivedJobs(query, (status) => !kind || ENDED_KINDS[status] === kind);
     if (farm.position && !isNewestFirst(sort)) void loadOlder(); // any older job may be the first one
