@@ -39,6 +39,7 @@ def test_a_late_job_needs_attention_until_its_offer_is_accepted(
         offer = page.get_by_role("region", name="Fewer samples")
         for at in range(2):
             expect(offer.locator("img").nth(at)).to_have_js_property("naturalWidth", 32)
+        expect(page.locator(".job-row")).not_to_contain_text("about")  # that would be a second time
         assert serious_violations(page) == []
         assert "overrides" not in farm.job(job)
         offer.get_by_role("button", name=re.compile("^Use ")).click()

@@ -103,12 +103,22 @@ const FORECAST_MS = 10_000;
 /** Return when all jobs will be finished, and each job in the queue; undefined if unknown. @returns {{eta: Estimate, unknown: number, jobs?: Record<string, Estimate>} | undefined} */
 export const forecast = () => cachedGet('/api/p2p/v1/outlook', Math.floor(Date.now() / FORECAST_MS), FORECAST_MS).data;
 
+/**
+ * Return whether the usual estimate would disagree with the deadline's sentence, which knows the times of the present samples.
+ * @param {Job} job @param {Estimate} [eta]
+ */
+export function contradictsDeadline(job, eta) {
+  const { deadline } = summaryOf(job);
+  return !!deadline && (deadline.state !== 'on-time' || now() + 1000 * (eta?.likely_s ?? 0) > Date.parse(job.conditions?.done_by ?? ''));
+}
+
 /** Return when a job in the queue will be finished. @param {import('../farm/farm.js').Job} job */
 export function estimateOf(job) {
   const known = forecast()?.jobs ?? {};
   const left = (/** @type {Job} */ { id }) => known[id]?.likely_s ?? Number.MAX_VALUE;
   const last = job.members?.filter(({ status }) => !(status in ENDED_KINDS)).sort((a, b) => left(b) - left(a))[0];
-  return /** @type {Estimate | undefined} */ (known[(last ?? job).id]);
+  const eta = /** @type {Estimate | undefined} */ (known[(last ?? job).id]);
+  return contradictsDeadline(last ?? job, eta) ? undefined : eta;
 }
 
 /** Return "about 16:40" or "in a minute"; "" without an estimate. @param {Estimate | undefined} eta */

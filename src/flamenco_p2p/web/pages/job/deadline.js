@@ -4,7 +4,6 @@
 import { route, withQuery } from '../../lib/browser/route.js';
 import { runAction } from '../../lib/farm/actions.js';
 import { cachedGet, request } from '../../lib/farm/api.js';
-import { now } from '../../lib/farm/farm.js';
 import { setConditions } from '../../lib/jobs/conditions.js';
 import { isInDanger, summaryOf, titleOf } from '../../lib/jobs/summary.js';
 import { counted } from '../../lib/format.js';
@@ -18,15 +17,6 @@ const drop = (job) => setConditions(job, { done_by: '' }, `“${titleOf(job)}”
 /** @param {Job} job @param {number} samples */
 const accept = (job, samples) =>
   runAction([job], () => request('POST', `/api/p2p/v1/jobs/${job.id}/samples`, { samples }), () => `All frames of “${titleOf(job)}” are rendered with ${counted(samples, 'sample')}.`);
-
-/**
- * Return whether the usual estimate would disagree with the deadline's sentence, which knows the times of the present samples.
- * @param {Job} job @param {import('../../lib/jobs/summary.js').Estimate} [eta]
- */
-export function contradictsDeadline(job, eta) {
-  const { deadline } = summaryOf(job);
-  return !!deadline && (deadline.state !== 'on-time' || now() + 1000 * (eta?.likely_s ?? 0) > Date.parse(job.conditions?.done_by ?? ''));
-}
 
 /** @param {Job} job */
 export function deadlineLine(job) {

@@ -14,7 +14,7 @@ import './tasks.js';
 import './log.js';
 import './problems.js';
 import './times.js';
-import { contradictsDeadline, deadlineLine, samplesOffer } from './deadline.js';
+import { deadlineLine, samplesOffer } from './deadline.js';
 import { heldUp, jobDetails } from './details.js';
 import { renderFrames } from './task.js';
 import { fixButton, thumbnailUrl } from '../../elements/job-parts.js';
@@ -27,7 +27,7 @@ import { farm, followTasks } from '../../lib/farm/farm.js';
 import { html, keyed, nothing, repeat } from '../../vendor/lit-html.js';
 import { deliveryProblem, errorsOf, failureText, newRemarks } from '../../lib/jobs/problems.js';
 import { DELETED_JOBS, DELETED_JOB_ACTIONS, JOB_BUTTONS, PRIORITIES, REPAIR, RETRY, runJobAction, setOverrides, setPriority, setTag } from '../../lib/jobs/jobs.js';
-import { ENDED_KINDS, awaitsApproval, estimateOf, finishRange, finishTime, lastActive, progressText, runsScript, summaryOf, titleOf } from '../../lib/jobs/summary.js';
+import { ENDED_KINDS, awaitsApproval, contradictsDeadline, estimateOf, finishRange, finishTime, forecast, lastActive, progressText, runsScript, summaryOf, titleOf } from '../../lib/jobs/summary.js';
 import { findSet, foldSets, jobsIn, loadSet, setIdOf } from '../../lib/jobs/sets.js';
 import { findArchivedJob } from '../../lib/jobs/job-search.js';
 import { Component, followTopic, withCode } from '../../lib/component.js';
@@ -157,7 +157,7 @@ function jobSummary(job) {
   const { state, reason, machines } = summaryOf(job);
   const progress = html`${chip(state)} <span>${progressText(job)}</span>`;
   if (state === 'rendering') {
-    const { data } = cachedGet(`/api/p2p/v1/jobs/${job.id}`, `${job.tally.done}.${job.tally.active}.${machines}.${failedAttempts(job)}.${estimateOf(job)?.latest_s}`);
+    const { data } = cachedGet(`/api/p2p/v1/jobs/${job.id}`, `${job.tally.done}.${job.tally.active}.${machines}.${failedAttempts(job)}.${forecast()?.jobs?.[job.id]?.latest_s}`);
     const eta = contradictsDeadline(job, data?.eta) ? undefined : data?.eta;
     const when = finishTime(eta);
     const range = finishRange(eta);
