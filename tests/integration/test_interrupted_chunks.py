@@ -60,3 +60,25 @@ def test_an_interrupted_chunk_repeats_only_frames_that_would_differ(
     with started.api() as api:
         ((*_, seconds, _),) = api.ask("GET", f"{P2P}/jobs/{listed['id']}/cells").json()["cells"]
     assert seconds >= 4 * FRAME_S
+
+
+CRASH_ONCE = """
+if scene.frame_current == 3 and not os.path.exists({crashed!r}):
+    open({crashed!r}, "w").close()
+    os._exit(1)
+while scene.frame_current == 4 and not os.path.exists({go!r}):
+    time.sleep(0.05)
+"""
+
+
+def test_frames_count_once_if_a_new_blender_continues_a_chunk(farm: Farm, tmp_path: Path) -> None:
+    scene, crashed, go = (tmp_path / name for name in ("shot.blend", "crashed", "go"))
+    save_scene(scene, before_each_frame(CRASH_ONCE.format(crashed=str(crashed), go=str(go))))
+    farm.run("submit", str(scene), "--frames", "1", "--wait", *NO_VIDEO)  # its Blender stays open
+    job = farm.answer("submit", str(scene), "--frames", "1-6", "--set", "chunk_size=6", *NO_VIDEO)
+    try:
+        with farm.api() as api:
+            eventually(lambda: api.job(job["id"])["summary"]["done"] >= 3, LIMIT_S)
+            assert api.job(job["id"])["summary"]["done"] == 3
+    finally:
+        go.touch()

@@ -57,6 +57,9 @@ class RecordingContext:
     async def remark(self, sentence: str) -> None:
         self.remarks.append(sentence)
 
+    def repeat_steps(self) -> None:
+        pass
+
     async def step(self) -> None:
         self.steps += 1
 

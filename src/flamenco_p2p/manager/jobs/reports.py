@@ -64,14 +64,16 @@ class JobReports(ManagerPart):
 
     async def details(self, job_id: JobId) -> JobDetails:
         job = await find_job(self._reads, job_id)
+        # At once: a task that ends meanwhile would count neither as running nor as done.
+        [(current, summary)] = self._live_state.with_summaries([job])
+        at_work = self._active_workers(job_id)
         tasks = await self.lists.task_counts(job)
         blocked = await self._reads.blocked_workers(job_id)
         estimate = None if job.status in ENDED_STATUSES else await self._forecast.of_job(job)
         remarks = await self._remarks(job)
         names = {worker.id: worker.name for worker in self._live_state.workers.values()}
-        [(job, summary)] = self._live_state.with_summaries([job])
-        at_work, blocklist = self._active_workers(job_id), render_blocklist(blocked, names)
-        details = render_details(job, summary, tasks, at_work, blocklist, estimate, remarks)
+        blocklist = render_blocklist(blocked, names)
+        details = render_details(current, summary, tasks, at_work, blocklist, estimate, remarks)
         copies = await self._history.copies(job) if job.held_frames else (0, 0.0)
         return structs.replace(
             details,

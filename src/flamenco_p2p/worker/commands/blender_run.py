@@ -85,6 +85,7 @@ class BlenderRun:
     async def alone(self, argv: Sequence[str]) -> None:
         """Run a Blender that ends after its frames. Raises `CommandFailed`."""
         self._output, self._is_evaluating = BlenderOutput(secondary=self._secondary), False
+        self._context.repeat_steps()
         async with self._without_doubtful_frames():
             status = await run_logged(
                 argv, self._context, on_output=self._parse_line, on_begin=self._begin_start,
@@ -180,6 +181,7 @@ class BlenderRun:
     async def _request(self, setup: Setup, request: Mapping[str, Any]) -> tuple[bool, int]:
         """Return whether Blender was running before, and the exit status for these frames."""
         context, resident = self._context, self._context.resident_blender
+        context.repeat_steps()
         async with resident.lock:
             is_open = resident.is_open_for(setup)
             was_started = is_open or resident.can_reopen_for(setup) or resident.early.fits(setup)

@@ -91,6 +91,9 @@ class CommandContext:
     async def remark(self, sentence: str) -> None:
         """Tell people what is missing in the task's result. The log gets it, too."""
 
+    def repeat_steps(self) -> None:
+        """Note that the command begins anew: the steps that it has reported will come again."""
+
     async def step(self) -> None:
         """Report a unit of progress."""
 

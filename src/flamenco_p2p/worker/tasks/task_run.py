@@ -345,6 +345,7 @@ class TaskCommands(CommandContext):
         self._began_s = steady_s()
         self.from_scratch = run.task.from_scratch
         self.times_begun = 1
+        self._steps = self._reported_steps = 0  # of the present command
         self.background = asyncio.TaskGroup()  # must be open while the commands run
         self.remarks: list[str] = []  # what the result lacks
         self.outputs: dict[str, None] = {}  # in order, each once
@@ -362,6 +363,7 @@ class TaskCommands(CommandContext):
         """Return why a command has failed, or None."""
         self._began_s = steady_s()
         for command in commands:
+            self._steps = self._reported_steps = 0
             try:
                 await self._run_command(command)
             except CommandFailed as error:
@@ -413,8 +415,14 @@ class TaskCommands(CommandContext):
         self.remarks.append(sentence)
         await self.log(f"note: {sentence}")
 
+    def repeat_steps(self) -> None:
+        self._steps = 0
+
     async def step(self) -> None:
-        self._reports.step()
+        self._steps += 1
+        if self._steps > self._reported_steps:
+            self._reported_steps = self._steps
+            self._reports.step()
 
     def frame_progress(self, progress: FrameProgress) -> None:
         self._reports.frame_progress(progress)
