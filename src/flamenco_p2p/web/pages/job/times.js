@@ -168,6 +168,6 @@ function measureFrames(tasks) {
 /** @param {ArrayLike<number>} values */
 function median(values) {
   const sorted = Float64Array.from(values).sort();
-  return sorted[sorted.length >> 1] ?? 0;
+  return sorted.length ? (sorted[(sorted.length - 1) >> 1] + sorted[sorted.length >> 1]) / 2 : 0;
 }
 customElements.define('job-times', JobTimes);
