@@ -270,7 +270,8 @@ def _worker_reason(
         return _worker_reason(job, task_type, frozenset(), context, ahead)
     workers.sort(key=lambda one: (-_OBSTACLE_ORDER.index(one.code), one.name, one.id))
     if free := [one.name for one in workers if one.code is WorkerCode.FREE]:
-        reason = Reason(Code.SOON, f"It is about to start: {join_names(free)} can {work}.")
+        are_free = f"{join_names(free)} {'is' if len(free) == 1 else 'are'} free"
+        reason = Reason(Code.SOON, f"A machine is about to {work}: {are_free}.")
     elif codes & {WorkerCode.BUSY, WorkerCode.RUNNING}:
         reason = _busy_reason(work, context, ahead, codes)
     elif WorkerCode.IN_USE in codes:
