@@ -74,11 +74,11 @@ class TaskTimeouts(ManagerPart):
             self._describe(one, now_ms, usual_ms.get((one.task.job, types.get(one.task, "")), 0))
             for one in leases
         ]
-        extras = (one for one in self._claims.extras.values() if one.worker not in absent)
-        running += (  # they have timeouts of their own, so nobody needs to look at them
-            structs.replace(self._describe(one, now_ms, 0), stuck="", is_repetition=True)
-            for one in extras
-        )
+        for extra in [one for one in self._claims.extras.values() if one.worker not in absent]:
+            # They have timeouts of their own, so nobody needs to look at them.
+            shown = structs.replace(self._describe(extra, now_ms, 0), stuck="", is_repetition=True)
+            job = await self._reads.job(extra.task.job)  # it may have ended
+            running.append(structs.replace(shown, job_name=job.spec.name) if job else shown)
         return sorted(running, key=lambda one: (not one.stuck, -one.ran_s, one.worker_id))
 
     def _describe(self, lease: Claim, now_ms: int, usual_ms: int) -> RunningTask:
