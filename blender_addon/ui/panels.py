@@ -111,7 +111,8 @@ def _draw_speed_up(layout, width, scene, jobs):
     if scene.render.use_persistent_data or scene.render.engine != "CYCLES":
         return
     if (job := job_to_speed_up(jobs, bpy.data.filepath, scene.name)) is not None:
-        sentence = f"With Persistent Data this job would be about {job.speed_up:g} times as fast"
+        gain = f"about {job.speed_up:g} times as fast"
+        sentence = f"With Persistent Data, frames would be {gain}, except each machine's first"
         finding = Finding(sentence, "Use It", "flamenco_p2p.use_persistent_data", {"job": job.id})
         _draw_finding(layout.column(), width, finding, "INFO")
 

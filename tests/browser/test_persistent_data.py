@@ -24,10 +24,10 @@ def test_one_click_renders_the_rest_with_persistent_data(
         job, _ = submit(farm, tmp_path, tmp_path / "heavy.blend", *options)
         page.goto(f"{farm.url}/jobs/{job}")
         offer = page.locator("job-summary .speed-up")
-        expect(offer).to_contain_text("With Persistent Data this job would be about")
+        expect(offer).to_contain_text("With Persistent Data, frames would be about")
         assert serious_violations(page) == []
         offer.get_by_role("button", name="Use Persistent Data").click()
-        expect(offer).to_contain_text("With Persistent Data this job is about")
+        expect(offer).to_contain_text("With Persistent Data, frames are about")
         expect(offer.get_by_role("button")).to_have_count(0)
         assert farm.job(job)["overrides"] == {"samples": 2, "render.use_persistent_data": True}
         page.goto("about:blank")

@@ -89,6 +89,6 @@ def speed_up(job: Job, gains: Mapping[str, float]) -> SpeedUp | None:
     if gain < LEAST_GAIN or (chosen is not None and not chosen):
         return None
     factor = round(gain, 1) if gain < 2 else round(2 * gain) / 2 if gain < 3 else round(gain)
-    verb = "is" if chosen else "would be"
-    sentence = f"With Persistent Data this job {verb} about {factor:g} times as fast."
+    gains_text = f"{'are' if chosen else 'would be'} about {factor:g} times as fast"
+    sentence = f"With Persistent Data, frames {gains_text}, except each machine's first."
     return SpeedUp(factor=factor, sentence=sentence, is_used=bool(chosen))

@@ -118,6 +118,8 @@ async def test_a_worker_that_asked_beside_its_last_frame_compares_when_that_has_
     given = await farm.manager.dispatch.long_poll(anna, running=[last.task])
     assert given is not None
     assert given.compared_frames
+    (running,) = await farm.manager.task_timeouts.running_tasks(clock.now_ms())
+    assert running.job_name == "a job"
 
 
 async def test_the_end_of_a_forgotten_comparison_changes_nothing(
@@ -145,5 +147,5 @@ async def test_members_and_jobs_of_the_same_scene_learn_the_gain(
     assert list(batch.gains.values()) == [3.0]
     used = await offer(farm, await job_of(farm, 2, overrides={OVERRIDE: True}))
     assert used is not None
-    assert used.sentence == "With Persistent Data this job is about 3 times as fast."
+    assert used.sentence.endswith("frames are about 3 times as fast, except each machine's first.")
     assert await offer(farm, await job_of(farm, 2, overrides={"samples": 4096})) is None
