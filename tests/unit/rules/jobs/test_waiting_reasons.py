@@ -322,7 +322,7 @@ def test_a_worker_on_trial_leaves_tasks_to_the_others() -> None:
     trouble = {ANNA.id: "It failed 3 tasks that others completed."}
     bert = worker("bert")
     context = FarmContext(workers=(ANNA, bert), trouble=trouble)
-    assert "bert can render this job" in why(context).sentence
+    assert "bert is free" in why(context).sentence
     busy = FarmContext(
         workers=(ANNA, bert), trouble=trouble, task_of_worker={bert.id: (TaskKey(THIS, 1), "one")}
     )
