@@ -224,7 +224,10 @@ def match_one(text: str, noun: str, candidates: Sequence[N]) -> N:
         raise NoMatch(noun, text)
     shown = ", ".join(f"{one.id} ({_with_details(one)})" for one in matches[:_CANDIDATES_SHOWN])
     more = ", …" if len(matches) > _CANDIDATES_SHOWN else ""
-    raise Refused(f"“{text}” matches {len(matches)} {noun}s: {shown}{more}.", remedy="Give the id.")
+    titles = {title(one) for one in matches}
+    also = f", or a name such as “{title(matches[-1])}”" if len(titles) == len(matches) else ""
+    problem = f"“{text}” matches {len(matches)} {noun}s: {shown}{more}."
+    raise Refused(problem, remedy=f"Give the id{also}.")
 
 
 class NoMatch(Refused):
