@@ -23,12 +23,12 @@ scene.cycles.samples, scene.frame_end = 64, 900
 text = bpy.data.texts.new("slow.py")
 text.use_module = True
 text.write('''import bpy, time
-def wait(scene, *_): time.sleep(scene.cycles.samples / 32)
+def wait(scene, *_): time.sleep(scene.cycles.samples / 16)
 wait.forgets_frames = True
 bpy.app.handlers.render_post.append(wait)''')
 """
-# The frames take 30 minutes at least; 27 leave most of each frame's time to a busy machine.
-MINUTES = 27
+# The frames take an hour at least; 54 minutes leave most of each frame's time to a busy machine.
+MINUTES = 54
 
 
 def keep_the_first_offer(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -41,7 +41,7 @@ def steps():
     """Yield the condition to wait for before each next step."""
     bpy.context.preferences.view.show_splash = False
     window, _ = area()
-    window.scene.flamenco_p2p_conditions.done_by = "27m"  # as in test_done_by
+    window.scene.flamenco_p2p_conditions.done_by = "54m"  # as in test_done_by
     yield lambda: True
     click(bpy.ops.flamenco_p2p.submit_job)
     yield lambda: session().watch.view.jobs and deadline().compared
