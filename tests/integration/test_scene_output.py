@@ -323,6 +323,19 @@ def test_views_without_extensions_are_skipped_and_named_as_by_blender(farm: Farm
     assert results(file.parent) == {"shot.blend", "f.08_R.img", "f.09_L.img", "f.09_R.img"}
 
 
+@pytest.mark.parametrize(("way", "kind"), [("peer", "PNG"), ("shared", "OPEN_EXR")])
+def test_a_frame_without_an_extension_is_shown_in_full_size(farm: Farm, way, kind) -> None:
+    more = f"r = scene.render; r.use_file_extension, r.image_settings.file_format = False, {kind!r}"
+    file = scene(farm.folder / "film", "//f", more=more)
+    options = "--output", "scene", "--wait", "--frames", "8", "--way", way, *NO_VIDEO
+    farm.run("submit", str(file), *options)
+    (task,), node = farm.answer("tasks", "last")["tasks"], farm.url.rstrip("/")
+    with urlopen(f"{node}/api/p2p/v1/tasks/{task['id']}/pictures?frame=8") as answer:  # noqa: S310
+        (picture,) = json.load(answer)["pictures"]
+    with urlopen(node + picture["url"]) as answer:  # noqa: S310
+        assert (answer.headers["Content-Type"], answer.read(4)) == ("image/png", b"\x89PNG")
+
+
 def test_a_stereo_film_has_a_video_for_each_eye(farm: Farm) -> None:
     more = "scene.render.image_settings.file_format, scene.render.use_multiview = 'FFMPEG', True"
     file = scene(farm.folder / "film", "//", more=more)

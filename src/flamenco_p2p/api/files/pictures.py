@@ -49,6 +49,11 @@ class _File(NamedTuple):
     version: str
     place: Blob | Path
     late_ms: int = 0  # how long after its task it was written
+    omitted: str = ""  # the extension of its format, if the scene saves frames without it
+
+    @property
+    def typed_name(self) -> str:
+        return self.name if is_image(self.name) else self.name + self.omitted
 
 
 async def fetch_pictures(request: web.Request, farm: Farm) -> Pictures | web.StreamResponse:
@@ -63,7 +68,7 @@ async def fetch_pictures(request: web.Request, farm: Farm) -> Pictures | web.Str
             name=file.name,
             url=f"{request.path}/{quote(file.name, safe='')}?{query}",
             version=file.version,
-            converted=_needs_blender(file.name),
+            converted=_needs_blender(file.typed_name),
             changed=await _is_changed(request, task, file),
         )
 
@@ -82,8 +87,9 @@ async def fetch_picture(request: web.Request, farm: Farm) -> web.StreamResponse:
         "Cache-Control": "private, max-age=604800, immutable" if is_immutable else "no-cache",
         "X-Content-Type-Options": "nosniff",
     }
-    if not _needs_blender(name):
-        kind = CONTENT_TYPES.get(PurePosixPath(name).suffix.lower(), "application/octet-stream")
+    if not _needs_blender(file.typed_name):
+        suffix = PurePosixPath(file.typed_name).suffix.lower()
+        kind = CONTENT_TYPES.get(suffix, "application/octet-stream")
         return FileResponse(await _path(farm, file), headers=headers | {hdrs.CONTENT_TYPE: kind})
     if (blender := await _newest_blender(farm)) is None:
         no_blender = TemporarilyUnavailable(
@@ -91,7 +97,7 @@ async def fetch_picture(request: web.Request, farm: Farm) -> web.StreamResponse:
         )
         return await _ask_others(request, task, no_blender)
     wanted = Conversion(
-        await _path(farm, file), name, request.query.get("pass", ""), exposure, view
+        await _path(farm, file), file.typed_name, request.query.get("pass", ""), exposure, view
     )
     async with request.app[request_context.CONVERTING]:
         if request_context.client_disconnected(request):  # the page has gone on to another frame
@@ -202,7 +208,11 @@ async def _files(request: web.Request, task: Task, job: Job) -> list[_File]:
             files += await _find_shared(farm, task, _expected_stems(commands, None))
         files = files or await _find_shared(farm, task, stems)
     own = tuple(stem.removeprefix("{outputs}/") for stem in stems)
-    fitting = (one for one in files if (is_video if frame is None else is_image)(one.name))
+    settings = json.decode(job.spec.settings)
+    if frame is not None and settings.get("no_extension"):
+        omitted = str(settings.get("image_file_extension") or "")
+        files = [one._replace(omitted=omitted) for one in files]
+    fitting = (one for one in files if (is_video if frame is None else is_image)(one.typed_name))
     return sorted(fitting, key=lambda one: (not one.name.startswith(own), one.name))
 
 
@@ -225,7 +235,7 @@ def _expected_stems(commands: bytes, frame: int | None) -> Iterator[str]:
 
 def _shared_files(stem: Path, task: Task) -> list[_File]:
     """Return the files with this stem, also those of stereo views. Blocks."""
-    files, name = [], re.compile(rf"{re.escape(stem.name)}(_[LR])?\.\w+")
+    files, name = [], re.compile(rf"{re.escape(stem.name)}(_[LR])?(\.\w+)?")
     with suppress(OSError, ValueError):
         for path in stem.parent.iterdir() if stem.is_absolute() else ():
             if name.fullmatch(path.name) and path.is_file() and not path.is_symlink():
