@@ -283,6 +283,22 @@ def test_a_video_that_the_farm_cannot_deliver_gives_the_reason(shots, page, inte
     expect(page.locator("job-task h2")).to_have_text("Frame 2")
 
 
+def test_the_frame_and_the_video_appear_when_their_machine_is_back(shots, page, intercept):
+    away = {"message": "Anna is off."}
+    intercept(page, "*/pictures/*", lambda one: one.answer(away, 503) if away else one.pass_on())
+    page.context.new_cdp_session(page).send("Network.clearBrowserCache")
+    viewer = open_frame(page, shots.jobs["rest"], 20)
+    expect(viewer).to_contain_text("Anna is off.")
+    away.clear()
+    expect(viewer.get_by_role("status")).to_be_hidden()
+    viewer.get_by_role("button", name="Close").click()
+    away["message"] = "Anna is off."
+    page.get_by_role("button", name="Video", exact=True).click()
+    expect(page.locator("job-video")).to_have_text("Anna is off.")
+    away.clear()
+    eventually(lambda: page.locator("video").evaluate("(video) => video.played.length"))
+
+
 def test_pictures_that_are_not_known_yet_are_loading(shots, page, intercept):
     intercept(page, "*/stills", lambda _: None)
     page.goto(f"{page.url}jobs/{shots.jobs['film']}")

@@ -5,7 +5,7 @@ import { route } from '../../lib/browser/route.js';
 import { Component } from '../../lib/component.js';
 import { html } from '../../vendor/lit-html.js';
 import { showFrame, shownFrame, stepWithKeys } from '../../lib/jobs/shown-frame.js';
-import { getFile } from '../../lib/farm/api.js';
+import { getFile, retryIfTemporary } from '../../lib/farm/api.js';
 import { taskId } from '../../lib/jobs/tasks.js';
 
 /**
@@ -112,8 +112,8 @@ export class FullFrame extends Component {
   /** Return why the picture is not what people take it for, if that is so. */
   #warning() {
     const [own, other] = [this.#own.loaded, this.#other.loaded];
-    if (own.error) return `${own.bitmap ? 'This is only the preview. ' : ''}${own.error}`;
-    if (other.error) return `The other job shows only its preview. ${other.error}`;
+    if (own.error) return `${own.bitmap ? 'This is only the preview. ' : ''}${own.error.message}`;
+    if (other.error) return `The other job shows only its preview. ${other.error.message}`;
     if (own.file?.changed) return 'The file was changed after this job, perhaps by a later one.';
     if (other.file?.changed) return 'The other job’s file was changed later, perhaps by this one.';
     if (own.note || other.note) return own.note || `The other job: ${other.note}`;
@@ -301,7 +301,7 @@ customElements.define('zoom-canvas', ZoomCanvas);
  * @typedef {{job: string, task: number, frame: number, at: number, preview: string}} Source
  * @typedef {{file: string, pass: string, exposure: number}} Choice
  * @typedef {{name: string, url: string, version: string, converted: boolean, changed: boolean}} PictureFile
- * @typedef {{bitmap?: ImageBitmap, files: PictureFile[], file?: PictureFile, passes?: string[], pass?: string, view?: string, note?: string, error?: string}} Loaded
+ * @typedef {{bitmap?: ImageBitmap, files: PictureFile[], file?: PictureFile, passes?: string[], pass?: string, view?: string, note?: string, error?: Error}} Loaded
  */
 
 /** Return what a file's name has in common with that of the next frame or job. @param {PictureFile} file */
@@ -337,14 +337,20 @@ class FullPicture {
     this.#wanted = wanted;
     this.#request.abort();
     this.#request = new AbortController();
-    const { signal } = this.#request;
     this.isLoading = true;
+    await this.#load(source, choice, this.#request.signal);
+  }
+
+  /** @param {Source | null} source @param {Choice} choice @param {AbortSignal} signal */
+  async #load(source, choice, signal) {
+    /** @type {Loaded} */
     const loaded = source ? await load(source, choice, signal) : { files: [] };
     if (signal.aborted) return loaded.bitmap?.close();
     this.loaded.bitmap?.close();
     this.loaded = loaded;
     this.isLoading = false;
     this.#onLoad();
+    retryIfTemporary(loaded.error, () => void this.#load(source, choice, signal));
   }
 }
 
@@ -360,6 +366,6 @@ async function load({ job, task, frame, preview }, choice, signal) {
     return { ...JSON.parse(response.headers.get('X-Picture') ?? '{}'), files, file, bitmap: await decode(response) };
   } catch (error) {
     const bitmap = preview ? await getFile(preview, signal).then(decode).catch(() => undefined) : undefined;
-    return { files, bitmap, error: /** @type {Error} */ (error).message };
+    return { files, bitmap, error: /** @type {Error} */ (error) };
   }
 }

@@ -2,7 +2,7 @@
 /** Plays the video of the task whose id is the attribute `task`. */
 
 import { Component } from '../../lib/component.js';
-import { cachedGet, getFile } from '../../lib/farm/api.js';
+import { cachedGet, getFile, retryIfTemporary } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../vendor/lit-html.js';
 
@@ -27,10 +27,15 @@ class JobVideo extends Component {
 
   /** A video does not tell whether the farm or its format is at fault. @param {string} url @param {string} name */
   async #fail(url, name) {
+    if (!this.isConnected) return;
+    const isRetry = Boolean(this.#failure);
     const request = new AbortController();
     this.#failure = await getFile(url, request.signal).then(
-      () => html`The video cannot be played here. <a href=${url} download=${name.split('/').at(-1)}>Download it</a>`,
-      (error) => error.message,
+      () => isRetry ? null : html`The video cannot be played here. <a href=${url} download=${name.split('/').at(-1)}>Download it</a>`,
+      (error) => {
+        retryIfTemporary(error, () => void this.#fail(url, name));
+        return error.message;
+      },
     );
     request.abort();
     this.redraw();

@@ -54,6 +54,11 @@ export async function getFile(path, signal) {
   return response;
 }
 
+/** Call `again` after a pause if an error may pass, as when a machine is back. @param {unknown} error @param {() => void} again */
+export function retryIfTemporary(error, again) {
+  if (error instanceof FarmError && error.isTemporary) setTimeout(again, POLL_MS);
+}
+
 /**
  * Return a part of a file, the position where it ends, and the file's size; the last bytes if `from` is
  * negative; null if there is no more.
