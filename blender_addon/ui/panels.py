@@ -267,7 +267,7 @@ class FLAMENCO_P2P_PT_jobs(OutputProperties, bpy.types.Panel):
             else:
                 draw_row(self.layout, width, job, needs_help=job in need_help)
         if len(jobs) >= MAX_JOBS:
-            text = "The farm's page also lists your older jobs"
+            text = "The farm's page lists all your jobs"
             draw_text(self.layout.column(align=True), width, text)
 
 

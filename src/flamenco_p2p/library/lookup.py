@@ -5,6 +5,7 @@ The functions raise `Refused` if nothing matches.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
@@ -224,8 +225,9 @@ def match_one(text: str, noun: str, candidates: Sequence[N]) -> N:
         raise NoMatch(noun, text)
     shown = ", ".join(f"{one.id} ({_with_details(one)})" for one in matches[:_CANDIDATES_SHOWN])
     more = ", …" if len(matches) > _CANDIDATES_SHOWN else ""
-    titles = {title(one) for one in matches}
-    also = f", or a name such as “{title(matches[-1])}”" if len(titles) == len(matches) else ""
+    titles = Counter(map(title, matches))
+    unique = [one for one, count in titles.items() if count == 1 and one not in spellings]
+    also = f", or a name such as “{unique[-1]}”" if unique else ""
     problem = f"“{text}” matches {len(matches)} {noun}s: {shown}{more}."
     raise Refused(problem, remedy=f"Give the id{also}.")
 

@@ -65,7 +65,7 @@ class CapableWorkers(ManagerPart):
         return self.use.renders(worker.id, job) and self.files.can_access_files(job, worker)
 
     def rivals_of(self, job: Job) -> Callable[[Job], bool]:
-        """Return whether another job could now have a worker that suits this one."""
+        """Return a test of whether another job could now have a worker that suits this one."""
         workers = [one for one in self._live_state.responding_workers() if can_work_on(job, one)]
         return lambda other: (
             not self.files.unavailable_reason(other)

@@ -87,7 +87,7 @@ def test_commands_take_the_whole_set_and_leave_ended_jobs_alone(own_farm, run):
     assert [(one["id"], one["priority"]) for one in restored] == [(job, 70) for job in jobs]
     own_farm.submit(name="chair")
     assert f"{whole} (set chair, 4 jobs, " in (refusal := run("cancel", "chair", fails=True))
-    assert "or a name such as" in refusal
+    assert "or a name such as “set chair”" in refusal
     assert "deleted permanently" in run("delete", "set chair", "--for-good", "--yes")
 
 
