@@ -255,6 +255,7 @@ def test_the_video_of_missing_frames_is_said_to_have_the_others(shots, page):
     follow_link(page, f"/jobs/{shots.jobs['rest']}?frame=20")
     page.get_by_role("button", name="Video", exact=True).click()
     expect(page.locator("job-video")).to_contain_text("frames that existed before this job")
+    eventually(lambda: page.locator("video").evaluate("(video) => video.played.length"))
 
 
 def test_the_video_plays_and_the_player_holds_frames_over_gaps(shots, page):
@@ -283,10 +284,20 @@ def test_a_video_that_the_farm_cannot_deliver_gives_the_reason(shots, page, inte
     expect(page.locator("job-task h2")).to_have_text("Frame 2")
 
 
-def test_the_frame_and_the_video_appear_when_their_machine_is_back(shots, page, intercept):
+@pytest.fixture
+def new_screen(browser):
+    """A browser that has seen nothing: a tab keeps a video that it has played, past its cache."""
+    with browser.new_context() as screen:
+        yield screen
+
+
+def test_the_frame_and_the_video_appear_when_their_machine_is_back(
+    shots, new_screen, open_tab, intercept
+):
+    page = open_tab(new_screen, REFUSED, headers=ELSEWHERE)
+    page.goto(shots.url)
     away = {"message": "Anna is off."}
     intercept(page, "*/pictures/*", lambda one: one.answer(away, 503) if away else one.pass_on())
-    page.context.new_cdp_session(page).send("Network.clearBrowserCache")
     viewer = open_frame(page, shots.jobs["rest"], 20)
     expect(viewer).to_contain_text("Anna is off.")
     away.clear()
