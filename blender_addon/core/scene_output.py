@@ -57,7 +57,8 @@ class SceneOutput:
 
     @property
     def shown_path(self) -> str:
-        return self.video or self.pattern + self.extension
+        """Of several views or cameras, that of the first."""
+        return self.files[0][1] if self.files else self.video or self.pattern + self.extension
 
     @property
     def settings(self) -> dict[str, Any]:

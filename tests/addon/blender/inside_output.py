@@ -68,6 +68,13 @@ def test_a_video_lies_where_render_animation_saves_it():
     assert job.settings["video_folder"] == "{outputs}"
 
 
+def test_the_shown_path_of_stereo_frames_has_the_suffix_of_a_view():
+    folder, scene = render_to("//shot_"), bpy.context.scene
+    scene.render.use_multiview = True
+    output = module("submitting").request_for(scene).output
+    assert output.shown_path == str(folder / "shot_####_L.png")
+
+
 def test_each_job_gets_a_new_folder_if_the_artist_prefers_that():
     folder = render_to("//render/shot_")
     bpy.context.scene.flamenco_p2p.output = "NEW"
