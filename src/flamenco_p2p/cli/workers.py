@@ -160,7 +160,7 @@ def _sleep_times(schedule: WorkerSleepSchedule) -> str:
 @click.option(
     "--now/--after-task",
     default=False,
-    help="Change at once, or after the running frame. Default: after the frame.",
+    help="Change at once, or after the running frame or chunk. Default: after it.",
 )
 @click.option("--yes", is_flag=True, help="Delete without asking for confirmation.")
 @farm_options
@@ -190,7 +190,7 @@ def _request_text(worker: Worker) -> str:
     if not (change := worker.status_change):
         return f"{label(worker)} is {state_of(worker)}; no change is requested."
     is_busy = worker.task and worker.task.status == "active"
-    when = "after its frame" if change.is_lazy and is_busy else "now"
+    when = "after its frame or chunk" if change.is_lazy and is_busy else "now"
     action = _CHANGES.get(change.status, f"becomes {change.status}")
     if state_of(worker) in ("offline", "error", MachineState.OFF, MachineState.NOT_RESPONDING):
         return f"{label(worker)} is {state_of(worker)}; it {action} when it is back."
@@ -347,7 +347,7 @@ def use(*, worker: str, when: str | None, **changes: Any) -> None:
     "--after-task/--now",
     "is_lazy",
     default=None,
-    help="Whether a running frame may finish before sleep.",
+    help="Whether a running frame or chunk may finish before sleep.",
 )
 @click.option("--off", is_flag=True, help="Turn the schedule off, but keep it.")
 @click.option("--show", is_flag=True, help="Only show the schedule, as without options.")

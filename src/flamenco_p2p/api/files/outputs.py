@@ -199,7 +199,7 @@ async def ensure_local(farm: Farm, path: str, blob: Blob) -> None:
     except NoSource:
         raise TemporarilyUnavailable(
             f"“{path}” is unavailable: no machine that can be reached has it.",
-            remedy="Connect the machine that rendered it, or look in the output folder.",
+            remedy="Connect the machine that rendered it.",
         ) from None
 
 

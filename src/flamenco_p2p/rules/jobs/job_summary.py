@@ -219,8 +219,8 @@ def headline(
     `is_checking`: a frame is rendered a second time, which may follow its job's end.
     """
     if is_paused and machines:
-        finish = "finishes its frame" if len(machines) == 1 else "finish their frames"
-        return f"The farm is paused, and {_count(len(machines), 'machine')} {finish}."
+        finish = "finishes its" if len(machines) == 1 else "finish their"
+        return f"The farm is paused, and {_count(len(machines), 'machine')} {finish} current work."
     if is_paused:
         return "The farm is paused."
     if rendering := jobs.get(JobState.RENDERING, 0):

@@ -180,7 +180,7 @@ def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
     if context.is_held:
         return context.condition
     if context.farm_is_paused:
-        sentence = "The whole farm is paused: running frames finish, and no new ones start."
+        sentence = "The whole farm is paused: running frames or chunks finish; no new ones start."
         remedy = "Resume the farm on its page, or with `flamenco-p2p resume --farm`."
         return Reason(Code.FARM_PAUSED, sentence, remedy)
     if context.held_back:

@@ -64,7 +64,7 @@ class FarmSettings(Struct, frozen=True, kw_only=True):
     manager_name: str = _flamenco("", "manager_name", _Kind.TEXT,
         "The farm's name; empty: the name it was created with.")
     is_paused: bool = _extension(False, FARM_PAUSED, _Kind.FLAG,
-        "Whether the whole farm is paused: running frames finish, and no new ones start.")
+        "Whether the whole farm is paused: running frames or chunks finish; no new ones start.")
     short_version: str = _extension("3.8.5", "short_version", _Kind.TEXT,
         "The Flamenco version that the farm reports. If this is not set, the farm always matches "
         "the version of Flamenco's add-on.")

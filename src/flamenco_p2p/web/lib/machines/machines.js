@@ -170,8 +170,8 @@ export const workOn = (task) => runningWork().find(({ task_id }) => task_id === 
 /** @param {Worker[]} all */
 const currentWork = (all) => all.flatMap(({ id }) => workOf(id));
 
-/** Return " after the current frame" if any of these machines has one. @param {Worker[]} all */
-const afterWork = (all) => (currentWork(all).length ? ' after the current frame' : ' now');
+/** Return " after the current frame or chunk" if any of these machines has one. @param {Worker[]} all */
+const afterWork = (all) => (currentWork(all).length ? ' after the current frame or chunk' : ' now');
 
 /** @typedef {import('../../elements/action-button.js').Action<Worker>} MachineAction */
 
@@ -182,15 +182,15 @@ const ACTION = {
     act: (all) => runAction(all, setStatus('awake'), (count) => `${subject(all)(count)} will wake up.`, setStatus('asleep')),
   },
   sleep: {
-    name: 'Sleep', title: 'Until woken; the current frame is finished first', fits: (worker) => acceptsRequests(worker) && worker.status === 'awake',
+    name: 'Sleep', title: 'Until woken; the current frame or chunk is finished first', fits: (worker) => acceptsRequests(worker) && worker.status === 'awake',
     act: (all) => runAction(all, setStatus('asleep', true), (count) => `${subject(all)(count)} will sleep${afterWork(all)}.`, setStatus('awake')),
   },
   restart: {
-    name: 'Restart', title: 'After the current frame; it then searches for Blender again', fits: (worker) => acceptsRequests(worker) && worker.can_restart,
+    name: 'Restart', title: 'After the current frame or chunk; it then searches for Blender again', fits: (worker) => acceptsRequests(worker) && worker.can_restart,
     act: (all) => runAction(all, setStatus('restart', true), (count) => `${subject(all)(count)} will restart${afterWork(all)}.`),
   },
   stop: {
-    name: 'Stop', title: 'After the current frame, until the program is started again', fits: acceptsRequests,
+    name: 'Stop', title: 'After the current frame or chunk, until the program is started again', fits: acceptsRequests,
     act: (all) => runAction(all, setStatus('offline', true), (count) => `${subject(all)(count)} will stop${afterWork(all)}.`, setStatus('awake')),
   },
   forget: {
