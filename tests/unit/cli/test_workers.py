@@ -15,7 +15,8 @@ ANNA = {
 
 
 @pytest.mark.parametrize(
-    ("task", "when"), [({"status": "active"}, "after its frame or chunk"), ({"status": "completed"}, "now")]
+    ("task", "when"),
+    [({"status": "active"}, "after its frame or chunk"), ({"status": "completed"}, "now")],
 )
 def test_only_a_busy_machine_first_finishes_its_task(task: dict[str, str], when: str) -> None:
     anna = as_record(ANNA | {"task": task}, Worker)

@@ -78,8 +78,9 @@ class ConditionChanges(ManagerPart):
         unseen, seen = [one.job for one in first.conditions.after], set[JobId]()
         while unseen:
             if (earlier := unseen.pop()) == job:
+                title = self._live_state.title(first.id, first.spec.name)
                 raise Refused(
-                    f"“{first.spec.name}” waits for this job, so neither would ever start.",
+                    f"“{title}” waits for this job, so neither would ever start.",
                     remedy="Remove that link first.",
                 )
             if earlier not in seen and (found := await self._reads.job(earlier)) is not None:

@@ -91,7 +91,7 @@ class FairQueue(ManagerPart):
         if reached is None:
             return None
         holders = [
-            None if one.id == job.id else one.spec.name
+            None if one.id == job.id else self._live_state.title(one.id, one.spec.name)
             for one in map(self._live_state.jobs.get, self.order.seats.of_job)
             if one is not None and reached[0] in one.conditions.limits
         ]

@@ -115,8 +115,8 @@ class Forecast(ManagerPart):
             after = await asyncio.to_thread(rules.estimate_jobs, changed)
         else:
             after = {job.id: await self.of_job(job)}
-        now = local_time(job, clock.now_ms())
-        return rules.priority_outlook(job, priority, self._live_state.jobs, before, after, now)
+        now, state = local_time(job, clock.now_ms()), self._live_state
+        return rules.priority_outlook(job, priority, state.jobs, before, after, now, state.title)
 
     async def _estimates(self) -> tuple[rules.Queue, dict[JobId, JobEstimate]]:
         async with self._lock:

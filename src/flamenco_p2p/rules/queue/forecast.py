@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from bisect import insort
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from itertools import pairwise
 from math import inf
@@ -365,7 +365,7 @@ class _Simulation:
 
 def priority_outlook(
     job: Job, priority: int, jobs: Mapping[JobId, Job], before: Mapping[JobId, JobEstimate],
-    after: Mapping[JobId, JobEstimate], now: datetime,
+    after: Mapping[JobId, JobEstimate], now: datetime, title: Callable[[JobId, str], str],
 ) -> PriorityOutlook:  # fmt: skip
     """Return what a priority would do, from the estimates with the present one and with it."""
     delays = [
@@ -388,7 +388,8 @@ def priority_outlook(
     sentence = f"At {priority} it is done {when}"
     if delays:
         whose = f"{delays[0].person}'s " if delays[0].person else ""
-        sentence += f", and {whose}“{delays[0].name}” {minutes_text(delays[0].later_s)} later"
+        name = title(delays[0].job, delays[0].name)
+        sentence += f", and {whose}“{name}” {minutes_text(delays[0].later_s)} later"
     if len(delays) > 1:
         sentence += f"; {len(delays) - 1} more {'is' if len(delays) == 2 else 'are'} later, too"
     return PriorityOutlook(

@@ -211,6 +211,8 @@ async def test_why_names_the_job_that_has_the_machines_of_a_limit(farm: SmallFar
     await farm.gets(await farm.worker())
     assert (await why(farm, first))[Code.LIMIT].endswith("used up by this job.")
     assert (await why(farm, second))[Code.LIMIT].endswith("used up by “first”.")
+    await farm.job(Task(), name="first")
+    assert (await why(farm, second))[Code.LIMIT].endswith("used up by “first v1”.")
 
 
 async def test_mistakes_in_limits_are_named(farm: SmallFarm) -> None:

@@ -218,8 +218,9 @@ function priorityOutlook(job) {
   const { data } = cachedGet(`/api/p2p/v1/jobs/${job.id}/outlook?priority=${higher}`, Math.floor(Date.now() / OUTLOOK_MS), OUTLOOK_MS);
   const [loser] = data?.delayed ?? [];
   const when = finishTime(data?.eta) || finishRange(data?.eta);
-  if (!loser || !when) return '';
-  const text = `At ${higher} it is done ${when}, and ${loser.person ? `${loser.person}’s ` : ''}“${loser.name}” ${Math.round(loser.later_s / 60)} min later.`;
+  const delayed = farm.jobs.get(loser?.job_id);
+  if (!delayed || !when) return '';
+  const text = `At ${higher} it is done ${when}, and ${loser.person ? `${loser.person}’s ` : ''}“${titleOf(delayed)}” ${Math.round(loser.later_s / 60)} min later.`;
   return html`<span class="small dim ellipsis" title=${text}>${text}</span>`;
 }
 
