@@ -183,11 +183,13 @@ def worker(*, name: str, action: str, now: bool, yes: bool) -> None:
     if action == "wake" and before.trouble and after.status == "awake":
         output.print_line(f"{label(after)} gets work again; its failures are forgotten.")
     else:
-        output.print_line(_request_text(after))
+        output.print_line(_request_text(after, before.status))
 
 
-def _request_text(worker: Worker) -> str:
+def _request_text(worker: Worker, earlier_status: str) -> str:
     if not (change := worker.status_change):
+        if worker.status != earlier_status:
+            return f"{label(worker)} is now {state_of(worker)}."
         return f"{label(worker)} is {state_of(worker)}; no change is requested."
     is_busy = worker.task and worker.task.status == "active"
     when = "after its frame or chunk" if change.is_lazy and is_busy else "now"

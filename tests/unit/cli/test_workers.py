@@ -20,4 +20,10 @@ ANNA = {
 )
 def test_only_a_busy_machine_first_finishes_its_task(task: dict[str, str], when: str) -> None:
     anna = as_record(ANNA | {"task": task}, Worker)
-    assert _request_text(anna).endswith(f"falls asleep {when}.")
+    assert _request_text(anna, "awake").endswith(f"falls asleep {when}.")
+
+
+def test_a_change_that_is_done_already_is_named() -> None:
+    anna = as_record({key: ANNA[key] for key in ("id", "name", "status")}, Worker)
+    assert _request_text(anna, "asleep").endswith("is now awake.")
+    assert _request_text(anna, "awake").endswith("is awake; no change is requested.")
