@@ -259,6 +259,7 @@ class TimeUse(StrEnum):
 class MachineTime(Struct, frozen=True, kw_only=True):
     """How many seconds each worker spent on a job, including failed attempts.
 
+    A machine's simultaneous tasks count once; `at_once`: their average number.
     `uses`: how many seconds of ended attempts were used for what. `starts`: how often Blender was
     started to render. `failures`: the number of failed attempts of each worker. `rendered`: how
     many attempts have rendered a result. `lost`: how many failed, were interrupted or repeated.
@@ -267,6 +268,7 @@ class MachineTime(Struct, frozen=True, kw_only=True):
     job: JobId
     name: str
     workers: dict[WorkerId, float]
+    at_once: float = 1.0
     uses: dict[TimeUse, float] = {}
     starts: int = 0
     rendered: int = 0

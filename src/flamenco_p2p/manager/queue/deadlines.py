@@ -177,6 +177,7 @@ class Deadlines(ManagerPart):
             # A frame that is rendered again is never a copy.
             rendered=rendered_share(structs.replace(job, steps_done=0), held),
         )  # fmt: skip
+        own = own._replace(at_once=1.0)  # the times of probes are shares of a machine already
         rest = own._replace(steps=min(own.steps, len(shot.remaining)), tasks=len(waiting))
         whole = own._replace(steps=len(shot.frames), tasks=len(frames), running_s=())
 

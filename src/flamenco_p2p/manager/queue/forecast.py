@@ -6,7 +6,7 @@ import asyncio
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.activity import Cause
@@ -47,15 +47,21 @@ _PLANNED_S: Final = 14 * 24 * 3600
 _Night = tuple[float, float]  # seconds from now
 
 
+class _Measure(NamedTuple):
+    done: int  # the frames that were done by then
+    pace: Pace | None
+    at_once: float
+
+
 @dataclass(eq=False)
 class Forecast(ManagerPart):
-    """Forecasts when jobs are done. `_paces`: each with the frames that were done by then."""
+    """Forecasts when jobs are done."""
 
     _fair_queue: FairQueue
     _workers: CapableWorkers
     _scheduler: SleepScheduler
     _earlier_times: dict[JobId, list[TaskDuration]] = field(default_factory=dict)
-    _paces: dict[JobId, tuple[int, Pace | None]] = field(default_factory=dict)
+    _paces: dict[JobId, _Measure] = field(default_factory=dict)
     _last: tuple[float, rules.Queue, dict[JobId, JobEstimate]] | None = None
     _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
@@ -166,7 +172,8 @@ class Forecast(ManagerPart):
             rules.Remaining(
                 self._fair_queue.entry(job)._replace(priority=job.priority),  # as after its test
                 *remaining_work(job, [one.steps_total - one.steps_done for one in leases[job.id]]),
-                pace=self._paces[job.id][1],
+                pace=self._paces[job.id].pace,
+                at_once=self._paces[job.id].at_once,
                 running_s=[
                     max(0, now_ms - one.started_ms - one.steps_ms) / 1000 for one in leases[job.id]
                 ],
@@ -190,15 +197,18 @@ class Forecast(ManagerPart):
         for job in due.values():
             has_chunks = job.steps_total > job.tally.total
             tally = Tally(total=job.steps_total, done=job.steps_done) if has_chunks else job.tally
-            done, (measured, _) = tally.done, paces.get(job.id, (-1, None))
+            done, measured = tally.done, paces[job.id].done if job.id in paces else -1
             if not measured <= done <= measured * _MEASURED_AGAIN:
                 own = await self._history.task_durations(job) if done else []
                 begun = (one for one in leases[job.id] if one.steps_done)
                 own += [TaskDuration(one.steps_ms / 1000, one.steps_done) for one in begun]
                 pace = pace_of(tally, own, earlier.get(job.id, ()))
-                if pace and job.held_frames and (is_reliable(tally) or not earlier.get(job.id)):
-                    pace = pace.times(rendered_share(job, await self.finished_holds(job)))
-                paces[job.id] = done, pace
+                at_once = 1.0  # the previous job's time is machine time
+                if pace and (is_reliable(tally) or not earlier.get(job.id)):
+                    at_once = await self._history.tasks_at_once(job.id, clock.now_ms())
+                    if job.held_frames:
+                        pace = pace.times(rendered_share(job, await self.finished_holds(job)))
+                paces[job.id] = _Measure(done, pace, at_once)
 
     async def _pools(self, jobs: Iterable[Job]) -> tuple[dict[JobId, int], list[rules.Period]]:
         """Return the number of each job's pool, and how many machines the pools have over time.

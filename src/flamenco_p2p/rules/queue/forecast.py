@@ -77,6 +77,7 @@ class Remaining(NamedTuple):
     start_s: float = 0.0
     after: Sequence[JobDependency] = ()  # jobs that are not completed
     stranded: Sequence[tuple[float, int]] = ()  # on absent machines: when a task moves, its steps
+    at_once: float = 1.0  # how many of its tasks a machine runs at a time, each at this pace
 
 
 class Queue(NamedTuple):
@@ -213,13 +214,14 @@ def _ends(
 def _demand(queue: Queue, job: Remaining, step_s: float) -> Demand:
     entry, seconds = job.entry, step_s * job.steps
     most_s = _RUNNING_DONE * seconds / max(1, job.tasks)
+    left_s = max(0.0, seconds - sum(min(most_s, ran_s) for ran_s in job.running_s))
     return Demand(
         entry.created_ms,
         entry.id,
         priority=entry.priority + 0.5 * (entry.id in queue.first),
         account=entry.account if queue.is_fair else "",
-        seconds=max(0.0, seconds - sum(min(most_s, ran_s) for ran_s in job.running_s)),
-        machines=max(1, min(job.tasks, entry.max_machines or job.tasks)),
+        seconds=left_s / job.at_once,
+        machines=min(max(1, job.tasks) / job.at_once, entry.max_machines or inf),
         resources=(*{0, job.pool}, *entry.limits),
         start_s=job.start_s,
         after=tuple(awaited.job for awaited in job.after if not awaited.by_frame),

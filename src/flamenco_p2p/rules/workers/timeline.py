@@ -44,12 +44,17 @@ def build_timeline(
 ) -> tuple[list[WorkPeriod], list[WorkTotal]]:
     periods: list[WorkPeriod] = []
     totals: dict[tuple[WorkerId, JobId], WorkTotal] = {}
+    covered: dict[tuple[WorkerId, JobId], tuple[int, int]] = {}  # how long, and until when
     for one in sorted(attempts, key=lambda one: (one.worker, one.start_ms)):
         key = one.worker, one.job
+        covered_ms, until_ms = covered.get(key, (0, 0))
+        covered_ms += max(0, one.end_ms - max(one.start_ms, until_ms))
+        covered[key] = covered_ms, max(until_ms, one.end_ms)
         before = totals.get(key, WorkTotal(*key, 0.0, 0, 0))
         totals[key] = WorkTotal(
             *key,
-            before.seconds + one.worked_ms / 1000,
+            # Frames that a machine renders at the same time count once.
+            min(before.seconds + one.worked_ms / 1000, covered_ms / 1000),
             before.attempts + one.attempts,
             before.failed + one.failed * one.attempts,
         )

@@ -174,6 +174,10 @@ class TaskHistory(Reads):
         return this, _machine_time(db, id_, name, now_ms)
 
     @query
+    def tasks_at_once(self, db: sqlite3.Connection, job: JobId, now_ms: int) -> float:
+        return _machine_time(db, job, "", now_ms).at_once
+
+    @query
     def previous_job_duration(
         self, db: sqlite3.Connection, job: Job, now_ms: int
     ) -> list[TaskDuration]:
@@ -223,9 +227,11 @@ class TaskHistory(Reads):
 def _machine_time(
     db: sqlite3.Connection, job: JobId, name: str, now_ms: int
 ) -> reports.MachineTime:
-    took = db.execute(HISTORY["machine_time"], (job, now_ms))
-    workers = {WorkerId(worker): milliseconds / 1000 for worker, milliseconds in took}
-    return reports.MachineTime(job=job, name=name, workers=workers)
+    rows = db.execute(HISTORY["machine_time"], (job, now_ms)).fetchall()
+    workers = {WorkerId(worker): busy_ms / 1000 for worker, busy_ms, _ in rows}
+    attempts_s = sum(attempts_ms for *_, attempts_ms in rows) / 1000
+    at_once = max(1.0, attempts_s / (sum(workers.values()) or 1))
+    return reports.MachineTime(job=job, name=name, workers=workers, at_once=at_once)
 
 
 def _with_uses(time: reports.MachineTime, db: sqlite3.Connection, job: Job) -> reports.MachineTime:
@@ -249,8 +255,9 @@ def _with_uses(time: reports.MachineTime, db: sqlite3.Connection, job: Job) -> r
             uses[use] += milliseconds / 1000
     phases = {phase: sum(map(attrgetter(phase), measured)) for phase in PHASES}
     starts = sum(1 for one in measured if one.starting)
+    split = {use: seconds / time.at_once for use, seconds in split_phases(uses, phases).items()}
     return structs.replace(
-        time, uses=split_phases(uses, phases), starts=starts, failures=failures,
+        time, uses=split, starts=starts, failures=failures,
         rendered=sum(1 for one in measured if one.rendering), lost=lost_attempts,
     )  # fmt: skip
 

@@ -70,8 +70,14 @@ SELECT attempts.ended_ms - attempts.started_ms,
 -- name: type
 SELECT type FROM tasks WHERE job_id = ? AND task_no = ?
 -- name: machine_time
-SELECT worker_id, sum(coalesce(ended_ms, max(?2, started_ms)) - started_ms)
-  FROM attempts WHERE job_id = ?1 GROUP BY worker_id
+-- For each worker, the time in which it had any attempt, and the sum of their durations.
+SELECT worker_id, sum(max(0, end_ms - max(started_ms, coalesce(busy_until_ms, 0)))), sum(end_ms - started_ms)
+  FROM (SELECT worker_id, started_ms, end_ms,
+               max(end_ms) OVER (PARTITION BY worker_id ORDER BY started_ms
+                                 ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS busy_until_ms
+          FROM (SELECT worker_id, started_ms, coalesce(ended_ms, max(?2, started_ms)) AS end_ms
+                  FROM attempts WHERE job_id = ?1))
+ GROUP BY worker_id
 -- name: machine_time_uses
 -- Durations and reports as JSON, by worker and by why their time was lost, if it was: a busy node
 -- would fetch many rows slowly. ?2: the job's epoch. Few tasks have an older one, so few are looked up.

@@ -42,6 +42,20 @@ async def test_a_new_job_is_estimated_from_the_previous_job_of_the_same_file(
     assert result.unknown == 1
 
 
+async def test_a_machine_with_two_frames_at_a_time_needs_half_as_long(
+    farm: SmallFarm, wait: Callable[[int], None]
+) -> None:
+    job, anna = await farm.job(*[Task()] * 24), await farm.worker()
+    for _ in range(2):
+        first = await farm.gets(anna)
+        beside = await farm.manager.dispatch.task_beside(anna, first)
+        wait(60)
+        await farm.completes(anna, first)
+        await farm.completes(anna, beside.task)
+    estimate = await farm.manager.forecast.of_job(await farm.shown(job))
+    assert estimate.likely_s == pytest.approx(600, abs=10)
+
+
 async def measured_job(farm: SmallFarm, wait: Callable[[int], None], person: str) -> JobId:
     """Submit a job of which three frames have taken a minute each, and 30 are left."""
     job = await farm.job(*[Task(type=person)] * 33, submitter=person, name=f"by {person}")

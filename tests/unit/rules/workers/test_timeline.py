@@ -43,6 +43,13 @@ def test_other_jobs_and_failures_are_separate_periods() -> None:
     assert [(one.seconds, one.attempts, one.failed) for one in totals] == [(2, 2, 1), (1, 1, 1)]
 
 
+def test_frames_at_the_same_time_count_once_in_the_totals() -> None:
+    attempts = [tried(ANNA, 0, 9000), tried(ANNA, 2000, 3000), tried(ANNA, 5000, 10_000),
+            tried(ANNA, 20_000, 21_000), tried(BERT, 0, 9000)._replace(worked_ms=4000)]  # fmt: skip
+    _, totals = build_timeline(attempts, PART)
+    assert [one.seconds for one in totals] == [11, 4]
+
+
 def test_long_tasks_are_separate_periods() -> None:
     wide = MIN_VISIBLE_SLOTS * PART
     attempts = [tried(ANNA, 0, wide, task=7), tried(ANNA, wide, 2 * wide, task=8),

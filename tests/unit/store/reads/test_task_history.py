@@ -7,6 +7,8 @@ from collections import Counter
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
+from msgspec import structs
+
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.jobs import Job, Task
@@ -91,6 +93,27 @@ def test_the_machine_time_is_split_by_its_use(farm: FarmOnPaper) -> None:
         "other-tasks": 7, "unknown": 8, "failed": 3,
     }  # fmt: skip
     assert (found.starts, found.failures) == (1, {berta: 1})
+
+
+def test_frames_at_the_same_time_count_once_in_the_machine_time(farm: FarmOnPaper) -> None:
+    job, anna, berta = farm.job([[]] * 5), farm.worker(), farm.worker()
+    for no, worker in enumerate((anna, anna, berta), 1):
+        farm.decide(structs.replace(farm.assignment(job, no, worker), at_once=2))
+    farm.wait(10)
+    farm.decide(farm.completion(job, 2, anna))
+    farm.decide(farm.completion(job, 3, berta))
+    farm.decide(structs.replace(farm.assignment(job, 4, anna), at_once=2))
+    for no in (4, 1):
+        farm.wait(10)
+        farm.decide(farm.completion(job, no, anna))
+    farm.wait(100)
+    farm.assign(job, 5, anna)
+    farm.wait(10)
+    farm.decide(farm.completion(job, 5, anna))
+    record = farm.job_record(job)
+    found, _ = run_query(farm, lambda reads: TaskHistory(reads).machine_time(record, 0))
+    assert {one: round(seconds) for one, seconds in found.workers.items()} == {anna: 40, berta: 10}
+    assert round(sum(found.uses.values())) == 50
 
 
 def test_failures_are_kept_after_the_task_has_succeeded(farm: FarmOnPaper) -> None:
