@@ -34,7 +34,7 @@ from tests.network.lab.studio import Studio
 
 WORKERS = "/api/v3/worker-mgt/workers"
 TIMEOUT_S = 40
-MOVES = r"; “sleep” moves to another machine in \d+ s at the latest"
+MOVES = r"; “sleep” moves to another machine in \d+ s, if one is free by then"
 SILENT = "not responding"
 WAKES = "(; if it is asleep, the farm tries to wake it when needed)?"
 NO_NETWORK = "This machine is not connected to a network"

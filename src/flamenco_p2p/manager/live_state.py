@@ -42,7 +42,7 @@ from flamenco_p2p.rules.jobs.repairs import Obstacle, obstacle
 from flamenco_p2p.rules.jobs.scheduling import can_work_on, is_schedulable
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.queue.deadlines import with_deadline
-from flamenco_p2p.rules.workers.presence import presence_of
+from flamenco_p2p.rules.workers.presence import Others, presence_of
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.history import FailureReads, QueueReads
 from flamenco_p2p.store.reads.lists import Lists
@@ -153,20 +153,26 @@ class LiveState:
         if (action := self.turned_off.get(worker.node)) and not leases:
             return MachinePresence(MachineState.OFF, down_text(action))
         job = self.jobs.get(leases[0].task.job) if leases and absence else None
-        others = (
-            one
-            for one in self.workers.values()
-            if self.is_awake(one.id) and self.availability_of(one.id).takes is Takes.EVERYTHING
-        )
         repeated = self.repeated_tasks() if job else ()
         return presence_of(
             worker, absence, self.availability.get(worker.id),
             running=[one.name for one in leases if one.suspended_ms is None],
             held=[one.name for one in leases if one.suspended_ms is not None],
-            has_others=job is not None and is_schedulable(job) and not self._is_paused()
-            and any(can_work_on(job, one) for one in others),
+            others=self._others_for(job) if job else Others.NONE,
             repeated=[one.name for one in leases if one.task in repeated],
         )  # fmt: skip
+
+    def _others_for(self, job: Job) -> Others:
+        others = {
+            one.id
+            for one in self.workers.values()
+            if self.is_awake(one.id) and self.availability_of(one.id).takes is Takes.EVERYTHING
+            if can_work_on(job, one)
+        }
+        if not others or not is_schedulable(job) or self._is_paused():
+            return Others.NONE
+        is_free = others.difference(*self.at_work(clock.now_ms()).values())
+        return Others.FREE if is_free else Others.BUSY
 
     def without_deleted_tag(self, job: Job) -> Job:
         tag = job.spec.worker_tag

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Sequence
+from enum import Enum
 from typing import Final
 
 from flamenco_p2p.farm.cluster import Contact
@@ -26,6 +27,14 @@ MIN_WORKER_SILENCE_MS: Final = 25_000  # Flamenco's worker reports every ten sec
 _MAX_NAMED: Final = 3
 _FRAMES: Final = re.compile(r"render-(\d[\d,-]*)")
 _SIGNED_OFF: Final = (WorkerStatus.OFFLINE, WorkerStatus.NEW)
+
+
+class Others(Enum):
+    """Whether other machines can take the tasks of an absent one, and where these move then."""
+
+    NONE = "back to the queue in {}"
+    BUSY = "to another machine in {}, if one is free by then"
+    FREE = "to another machine in {} at the latest"  # it may repeat them sooner
 
 
 def absence_of(
@@ -63,10 +72,10 @@ def presence_of(
     *,
     running: Sequence[str] = (),
     held: Sequence[str] = (),
-    has_others: bool = False,
+    others: Others = Others.NONE,
     repeated: Sequence[str] = (),
 ) -> MachinePresence:
-    """`running`, `held`: names of its tasks. `has_others`: another machine could take them.
+    """`running`, `held`: names of its tasks. `others`: the machines that could take them.
 
     `repeated`: those at which another machine makes a second attempt.
     """
@@ -75,7 +84,7 @@ def presence_of(
         return MachinePresence(MachineState.OFF, "off")
     if absence is not None or worker.status is WorkerStatus.ERROR:
         absence = absence or Absence(Contact.SILENT)
-        return _absent(absence, use, [*running, *held], repeated, has_others=has_others)
+        return _absent(absence, use, [*running, *held], repeated, others)
     if worker.status is WorkerStatus.ASLEEP:
         return MachinePresence(MachineState.ASLEEP, "asleep")
     if worker.status is not WorkerStatus.AWAKE:
@@ -95,8 +104,8 @@ def use_text(use: Availability) -> str:
 
 
 def _absent(
-    absence: Absence, use: Availability, tasks: Sequence[str], repeated: Sequence[str], *,
-    has_others: bool,
+    absence: Absence, use: Availability, tasks: Sequence[str], repeated: Sequence[str],
+    others: Others,
 ) -> MachinePresence:  # fmt: skip
     state, text = MachineState.NOT_RESPONDING, "not responding"
     if absence.contact is Contact.ENDED:
@@ -105,10 +114,8 @@ def _absent(
         text += f"; {_tasks_do(repeated, 'run')} on another machine now"
         tasks = [name for name in tasks if name not in repeated]
     if tasks and (left_s := absence.requeue_in_s) is not None:
-        where = "to another machine" if has_others else "back to the queue"
         when = f"{left_s} s" if left_s < 120 else f"{round(left_s / 60)} min"
-        limit = " at the latest" if has_others else ""  # an idle machine repeats it sooner
-        text += f"; {_tasks_do(tasks, 'move')} {where} in {when}{limit}"
+        text += f"; {_tasks_do(tasks, 'move')} {others.value.format(when)}"
     elif tasks:
         text += f"; {_tasks_do(tasks, 'wait')} for it"
     elif use.is_asleep and state is not MachineState.OFF and not repeated:

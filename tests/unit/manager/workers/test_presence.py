@@ -52,6 +52,13 @@ async def test_a_frame_waits_for_a_silent_machine_but_not_for_an_ended_program(
     assert said(farm, box, Contact.SILENT) == "off: flamenco-p2p has ended there"
 
 
+async def test_no_time_is_promised_while_the_other_machines_are_busy(farm: SmallFarm) -> None:
+    await farm.job(Task(name="render-3"), Task())
+    await farm.gets(box := await farm.worker("box", node=BOX))
+    await farm.gets(await farm.worker())
+    assert said(farm, box, Contact.SILENT).endswith("machine in 55 s, if one is free by then")
+
+
 async def test_the_estimate_includes_the_wait_for_a_silent_machine(
     farm: SmallFarm, wait: Callable[[int], None]
 ) -> None:
