@@ -96,7 +96,7 @@ export const isInTest = (job) => Boolean(job && (summaryOf(job).is_test || await
 /* Estimated times as text, with no more precision than the estimate has. */
 
 const MINUTE = 60_000;
-const FORECAST_MS = 10_000;
+const FORECAST_MS = 3000; // a machine that has gone must show in the times within five seconds
 
 /** @typedef {{earliest_s?: number, likely_s?: number, latest_s?: number, why?: string, is_failing?: boolean}} Estimate */
 
