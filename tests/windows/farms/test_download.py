@@ -123,7 +123,12 @@ def test_two_clicks_start_one_node_without_a_window_which_renders(pc, windows, s
     shot.check(windows.file("C:/shot/render"))
 
     urllib.request.urlopen(f"{pc.url}/api/p2p/v1/node/quit", b"").close()  # noqa: S310
-    eventually(lambda: not processes(windows, "python"))
+    try:
+        eventually(lambda: not processes(windows, "python"))
+    except AssertionError as error:
+        left = (" ".join(one.info["cmdline"]).strip() for one in processes(windows, "python"))
+        error.add_note("\n".join((*left, pc.log()[-3000:])))
+        raise
 
 
 def test_a_click_that_fails_says_why_in_a_dialog(pc, windows, monkeypatch) -> None:
