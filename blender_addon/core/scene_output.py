@@ -57,7 +57,7 @@ class SceneOutput:
 
     @property
     def shown_path(self) -> str:
-        """Of several views or cameras, that of the first."""
+        """The path for the panel; with several views or cameras, that of the first one."""
         return self.files[0][1] if self.files else self.video or self.pattern + self.extension
 
     @property

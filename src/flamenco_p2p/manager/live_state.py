@@ -171,8 +171,8 @@ class LiveState:
         }
         if not others or not is_schedulable(job) or self._is_paused():
             return Others.NONE
-        is_free = others.difference(*self.at_work(clock.now_ms()).values())
-        return Others.FREE if is_free else Others.BUSY
+        free = others.difference(*self.at_work(clock.now_ms()).values())
+        return Others.FREE if free else Others.BUSY
 
     def without_deleted_tag(self, job: Job) -> Job:
         tag = job.spec.worker_tag

@@ -66,10 +66,7 @@ ListJobs = Callable[[FarmClient], Awaitable[list[AnyJson]]]
 @click.option("--farm", "whole_farm", is_flag=True, help="Pause the whole farm.")
 @farm_options
 def pause(*, jobs: tuple[str, ...], whole_farm: bool) -> None:
-    """Pause JOB: running frames or chunks finish; no new ones start.
-
-    A machine that has got several frames as one chunk finishes all of them.
-    """
+    """Pause JOB: running frames or chunks finish; no new ones start."""
     if whole_farm:
         _pause_farm(pause=True)
     if jobs or not whole_farm:
