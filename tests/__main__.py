@@ -115,8 +115,8 @@ def run_everything(arguments: Sequence[str], variables: dict[str, str]) -> int:
         ThreadPoolExecutor() as executor,
     ):
         arguments = [*arguments, f"--outcomes={outcomes.name}"]
-        checks = executor.submit(run_checks, CHECKS + THOROUGH_CHECKS, "nice", "-n", "19")
         alone = run_pytest([*arguments, ALONE], {})
+        checks = executor.submit(run_checks, CHECKS + THOROUGH_CHECKS, "nice", "-n", "19")
         # The network tests mostly wait. Their output is shown after that of the others.
         network = executor.submit(run_pytest, [*arguments, *NETWORK], {}, network_output)
         others = run_pytest([*TOGETHER, *arguments, *THOROUGH, *QUICK], variables)
