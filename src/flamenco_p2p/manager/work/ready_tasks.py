@@ -217,8 +217,7 @@ class ReadyTasks(ManagerPart):
                 if (queue := self._queues.get(key.job)) is not None:
                     queue.update_task(key.no, status)
             case events.TasksReady(job=job_id, tasks=tasks) if job_id in self._queues:
-                for task_type, priority, no in tasks:
-                    self._queues[job_id].add_ready(task_type, (-priority, no))
+                self._queues[job_id].add_ready(tasks)
             case events.SettingsChanged():  # variables may have other values
                 for queue in self._queues.values():
                     queue.clear_exclusions()
@@ -257,6 +256,10 @@ class Window:
         self._loaded_to: QueuePosition | None = None
         self._arrived_during_refill: list[QueuePosition] | None = None
         self.is_complete = False
+
+    @property
+    def is_refilling(self) -> bool:
+        return self._arrived_during_refill is not None
 
     def reaches(self, position: QueuePosition) -> bool:
         """Return whether the tasks up to a position have been loaded."""
@@ -353,10 +356,20 @@ class Queue:
         else:
             self._unfit.setdefault(worker, set()).add(task.position[1])
 
-    def add_ready(self, task_type: str, position: QueuePosition) -> None:
-        self.clear_exclusions(position[1])
-        self._unfit_types = {one for one in self._unfit_types if one[0] != task_type}
-        self.windows[task_type].push(position)
+    def add_ready(self, tasks: Sequence[tuple[str, int, int]]) -> None:
+        """Add tasks, given as type, priority and number.
+
+        More than a window of them are read from the database later: a manager that adds 100,000 at
+        once may miss its heartbeats.
+        """
+        if len(tasks) > WINDOW and not any(one.is_refilling for one in self.windows.values()):
+            self.windows.clear()
+            self.clear_exclusions()
+            return
+        for task_type, priority, no in tasks:
+            self.clear_exclusions(no)
+            self._unfit_types = {one for one in self._unfit_types if one[0] != task_type}
+            self.windows[task_type].push((-priority, no))
 
     def clear_exclusions(self, no: int | None = None) -> None:
         """Let all workers have a task again, or all tasks: something has changed."""
