@@ -190,7 +190,8 @@ def detail_lines(job: JobReport) -> Iterator[str]:
         yield f"Tasks: {counted or 'none'}."
     if job.at_work:
         yield f"Active machines: {', '.join(worker.name for worker in job.at_work)}."
-    if job.eta:
+    deadline = job.summary.deadline
+    if job.eta and not (deadline and deadline.state.needs_attention):  # its sentence has the time
         yield _estimate_text(job.eta)
     if job.blocklist:
         blocked = [f"{one.worker_name} ({one.task_type})" for one in job.blocklist]

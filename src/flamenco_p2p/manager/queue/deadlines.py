@@ -67,7 +67,8 @@ class Deadlines(ManagerPart):
 
     def _is_due(self, job: Job, known: DeadlineOutlook, now_ms: int) -> bool:
         progress = job.tally.done if known.state is DeadlineState.MEASURING else None
-        state = job.conditions, job.priority, job.status, known.samples, progress
+        absent = frozenset(self._live_state.absent)
+        state = job.conditions, job.priority, job.status, known.samples, progress, absent
         last_ms, last_state = self._checked.get(job.id, (0, None))
         pause_ms = min(_LONGEST_PAUSE_MS, abs(known.done_by_ms - now_ms) // 100)
         least_ms = job.tally.total // 1000 * 1000  # each check reads all tasks

@@ -194,10 +194,8 @@ def describe(outlook: DeadlineOutlook, now_ms: int) -> str:
             return f"{it} is on time for {due}."
         case DeadlineState.OFFER:
             return f"{end}. With {outlook.offered:,}, at {at(outlook.offered_end_ms)}."
-        case DeadlineState.MEASURING if is_close:
-            return f"{it} may just miss {due}. The farm tries fewer samples."
-        case DeadlineState.MEASURING if end:
-            return f"{end}. The farm tries fewer samples, to be done by {due}."
+        case DeadlineState.MEASURING if end:  # which is not renewed while probes are awaited
+            return f"{it} may miss {due}. The farm tries fewer samples."
         case DeadlineState.MEASURING:
             return outlook.why or "The farm measures whether it is done in time."
         case DeadlineState.LATE if end:

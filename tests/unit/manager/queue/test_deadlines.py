@@ -291,6 +291,13 @@ def test_an_end_in_the_deadlines_minute_is_not_named_as_another_time() -> None:
     assert describe(outlook, 70_000) == "It was due at 00:01."
 
 
+def test_no_end_is_named_while_probes_are_awaited_as_it_is_not_renewed_then() -> None:
+    outlook = DeadlineOutlook(done_by_ms=60_000, end_ms=300_000, samples=64)
+    assert (
+        describe(outlook, 0) == "With 64 samples it may miss 00:01. The farm tries fewer samples."
+    )
+
+
 def test_a_deadline_that_has_passed_is_no_longer_in_doubt() -> None:
     outlook = DeadlineOutlook(done_by_ms=60_000, state=DeadlineState.LATE)
     assert describe(outlook, 0) == "It may not be done by 00:01."
