@@ -17,7 +17,7 @@ from flamenco_p2p.library.lookup import ListedSet, title
 from flamenco_p2p.rules.jobs import job_sets, job_summary
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.rules.jobs.repairs import first_sentence
-from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
+from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, JobAction
 from flamenco_p2p.wire.farm_info import ClusterNode
 from flamenco_p2p.wire.job_reports import JobError, WaitingReason
 from flamenco_p2p.wire.jobs import Job
@@ -50,8 +50,11 @@ def state_phrase(job: Job) -> str:
 
 
 def activity_text(job: Job) -> str:
-    """Return what last happened to a job; "" once it is done, as that is over then."""
-    return "" if job.status == JobStatus.COMPLETED else job.activity
+    """Return what last happened to a job; "" if its status has moved on from that."""
+    was_started = job.activity.startswith((JobAction.RUN.value, JobAction.REQUEUE.value))
+    has_stopped = job.status in (JobStatus.CANCELED, JobStatus.PAUSED)
+    is_over = job.status == JobStatus.COMPLETED or (was_started and has_stopped)
+    return "" if is_over else job.activity
 
 
 def progress_text(job: Job) -> str:

@@ -55,6 +55,23 @@ def test_the_blender_of_all_frames_is_shown_once_it_is_chosen() -> None:
     )
 
 
+def test_a_job_that_is_late_has_only_the_finish_time_of_its_deadline() -> None:
+    late = {"state": "late", "sentence": "It is done at about 09:00, not by 08:00."}
+    more = {"eta": {"earliest_s": 6, "latest_s": 7}, "summary": JOB["summary"] | {"deadline": late}}
+    assert "time left" not in "\n".join(detail_lines(as_record(JOB | more, JobReport)))
+
+
+def test_a_job_that_has_stopped_does_not_say_that_it_was_resumed() -> None:
+    def first_line(status: str, activity: str) -> str:
+        more = {"status": status, "activity": activity}
+        return next(detail_lines(as_record(JOB | more, JobReport)))
+
+    assert first_line("active", "Resumed: why not").endswith("Resumed: why not")
+    assert first_line("canceled", "Canceled: lunch").endswith("Canceled: lunch")
+    assert first_line("canceled", "Resumed: why not").endswith("frames.")
+    assert first_line("paused", "Requeued on the page").endswith("frames.")
+
+
 def test_a_missing_estimate_is_explained() -> None:
     text = "\n".join(
         detail_lines(as_record(JOB | {"eta": {"why": "The job is paused."}}, JobReport))
