@@ -145,7 +145,8 @@ def _submitted_tag(farm: Farm, text: str) -> TagId | None:
 
 async def fetch_jobs(request: web.Request, farm: Farm) -> web.StreamResponse:
     query, lists = read_job_query(request.query), farm.manager.job_reports.lists
-    job_ids, total = (None, None) if query is None else await lists.job_ids(query)
+    titled = farm.manager.live_state.versions.titled(query.search) if query else ()
+    job_ids, total = (None, None) if query is None else await lists.job_ids(query, titled)
     jobs = (encode(job) async for page in _pages(farm, job_ids) for job in _render(farm, *page))
     return await stream_json_list(request, "jobs", jobs, total)
 

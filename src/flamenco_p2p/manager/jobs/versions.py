@@ -6,6 +6,7 @@ number until it is removed. If they render several scenes, each one's title also
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_left
 from collections import Counter, deque
 from collections.abc import Iterable, Set
@@ -59,6 +60,12 @@ class JobVersions:
     def title(self, job: JobId, name: str) -> str:
         number, scene = self.number(job), self.scene(job)
         return name + f" v{number}" * bool(number) + f" ({scene})" * bool(scene)
+
+    def titled(self, text: str) -> set[JobId]:
+        """Return the jobs whose title has a text with a version, such as "shot v3"."""
+        text = text.casefold()
+        places = self._places.items() if re.search(r"\bv[0-9]", text) else ()
+        return {job for job, ((name, _), *_) in places if text in self.title(job, name).casefold()}
 
     def renumbered(self, from_ms: int, until_ms: int) -> set[JobId]:
         """Return the jobs whose title another job changed in this time; they have no event."""

@@ -92,8 +92,13 @@ class ListedTask(Struct, frozen=True, gc=False):
 
 class Lists(Reads):
     @query
-    def job_ids(self, db: sqlite3.Connection, query: JobQuery) -> tuple[list[JobId], int]:
-        """Return a page and the total. Raises `Refused` if the job before the page is gone."""
+    def job_ids(
+        self, db: sqlite3.Connection, query: JobQuery, titled: Collection[JobId] = ()
+    ) -> tuple[list[JobId], int]:
+        """Return a page and the total. Raises `Refused` if the job before the page is gone.
+
+        `titled`: jobs that the search finds by their version, which is not stored.
+        """
         statuses = msgspec.json.encode(query.statuses).decode() if query.statuses else None
         parameters = {
             "deleted": query.deleted, "statuses": statuses, "type": query.type, "tag": query.tag,
@@ -106,7 +111,11 @@ class Lists(Reads):
         if query.search:
             text = query.search.casefold()
             notes = dict(db.execute(LISTS["notes"])) if level_of(db) >= NOTES else {}
-            rows = [row for row in rows if _matches_text(text, *row[3:], notes.get(row[0], ""))]
+            rows = [
+                row
+                for row in rows
+                if row[0] in titled or _matches_text(text, *row[3:], notes.get(row[0], ""))
+            ]
         newest_first = query.order is JobOrder.NEWEST
         keys = sorted((_key(query.order, *row[:3]) for row in rows), reverse=newest_first)
         total = len(keys)

@@ -61,6 +61,14 @@ def test_jobs_are_found_by_their_metadata_ignoring_case(farm: Farm, project: str
     assert found["total"] == 3
 
 
+def test_a_job_is_found_by_its_name_with_the_version(farm: Farm) -> None:
+    name = f"shot-{uuid.uuid4()}"
+    for _ in range(3):
+        farm.submit(name=name)
+    _, second, _ = listed(farm, search=name)["jobs"]
+    assert [job["id"] for job in listed(farm, search=f"{name} V2")["jobs"]] == [second["id"]]
+
+
 @pytest.mark.parametrize(
     ("order", "expected"),
     [("oldest", "123"), ("newest", "321"), ("priority", "231")],
