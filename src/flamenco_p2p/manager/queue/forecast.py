@@ -32,6 +32,7 @@ from flamenco_p2p.rules.jobs.estimates import (
 )
 from flamenco_p2p.rules.jobs.scheduling import can_work_on, is_schedulable, opens_file
 from flamenco_p2p.rules.queue import forecast as rules
+from flamenco_p2p.rules.queue.deadlines import with_known_end
 
 MAX_HISTORY_LOOKUPS: Final = 20
 """For how many new jobs a forecast looks up a previous one: each look-up reads all jobs."""
@@ -67,8 +68,7 @@ class Forecast(ManagerPart):
 
     async def forecast(self) -> FarmForecast | None:
         """Return when all jobs may be finished; None if there is nothing to do."""
-        _, jobs = await self._estimates()
-        if not jobs:
+        if not (jobs := await self._shown_estimates()):
             return None
         likely = [one for one in jobs.values() if one.likely_s is not None]
         if unknown := len(jobs) - len(likely):
@@ -90,7 +90,7 @@ class Forecast(ManagerPart):
             return JobEstimate(why=f"The job {state}.")
         if not is_schedulable(job):
             return JobEstimate(why="The job is not in the queue.")
-        _, jobs = await self._estimates()
+        jobs = await self._shown_estimates()
         return jobs.get(job.id, JobEstimate(why="It has only just come into the queue."))
 
     async def remaining(self) -> list[rules.Remaining]:
@@ -123,6 +123,14 @@ class Forecast(ManagerPart):
             after = {job.id: await self.of_job(job)}
         now, state = local_time(job, clock.now_ms()), self._live_state
         return rules.priority_outlook(job, priority, state.jobs, before, after, now, state.title)
+
+    async def _shown_estimates(self) -> dict[JobId, JobEstimate]:
+        _, estimates = await self._estimates()
+        jobs, now_ms = self._live_state.jobs, clock.now_ms()
+        return {
+            job: with_known_end(jobs[job], one, now_ms) if job in jobs else one
+            for job, one in estimates.items()
+        }
 
     async def _estimates(self) -> tuple[rules.Queue, dict[JobId, JobEstimate]]:
         async with self._lock:

@@ -13,7 +13,7 @@ from msgspec import json, structs
 
 from flamenco_p2p.farm.deadlines import PROBE_TASKS, Deadline, DeadlineOutlook, DeadlineState
 from flamenco_p2p.farm.ids import WorkerId
-from flamenco_p2p.farm.job_reports import JobSummary
+from flamenco_p2p.farm.job_reports import JobEstimate, JobSummary
 from flamenco_p2p.farm.jobs import Job, Overrides
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState
 from flamenco_p2p.farm.text import count_noun
@@ -204,6 +204,17 @@ def describe(outlook: DeadlineOutlook, now_ms: int) -> str:
             return f"{late}. {why}".rstrip()
         case DeadlineState.LATE:
             return f"It may not be done by {due}. {outlook.why}".rstrip()
+
+
+def with_known_end(job: Job, estimate: JobEstimate, now_ms: int) -> JobEstimate:
+    """Scale an estimate to the end that the deadline's sentence names, so that the two agree."""
+    outlook = outlook_of(job)
+    left_s = (outlook.end_ms - now_ms) // 1000 if outlook and outlook.state.needs_attention else 0
+    if left_s <= 0 or not (likely_s := estimate.likely_s):
+        return estimate
+    ends = estimate.earliest_s, estimate.latest_s
+    earliest_s, latest_s = ((one or 0) * left_s // likely_s for one in ends)
+    return JobEstimate(earliest_s=earliest_s, likely_s=left_s, latest_s=latest_s)
 
 
 def late_remark(job: Job) -> str:

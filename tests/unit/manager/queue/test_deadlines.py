@@ -175,6 +175,17 @@ async def test_a_job_that_becomes_slightly_late_warns_without_more_probes(evenin
     assert len(await evening.warnings()) == 2
 
 
+async def test_all_estimates_of_a_late_job_end_when_its_deadline_says(evening: Evening) -> None:
+    await evening.submit(3)
+    for evening.fixed_s in (20, 20, 20, 60, 60, 60, 20):  # only probes show the slow later frames
+        await evening.render()
+    await evening.until("offer")
+    forecast, job = evening.farm.manager.forecast, await evening.farm.shown(evening.job)
+    for estimate in (await forecast.of_job(job), (await forecast.forecast()).estimate):
+        assert estimate.earliest_s < estimate.likely_s < estimate.latest_s
+        assert estimate.likely_s == (job.outlook.end_ms - evening.now_ms) // 1000
+
+
 async def test_a_job_that_fits_just_renders(evening: Evening) -> None:
     await evening.submit(8)
     await evening.until("on-time")
