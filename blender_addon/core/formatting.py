@@ -94,7 +94,7 @@ def ended_text(job: Job) -> str:
     if job.status == "completed":
         return f"{job.title} is done"
     if job.deadline.is_in_danger:
-        return f"{job.title} may miss its deadline."
+        return f"{job.title} is behind schedule."
     return status_bar_text(job)
 
 

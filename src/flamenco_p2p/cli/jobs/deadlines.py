@@ -74,9 +74,11 @@ def done_by(*, job: str, time: tuple[str, ...], samples: int | None) -> None:
     for one in jobs:
         if deadline := one.summary.deadline:
             print_lines(_due(one), *deadline_lines(one), *_compared_lines(one.id, deadline))
+        elif one.status in ENDED_STATUSES:
+            remarks = call(routes.FETCH_JOB_DETAILS, one.id).remarks  # they say if it was late
+            print_lines(f"{label(one)} has ended.", *remarks)
         else:
-            has_ended = one.status in ENDED_STATUSES
-            print_line(f"{label(one)} {'has ended' if has_ended else 'has no deadline'}.")
+            print_line(f"{label(one)} has no deadline.")
 
 
 def _due(job: Job) -> str:
