@@ -28,7 +28,7 @@ from flamenco_p2p.rules.files.windows_names import escaped
 from . import answers
 from .answers import Job
 from .background import Background, ProgressReporter
-from .errors import FarmError
+from .errors import FarmError, NodeUnreachable
 from .farm_client import FarmClient
 from .scene_output import VIDEO_FRAMES
 
@@ -163,15 +163,17 @@ class Results:
         for job in jobs:
             folder, trouble = Path(job.metadata[RESULTS_FOLDER]), self._fetched[job.id].trouble
             left = _unsaved(client.outputs(job.id), folder)
-            try:
-                for done, (url, target) in enumerate(left):
-                    self._fetched[job.id] = _Fetched(_progress(job), len(left) - done, trouble)
+            missing = len(left)
+            for url, target in left:
+                self._fetched[job.id] = _Fetched(_progress(job), missing, trouble)
+                try:
                     _save(client, url, target)
-                    trouble = ""
-                self._fetched[job.id] = _Fetched(_progress(job))
-            except (FarmError, OSError) as error:
-                trouble = _trouble_text(error, folder)
-                self._fetched[job.id] = self._fetched[job.id]._replace(trouble=trouble)
+                    missing -= 1
+                except (FarmError, OSError) as error:  # perhaps only this file's machine is off
+                    trouble = _trouble_text(error, folder)
+                    if isinstance(error, NodeUnreachable):
+                        break
+            self._fetched[job.id] = _Fetched(_progress(job), missing, trouble if missing else "")
 
 
 def _progress(job: Job) -> tuple[int, str]:

@@ -34,21 +34,22 @@ def test_frames_of_a_farm_elsewhere_arrive_in_the_artists_folder(tmp_path: Path)
     try:
         elsewhere = Node((farm.data_dir / "address").read_text().strip())
         settings = {
-            "frames": "1",
+            "frames": "1-2",
             "render_output_root": str(output),
             "render_output_path": str(output / "shot_####"),
         }
         request = job_request(scene, settings=settings, blender=shutil.which("blender"))
+        frame = output / "shot_0001.png"
+        frame.mkdir(parents=True)  # so this frame cannot be saved
         job = submit_scene(FarmClient(elsewhere), request, ProgressReporter(Submission()))
-        output.touch()  # no folder can be made
         watch = Watch(
             submitter=submitter(), cache_file=tmp_path / "types.json", software="test",
             find=lambda: elsewhere, search=tuple,
         )  # fmt: skip
         eventually(lambda: "cannot be saved" in watch.refresh().jobs[0].why, LIMIT_S)
         eventually(lambda: "not delivered yet" in time_left_text(watch.refresh().jobs[0]), LIMIT_S)
-        output.unlink()
-        frame = output / "shot_0001.png"
+        eventually(lambda: watch.refresh() and (output / "shot_0002.png").exists(), 20)
+        frame.rmdir()
         eventually(lambda: not watch.refresh().jobs[0].missing, LIMIT_S)
         assert not watch.view.jobs[0].why
         assert frame.stat().st_mode == scene.stat().st_mode  # colleagues can read it
