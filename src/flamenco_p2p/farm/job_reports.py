@@ -154,7 +154,7 @@ class WorkerCode(StrEnum):
     FAILED = "failed"
     DECLINED = "declined"  # temporary: its disk is full, or files are unavailable
     IN_USE = "in-use"  # a person needs its machine
-    PROBATION = "trial"  # it has failed what others completed
+    PROBATION = "trial"  # it has failed what others completed, or several jobs
     LEAVING = "leaving"
     ASLEEP = "asleep"
     OFFLINE = "offline"

@@ -49,7 +49,9 @@ class WaitingJobs:
         if job.status is JobStatus.COMPLETED:
             self.unfinished.pop(job.id, None)
         else:
-            now = waiting.Unfinished.of(job.spec.name, job.status, is_deleted=job.is_deleted)
+            now = waiting.Unfinished.of(
+                job.spec.name, job.status, job.cause, is_deleted=job.is_deleted
+            )
             self.unfinished[job.id] = now
         self._forget_dependencies(job.id)
         conditions = job.conditions

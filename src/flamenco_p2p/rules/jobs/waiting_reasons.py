@@ -304,7 +304,7 @@ def _in_use_reason(work: str, context: FarmContext, workers: list[WorkerEligibil
 def _not_awake_reason(work: str, context: FarmContext, workers: list[WorkerEligibility]) -> Reason:
     text = f"No machine that can {work} is available."
     if failing := [one.name for one in workers if one.code is WorkerCode.PROBATION]:
-        text = f"Only {join_names(failing)} could {work} now, but it failed what others completed."
+        text = f"Only {join_names(failing)} could {work} now, but it keeps failing."
     elif first := next((one for one in workers if one.code is WorkerCode.DECLINED), None):
         why = end_sentence(context.declined[first.id])
         text = f"{first.name} returned its work: {why} No other machine can {work} now."

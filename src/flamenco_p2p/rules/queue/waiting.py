@@ -13,6 +13,7 @@ from contextlib import suppress
 from datetime import datetime, time, timedelta
 from typing import Final, NamedTuple
 
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import Code, Reason
@@ -47,11 +48,16 @@ class Unfinished(NamedTuple):
     name: str
     trouble: str = ""  # why this job will not complete by itself
     action: str = ""  # what people can do so that it continues
+    pause: str = "is paused"  # what is said of it if it needs an action, but has no trouble
 
     @classmethod
-    def of(cls, name: str, status: JobStatus, *, is_deleted: bool) -> Unfinished:
+    def of(
+        cls, name: str, status: JobStatus, cause: Cause = Cause.OTHER, *, is_deleted: bool
+    ) -> Unfinished:
         if is_deleted:
             return cls(name, "was deleted", "Restore")
+        if status is JobStatus.PAUSED and cause is Cause.TEST_FRAMES:
+            return cls(name, "", "Look at the test frames, then resume", "waits for approval")
         return cls(name, *_STANDSTILLS.get(status, ()))
 
 
@@ -89,7 +95,7 @@ def dependency_reason(
         return join_names([f"“{unfinished[one.job].name}”" for one in some])
 
     if stuck := next((one for one in unmet if unfinished[one.job].trouble), None):
-        _, trouble, action = unfinished[stuck.job]
+        _, trouble, action, _ = unfinished[stuck.job]
         sentence = f"It waits for {names([stuck])}, which {trouble}."
         return Reason(Code.HELD_UP, sentence, f"{action} that job, or {_CONTINUE}.")
     if circle:
@@ -110,7 +116,7 @@ def with_cause(reason: Reason, earlier: Iterable[Unfinished]) -> Reason:
     cause = next((one for one in earlier if one.action), None)
     if cause is None:
         return reason
-    why = f"“{cause.name}” must be completed first, but {cause.trouble or 'is paused'}."
+    why = f"“{cause.name}” must be completed first, but {cause.trouble or cause.pause}."
     return Reason(reason.code, f"{reason.sentence} {why}", f"{cause.action} that job.")
 
 

@@ -9,6 +9,7 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.activity import TEST_FRAMES_READY, Cause
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.job_reports import Code, JobSummary
@@ -224,14 +225,21 @@ async def test_mistakes_in_limits_are_named(farm: SmallFarm) -> None:
 
 
 @pytest.mark.parametrize(
-    ("desired", "words"),
-    [(DesiredState.CANCELED, "was canceled"), (DesiredState.PAUSED, "is paused")],
+    ("desired", "cause", "words"),
+    [
+        (DesiredState.CANCELED, Cause.OTHER, "was canceled"),
+        (DesiredState.PAUSED, Cause.OTHER, "is paused"),
+        (DesiredState.PAUSED, Cause.TEST_FRAMES, "waits for approval"),
+    ],
 )
 async def test_why_names_what_has_stopped_a_chain(
-    farm: SmallFarm, desired: DesiredState, words: str
+    farm: SmallFarm, desired: DesiredState, cause: Cause, words: str
 ) -> None:
     sim, _, encode = await chain(farm, "sim", "render", "encode")
-    await farm.replica.propose(jd.SetDesiredState(job=sim, desired=desired, activity=""))
+    activity = TEST_FRAMES_READY if cause else ""
+    await farm.replica.propose(
+        jd.SetDesiredState(job=sim, desired=desired, activity=activity, cause=cause)
+    )
     assert await why(farm, encode) == {
         Code.AFTER: f"It waits for “render”. “sim” must be completed first, but {words}."
     }
