@@ -7,6 +7,7 @@ import math
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import aclosing, asynccontextmanager, suppress
 from functools import partial
+from http import HTTPStatus
 from typing import Any, Final, NamedTuple, TypeVar
 
 from flamenco_p2p import clock, routes
@@ -69,12 +70,16 @@ class Members:
         ) from errors[self.named[0]]
 
     async def probe(self, target: TargetNode) -> None:
-        """Raise `FarmError` unless a node answers."""
+        """Raise `FarmError` unless a node answers. One that was not named must also let us in."""
+        is_new = target not in (self.current, *self.named)
         try:
             async with asyncio.timeout(_PROBE_LIMIT_S), connected_node(target) as farm:
-                if clock.steady_s() - self._listed_s > _LIST_AGE_S:
-                    with suppress(FarmSaid):  # Flamenco's own manager has no such list
+                if is_new or clock.steady_s() - self._listed_s > _LIST_AGE_S:
+                    try:
                         self._others = tuple(await self._listed(farm))
+                    except FarmSaid as error:  # Flamenco's own manager has no such list
+                        if error.answered == HTTPStatus.UNAUTHORIZED and target not in self.named:
+                            raise
                     self._listed_s = clock.steady_s()
         except TimeoutError:
             if target.manager is None:

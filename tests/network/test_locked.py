@@ -1,4 +1,4 @@
-"""Over UDP, a locked node tells a stranger only what the manual calls open."""
+"""A locked node: what it tells strangers over UDP, and commands that have no link."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from zeroconf import DNSOutgoing, DNSQuestion
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.cluster.network.discovery import SERVICE
 from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.library.members import NO_NODE_NOTICE
 from flamenco_p2p.wire.cluster.announcements import Announcement, to_datagram
 from tests.network.lab.machine import PORT
 from tests.network.lab.namespaces import inside
@@ -77,3 +78,16 @@ def test_only_the_open_ports_answer_and_they_name_nobody(make_studio: StudioFact
     assert b"life=" in said  # mDNS has sent its texts, too
     assert node.name.encode() not in said
     assert FARM_NAME.encode() not in said
+
+
+def test_a_command_without_a_link_waits_for_its_own_node(make_studio: StudioFactory) -> None:
+    studio = make_studio(2)
+    own, _ = studio.machines
+    studio.start()
+    own.run("lock", "--yes")
+    with own.command("submit", "--type", "echo-sleep-test", "--set", "message=hi", "--wait") as run:
+        studio.wait(lambda: "No machine of the farm renders" in run.output, "the job waits")
+        own.kill()
+        studio.wait(lambda: NO_NODE_NOTICE in run.output, "it waits for the node")
+        own.start(worker=True)
+        run.wait_output()
