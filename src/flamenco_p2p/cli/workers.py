@@ -45,6 +45,7 @@ from flamenco_p2p.wire.workers import (
 )
 
 STATUS_BY_ACTION = {"sleep": "asleep", "wake": "awake", "restart": "restart", "stop": "offline"}
+_LASTING: Final = ("asleep", "awake")  # other requests end with the timeout of a silent machine
 _CHANGES: Final = {
     "asleep": "falls asleep",
     "awake": "wakes up",
@@ -195,7 +196,9 @@ def _request_text(worker: Worker, earlier_status: str) -> str:
     when = "after its frame or chunk" if change.is_lazy and is_busy else "now"
     action = _CHANGES.get(change.status, f"becomes {change.status}")
     if state_of(worker) in ("offline", "error", MachineState.OFF, MachineState.NOT_RESPONDING):
-        return f"{label(worker)} is {state_of(worker)}; it {action} when it is back."
+        is_kept = state_of(worker) != MachineState.NOT_RESPONDING or change.status in _LASTING
+        when = "when it is back" if is_kept else "if it is back before `worker_timeout`"
+        return f"{label(worker)} is {state_of(worker)}; it {action} {when}."
     return f"{label(worker)} {action} {when}."
 
 

@@ -27,3 +27,10 @@ def test_a_change_that_is_done_already_is_named() -> None:
     anna = as_record({key: ANNA[key] for key in ("id", "name", "status")}, Worker)
     assert _request_text(anna, "asleep").endswith("is now awake.")
     assert _request_text(anna, "awake").endswith("is awake; no change is requested.")
+
+
+@pytest.mark.parametrize(("status", "when"), [("asleep", "when it is back"), ("offline", "if it")])
+def test_a_silent_machine_is_not_promised_to_stop(status: str, when: str) -> None:
+    change = {"status": status, "is_lazy": True}
+    more = {"presence": {"state": "not responding"}, "status_change": change}
+    assert when in _request_text(as_record(ANNA | more, Worker), "awake")

@@ -106,7 +106,7 @@ def leave(*, yes: bool, lose_results: bool) -> None:
         name = call_node(node, lambda farm: farm.call(routes.GET_CLUSTER)).farm
         call_node(node, FarmClient.leave, token, lose_results=lose_results)
     except FarmError as error:
-        if lose_results:
+        if lose_results or not (isinstance(error, FarmSaid) and error.answered == Conflict.status):
             raise
         raise _suggest_losing_results(error, "leave") from error
     print_line(f"This machine has left the farm “{name}”.")
