@@ -149,6 +149,20 @@ def test_frames_that_keep_crashing_end_the_estimate_and_show_as_problems(
     expect(page.locator("job-summary")).to_contain_text("done in a minute")
 
 
+def test_the_table_drops_a_finish_time_without_an_event_of_its_job(
+    page: Page, node: NodeInAThread
+) -> None:
+    farm = Farm(node.url)
+    render(farm, "Kitchen")
+    anna = farm.worker("anna", "blender", "misc", "ffmpeg")
+    for _ in range(3):
+        anna.does()
+    page.goto(f"{node.url}/jobs")
+    expect(page.get_by_text("in a minute")).to_be_visible()
+    in_terminal(node.url, "worker", "anna", "delete", "--yes")
+    expect(page.get_by_text("in a minute")).to_have_count(0)
+
+
 def test_the_rest_of_a_job_is_rendered_by_another_blender_with_one_click(
     page: Page, node: NodeInAThread
 ) -> None:

@@ -2,7 +2,7 @@
 /** A job's state and progress, as the farm tells them to all its clients, and the kinds of jobs. */
 
 import { counted, formatNumber, formatTime } from '../format.js';
-import { cachedGet } from '../farm/api.js';
+import { polledGet } from '../farm/api.js';
 import { now } from '../farm/farm.js';
 
 /** @typedef {import('../farm/farm.js').Job} Job */
@@ -101,7 +101,7 @@ const FORECAST_MS = 3000; // a machine that has gone must show in the times with
 /** @typedef {{earliest_s?: number, likely_s?: number, latest_s?: number, why?: string, is_failing?: boolean}} Estimate */
 
 /** Return when all jobs will be finished, and each job in the queue; undefined if unknown. @returns {{eta: Estimate, unknown: number, jobs?: Record<string, Estimate>} | undefined} */
-export const forecast = () => cachedGet('/api/p2p/v1/outlook', Math.floor(Date.now() / FORECAST_MS), FORECAST_MS).data;
+export const forecast = () => polledGet('/api/p2p/v1/outlook', Math.floor(Date.now() / FORECAST_MS), FORECAST_MS).data;
 
 /**
  * Return whether the usual estimate would disagree with the deadline's sentence, which knows the times of the present samples.
@@ -114,6 +114,7 @@ export function contradictsDeadline(job, eta) {
 
 /** Return when a job in the queue will be finished. @param {import('../farm/farm.js').Job} job */
 export function estimateOf(job) {
+  if ((job.members ?? [job]).every(({ status }) => status in ENDED_KINDS)) return undefined;
   const known = forecast()?.jobs ?? {};
   const left = (/** @type {Job} */ { id }) => known[id]?.likely_s ?? Number.MAX_VALUE;
   const last = job.members?.filter(({ status }) => !(status in ENDED_KINDS)).sort((a, b) => left(b) - left(a))[0];
