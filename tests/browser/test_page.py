@@ -421,7 +421,7 @@ def test_all_views_fit_on_a_phone(open_tab: OpenTab, phone: BrowserContext, farm
 
 
 def test_the_page_moves_to_another_node_with_its_settings_when_its_own_dies(
-    open_tab: OpenTab, desk: BrowserContext, farm: Farm, request: pytest.FixtureRequest
+    open_tab: OpenTab, desk: BrowserContext, farm: Farm, request: pytest.FixtureRequest, intercept
 ) -> None:
     page = open_tab(desk, allowed="Failed to load resource")  # requests to the lost node
     own, other = farm.urls
@@ -433,6 +433,10 @@ def test_the_page_moves_to_another_node_with_its_settings_when_its_own_dies(
     expect(page.get_by_role("button", name="Theme: dark")).to_be_visible()
     follow_link(page, "/jobs?show=done")
     expect(rows(page).first).to_be_visible()
+    stay = "setInterval(() => document.querySelector('farm-banner button')?.click(), 100)"
+    machines = open_tab(desk, allowed="Failed to load resource", script=stay)
+    machines.goto(f"{farm.urls[own]}/machines")
+    expect(machines.locator(".data-status")).to_contain_text("You are connected to")
     farm.kill(own)
     expect(page.locator("farm-status")).to_contain_text("reconnecting")
     skip_time(page, 4)
@@ -442,3 +446,7 @@ def test_the_page_moves_to_another_node_with_its_settings_when_its_own_dies(
     expect(page.get_by_role("button", name="Theme: dark")).to_be_visible()
     follow_link(page, "/settings/you")
     expect(page.get_by_label("Your name")).to_have_value("Ana")
+    expect(machines.locator(".data-status")).to_contain_text("You were connected to")
+    expect(machines.locator("farm-banner")).to_contain_text("the farm is still running")
+    intercept(machines, "*/api/v3/version", lambda held: held.break_off())
+    expect(machines.locator("farm-banner")).to_contain_text("Reconnecting…")

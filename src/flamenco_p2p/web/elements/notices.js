@@ -56,7 +56,8 @@ function nodeUnreachable(here) {
   const { node, at } = otherNode;
   const left = Math.max(0, Math.ceil((at - Date.now()) / 1000));
   const waits = stayHere || hasUnsavedInput();
-  if (!waits && !left) location.assign(sameViewOn(node));
+  if (waits) void checkOtherNode(node);
+  else if (!left) location.assign(sameViewOn(node));
   return bannerLine(
     `${here} does not answer, but the farm is still running.`,
     true,
@@ -83,6 +84,14 @@ async function findOtherNode() {
   if (node) otherNode = { node, at: Date.now() + MOVE_AFTER_MS };
   searching = false;
   publish('connection');
+}
+
+/** Stop offering a node that no longer answers, while the page stays here. @param {FarmNode} node */
+async function checkOtherNode(node) {
+  if (searching) return;
+  searching = true;
+  await firstToAnswer([node]).catch(() => (otherNode = null));
+  searching = false;
 }
 
 /** @param {FarmNode[]} nodes */

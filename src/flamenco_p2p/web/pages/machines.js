@@ -9,6 +9,7 @@ import { chip, statusText } from '../elements/status.js';
 import { actionButtons } from '../elements/action-button.js';
 import { addMachineButton } from '../elements/add-machine.js';
 import { farm, ownNode } from '../lib/farm/farm.js';
+import { connection } from '../lib/farm/stream.js';
 import { html, nothing, repeat } from '../vendor/lit-html.js';
 import { MACHINE_ACTIONS, activityText, addressOf, hardwareText, isPending, listMachines, machineDetails, managerMark, recentLoads, stateOf, statusOf, taskDuration } from '../lib/machines/machines.js';
 import { agreedShares, busyText, costText, fetchTimeline, historyOf } from '../lib/machines/machine-history.js';
@@ -31,7 +32,7 @@ class MachinesView extends Component {
   #selected = [];
 
   get topics() {
-    return ['workers', 'work', 'jobs', 'farm', 'tags', 'route'];
+    return ['workers', 'work', 'jobs', 'farm', 'connection', 'tags', 'route'];
   }
 
   draw() {
@@ -114,6 +115,7 @@ function dataStatus() {
   const { cluster } = farm;
   const here = ownNode();
   if (!cluster || !here) return '';
+  if (connection.lost) return html`<div class="data-status small dim"><p>You were connected to ${here.name}, which no longer answers.</p></div>`;
   const isAlone = cluster.nodes.length > 1 && cluster.nodes.every((node) => node === here || !node.online);
   const current = isAlone ? 'reaches no other machine' : 'is up to date';
   const heard = cluster.age_s === null ? 'has not reached a manager yet' : cluster.age_s < 5 ? current : `last reached the manager ${timeAgo(Date.parse(cluster.now) - cluster.age_s * 1000)}`;
