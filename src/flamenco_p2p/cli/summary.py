@@ -163,8 +163,9 @@ def state_of(worker: WorkerSummary) -> str:
 
 
 def presence_line(worker: WorkerSummary) -> str:
-    """Return why a machine does not render; empty if it does, or could."""
-    if not worker.presence or state_of(worker) in (MachineState.RENDERING, MachineState.READY):
+    """Return why a machine does not render; empty if it does or could, or `trouble_line` says."""
+    there = MachineState.RENDERING, MachineState.READY, MachineState.FAILING
+    if not worker.presence or state_of(worker) in there:
         return ""
     return f"{worker.name} is {worker.presence.text}."
 

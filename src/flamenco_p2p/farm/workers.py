@@ -84,6 +84,7 @@ class MachineState(StrEnum):
 
     RENDERING = "rendering"
     READY = "ready"
+    FAILING = "failing"  # it is idle, and on probation
     STARTING = "starting"
     IN_USE = "in use"  # it renders only its person's jobs
     UNAVAILABLE = "unavailable"  # on battery, or set to never render

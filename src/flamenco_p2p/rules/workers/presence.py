@@ -92,7 +92,8 @@ def presence_of(
     if running or use.second_attempt is not None:
         return MachinePresence(MachineState.RENDERING, "rendering")
     if use.takes is Takes.EVERYTHING:
-        return MachinePresence(MachineState.READY, "ready")
+        state = MachineState.FAILING if use.trouble else MachineState.READY
+        return MachinePresence(state, state.value)
     text = use_text(use) + (f"; {_tasks_do(held, 'wait')} there" if held else "")
     state = MachineState.IN_USE if use.takes is Takes.OWN else MachineState.UNAVAILABLE
     return MachinePresence(state, text)

@@ -213,7 +213,7 @@ export const now = () => Date.now() + farm.clockOffset;
 
 /** Return a worker as text, without what changes with each frame: the topic `work` tells of that. @param {Worker} [worker] */
 function apartFromWork(worker) {
-  const isThere = ['ready', 'rendering'].includes(worker?.presence?.state ?? '');
+  const isThere = ['ready', 'rendering', 'failing'].includes(worker?.presence?.state ?? '');
   return JSON.stringify(isThere ? { ...worker, presence: null, last_seen: null } : worker);
 }
 
