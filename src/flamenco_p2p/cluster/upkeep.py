@@ -124,7 +124,7 @@ class Departure:
             await self.leave(LEAVE_TIMEOUT_S)
             if not alone and not self._replica.status.has_left:
                 raise TemporarilyUnavailable(
-                    "Some changes may be only on this machine, and no other one can copy them now.",
+                    "Some changes may be only on this machine, and the others cannot be reached.",
                     remedy="Turn them on, then try again; or remove those that no longer exist: "
                     "`flamenco-p2p forget NAME`.",
                 )
