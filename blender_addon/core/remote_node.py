@@ -163,17 +163,18 @@ class Results:
         for job in jobs:
             folder, trouble = Path(job.metadata[RESULTS_FOLDER]), self._fetched[job.id].trouble
             left = _unsaved(client.outputs(job.id), folder)
-            missing = len(left)
+            missing, failure = len(left), ""
             for url, target in left:
                 self._fetched[job.id] = _Fetched(_progress(job), missing, trouble)
                 try:
                     _save(client, url, target)
                     missing -= 1
                 except (FarmError, OSError) as error:  # perhaps only this file's machine is off
-                    trouble = _trouble_text(error, folder)
+                    failure = _trouble_text(error, folder)
                     if isinstance(error, NodeUnreachable):
                         break
-            self._fetched[job.id] = _Fetched(_progress(job), missing, trouble if missing else "")
+                trouble = failure  # that of the last round is over
+            self._fetched[job.id] = _Fetched(_progress(job), missing, failure)
 
 
 def _progress(job: Job) -> tuple[int, str]:

@@ -163,7 +163,7 @@ def state_of(worker: WorkerSummary) -> str:
 
 
 def presence_line(worker: WorkerSummary) -> str:
-    """Return why a machine does not render; empty if it does or could, or `trouble_line` says."""
+    """Return why a machine does not render; "" if it could. `trouble_line` explains failures."""
     there = MachineState.RENDERING, MachineState.READY, MachineState.FAILING
     if not worker.presence or state_of(worker) in there:
         return ""

@@ -62,7 +62,7 @@ class JobVersions:
         return name + f" v{number}" * bool(number) + f" ({scene})" * bool(scene)
 
     def titled(self, text: str) -> set[JobId]:
-        """Return the jobs whose title has a text with a version, such as "shot v3"."""
+        """Return the jobs whose title contains a text that names a version, such as "shot v3"."""
         text = text.casefold()
         places = self._places.items() if re.search(r"\bv[0-9]", text) else ()
         return {job for job, ((name, _), *_) in places if text in self.title(job, name).casefold()}

@@ -194,7 +194,7 @@ def describe(outlook: DeadlineOutlook, now_ms: int) -> str:
             return f"{it} is on time for {due}."
         case DeadlineState.OFFER:
             return f"{end}. With {outlook.offered:,}, at {at(outlook.offered_end_ms)}."
-        case DeadlineState.MEASURING if end:  # which is not renewed while probes are awaited
+        case DeadlineState.MEASURING if end:  # not named: it goes stale while probes are awaited
             return f"{it} may miss {due}. The farm tries fewer samples."
         case DeadlineState.MEASURING:
             return outlook.why or "The farm measures whether it is done in time."
