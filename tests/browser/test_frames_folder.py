@@ -9,7 +9,7 @@ import pytest
 from playwright.sync_api import BrowserContext, Page, expect
 
 from flamenco_p2p.api.files import transfer_status
-from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.farm.ids import format_id, parse_id
 from flamenco_p2p.transfers import delivery
 from tests.browser.accessibility import serious_violations
 from tests.browser.farm import eventually
@@ -142,3 +142,8 @@ def test_a_jobs_page_says_that_a_delivered_frame_has_another_name(page, node, tm
     page.goto(f"{node.url}/jobs/{job}?tab=problems")
     expect(page.locator("job-summary")).to_contain_text("have other names")
     expect(page.locator(".problems .message")).to_contain_text("0001 (farm).png")
+
+    assert "other names" in node.farm.transfers.problem
+    deliver_frame(node, tmp_path / "later")
+    eventually(lambda: "other names" not in node.farm.transfers.problem)
+    assert "other names" in node.farm.transfers.problem_of(parse_id(job))

@@ -6,6 +6,8 @@ import re
 from collections.abc import Callable
 from pathlib import Path
 
+from PIL import Image
+
 from tests.network.lab.scripted_jobs import stand_in_for_blender, start, submit
 from tests.network.lab.studio import LONG_S, Studio
 from tests.network.test_artists_away import SCENE
@@ -17,7 +19,7 @@ echo "$GATES $1" > "{outputs}/$1.frame"
 
 
 def split_during_two_frames(
-    make_studio: Callable[..., Studio], tmp_path: Path
+    make_studio: Callable[..., Studio], tmp_path: Path, script: str = RENDER, then: str = ""
 ) -> tuple[Studio, str, Path, Path]:
     """Return the studio, the job, and the folders in which anna and bert are told to end frames."""
     studio = make_studio(2)
@@ -29,7 +31,7 @@ def split_during_two_frames(
     start(anna, worker=True)
     studio.wait_one_farm([anna])
     stand_in_for_blender(anna, tmp_path)
-    job = submit(anna, SCENE, tmp_path / "frames", RENDER, 2)
+    job = submit(anna, SCENE, tmp_path / "frames", script, 2, then)
     studio.wait((hers / "begun 1").exists, "anna renders", LONG_S)
     start(bert, worker=True)
     studio.wait((his / "begun 2").exists, "bert renders", LONG_S)
@@ -62,9 +64,40 @@ def test_after_a_split_nothing_is_running_replaced_or_credited_wrongly(
 
     assert "replaced" not in anna.run("files", job)
     listed = re.search(r"(?m)^1\.frame .* delivered \(rendered twice\)(.*)", anna.run("files", job))
-    assert listed[1].strip() == "bert", "the picture that counts is his"
+    assert listed[1].strip() == "anna", "only she has the picture in her folder"
     assert re.search(r"frame 2 .* bert", anna.run("tasks", job))
     studio.wait(lambda: "running" not in anna.run("attempts", f"{job}/2"), "her attempt has ended")
+
+
+def test_a_frame_that_was_rendered_twice_needs_only_one_of_its_machines(
+    make_studio: Callable[..., Studio], tmp_path: Path
+) -> None:
+    script = RENDER + 'cd "{outputs}"; cp "$GATES/own.png" $1.png; echo "$GATES" > $1.mp4'
+    then = 'cp "{outputs}/1.png" "$GATES"'
+    studio, job, hers, his = split_during_two_frames(make_studio, tmp_path, script, then)
+    anna, bert = studio.machines
+    for gates, colour in ((hers, "red"), (his, "blue")):
+        Image.new("RGB", (4, 4), colour).save(gates / "own.png")
+    let_bert_finish(studio, job, his)
+    for frame in (1, 2):
+        (hers / f"end {frame}").touch()
+    path = f"/api/v3/jobs/{job}"
+    studio.wait(lambda: anna.get(path)["status"] == "completed", "anna has done all", LONG_S)
+    studio.wait((tmp_path / "frames/2.png").exists, "her frames are delivered", LONG_S)
+    studio.lan.heal()
+    studio.wait(lambda: re.search(r"frame 1 .* bert", anna.run("tasks", job)), "merged", LONG_S)
+    studio.wait_voters(2)
+    bert.stop()
+
+    own = (hers / "own.png").read_bytes()
+    anna.run("fetch", job, str(tmp_path / "fetched"))
+    assert (tmp_path / "fetched/1.png").read_bytes() == own
+    task = anna.get(f"/api/p2p/v1/jobs/{job}/outputs")["outputs"][0]["task_id"]
+    (picture,) = anna.get(f"/api/p2p/v1/tasks/{task}/pictures")["pictures"]
+    assert anna.ask("GET", picture["url"]).body.decode() == f"{hers}\n"
+    (hers / "1.png").unlink()
+    anna.run("requeue", "--task", f"{job}/last")
+    studio.wait((hers / "1.png").exists, "the last task has her frame")
 
 
 def test_a_machine_whose_own_picture_has_lost_is_not_listed_with_a_copy(

@@ -309,7 +309,7 @@ class UseSecondAttempt(Decision, frozen=True, kw_only=True):
     If the first worker still has the task, it loses it; if it has completed it, the task begins
     `epoch`, and tasks that used its result run again. `why`: what was wrong with the first attempt.
     `blocked`: a worker that gets no more tasks of this type in the job.
-    From `SECOND_ATTEMPTS` on.
+    From `SECOND_ATTEMPTS` on. `heard_ms`: when the first worker fell silent; from `EARLIER_END` on.
     """
 
     job: JobId
@@ -323,6 +323,7 @@ class UseSecondAttempt(Decision, frozen=True, kw_only=True):
     activity: str
     blocked: WorkerId | None = None
     completion: Completion | UnsetType = UNSET
+    heard_ms: int | UnsetType = UNSET
 
 
 class RecordResults(Decision, frozen=True, kw_only=True):

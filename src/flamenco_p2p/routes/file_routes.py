@@ -44,7 +44,8 @@ FETCH_SET_ARCHIVE = Route[None, Binary](
 FETCH_OUTPUT = Route[None, Binary](
     "GET", "/api/p2p/v1/tasks/{task_id}/outputs/{path}", "files.outputs.fetch_output",
     "Download an output file of a task, or a range of it; write slashes in `path` as %2F.",
-    Role.LOOK, Routing.FRESH_REPLICA, statuses=(200, 206), errors=(404, 416, 503))
+    Role.LOOK, Routing.FRESH_REPLICA, statuses=(200, 206), errors=(404, 416, 503),
+    query={"version": "The `sha` of another attempt's file; default: the one that counts."})
 FETCH_PICTURES = Route[None, artifacts.Pictures](
     "GET", "/api/p2p/v1/tasks/{task_id}/pictures", "files.pictures.fetch_pictures",
     "List the images of one frame of a task, copied or in a shared folder.",

@@ -520,12 +520,17 @@ class UnitOfWork:
         self.emit(events.WorkerChanged(worker=worker.record(), previous=previous))
 
     def end_lease(
-        self, task: TaskRow, outcome: AttemptOutcome, message: str = "", ended_ms: int = 0
+        self, task: TaskRow, outcome: AttemptOutcome, message: str = "", heard_ms: int = 0
     ) -> None:
-        """Take a task from the worker that has it; the caller saves the task."""
+        """Take a task from the worker that has it; the caller saves the task.
+
+        `heard_ms`: when the worker fell silent, if it did.
+        """
         if task.attempt is None or task.worker is None:
             return
-        ending = (self.mod, ended_ms or self.now_ms, outcome, *task.key, task.attempt, message)
+        row = heard_ms and self.db.execute(TASKS["attempt"], (*task.key, task.attempt)).fetchone()
+        ended_ms = max(heard_ms, row[2]) if row else self.now_ms  # it may have got the task later
+        ending = (self.mod, ended_ms, outcome, *task.key, task.attempt, message)
         self.db.execute(TASKS["end_attempts"], ending)
         task.attempt = None
         self.emit(events.TaskLeaseChanged(worker=task.worker, task=task.key))

@@ -91,7 +91,9 @@ class Delivery(TransferPart):
         return max(failures)[1] if failures else ""
 
     def other_names_notice(self, job: JobId | None = None) -> str:
-        """Tell which results of a job, or of all jobs that are not canceled, have other names."""
+        """Tell which results of a job, or of the unfinished and newest jobs, have other names."""
+        own = (one for one in self._jobs.values() if one.checkout.submitting_node == self._node)
+        newest_ms = max((one.created_ms for one in own), default=0)
         return " ".join(
             f"Some results of “{self._title(one, known.name)}” have other names, such as “{path}”, "
             "because theirs were taken. To get all results with their own names, "
@@ -99,6 +101,7 @@ class Delivery(TransferPart):
             for one, path in [*self._renamed.items()]
             if (known := self._jobs.get(one))
             if job == one or (job is None and not known.is_canceled)
+            if job or known.has_work or known.created_ms >= newest_ms
         )
 
     def lost_folders_notice(self, job: JobId | None = None) -> str:

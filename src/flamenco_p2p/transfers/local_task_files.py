@@ -25,7 +25,7 @@ from flamenco_p2p.farm.files import (
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.files.blobs import workspaces
 from flamenco_p2p.files.blobs.staging import StorageError, StorageFull
-from flamenco_p2p.files.blobs.store import FileChanged
+from flamenco_p2p.files.blobs.store import BlobStore, FileChanged
 from flamenco_p2p.files.blobs.workspaces import InputMissing, manifest_files, put_manifest
 from flamenco_p2p.files.images import ImageState, check_image
 from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, place_results, require_files
@@ -33,7 +33,7 @@ from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.rules.frames.blender_arguments import is_image, is_video
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.rules.units import size_text
-from flamenco_p2p.store.reads.files import Holders
+from flamenco_p2p.store.reads.files import FileReads, Holders
 from flamenco_p2p.system.background import background
 from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
@@ -62,6 +62,20 @@ class TaskInputs(NamedTuple):
 
     manifest: Blob
     is_shared: bool
+
+
+async def local_versions(
+    files: FileReads, blobs: BlobStore, results: Iterable[tuple[TaskKey, OutputFile]]
+) -> dict[Blob, Blob]:
+    """Return what this node has in place of results that it lacks.
+
+    If both parts of a split farm have rendered a frame, the machine that was first may be gone.
+    """
+    if not (pairs := await files.other_versions(results)):
+        return {}
+    return await blobs.in_thread(
+        lambda: {one: other for one, other in pairs if blobs.has(other) and not blobs.has(one)}
+    )
 
 
 class LocalTaskFiles(TransferPart):
@@ -273,7 +287,8 @@ class LocalTaskFiles(TransferPart):
     ) -> dict[str, Blob]:
         results: dict[str, Blob] = {}
         async for page in self._files.dependency_outputs(task):
-            results |= {file.path: file.blob for _, file in page}
+            here = await local_versions(self._files, self._blobs, page)
+            results |= {file.path: here.get(file.blob, file.blob) for _, file in page}
         if not results:
             return results
         ranges = {blob for path, blob in results.items() if is_range_file(path)}

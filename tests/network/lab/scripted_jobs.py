@@ -12,16 +12,22 @@ SCRIPTED = """
 const JOB_TYPE = {
   label: "Scripted",
   settings: [{ key: "script", type: "string", required: true },
-             { key: "count", type: "int32", required: true }],
+             { key: "count", type: "int32", required: true },
+             { key: "then", type: "string" }],
 };
 
 function compileJob(job) {
+  const last = author.Task("last", "misc");
   for (let frame = 1; frame <= job.settings.count; frame++) {
     const task = author.Task(`frame ${frame}`, "misc");
     const args = ["-c", job.settings.script, "sh", String(frame)];
     task.addCommand(author.Command("exec", { exe: "sh", args }));
     job.addTask(task);
+    last.addDependency(task);
   }
+  if (!job.settings.then) return;
+  last.addCommand(author.Command("exec", { exe: "sh", args: ["-c", job.settings.then] }));
+  job.addTask(last);
 }
 """
 
@@ -47,12 +53,14 @@ def stand_in_for_blender(machine: Machine, folder: Path) -> None:
     assert answer.status == 204, answer.body
 
 
-def submit(machine: Machine, scene: Path, output: Path, script: str, frames: int) -> str:
+def submit(
+    machine: Machine, scene: Path, output: Path, script: str, frames: int, then: str = ""
+) -> str:
     """Submit a scene from the artist's machine; return the job's id.
 
-    `script`: for `sh`, with the number of the frame as `$1`.
+    `script`: for `sh`, with the number of the frame as `$1`. `then`: runs after all frames.
     """
-    settings = {"script": script, "count": frames}
+    settings = {"script": script, "count": frames} | ({"then": then} if then else {})
     job = {"name": "frames", "type": "scripted", "settings": settings}
     body = {
         "blendfile": str(scene), "way": "peer", "output": str(output),

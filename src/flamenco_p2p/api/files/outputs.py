@@ -15,6 +15,7 @@ from typing import Final
 from urllib.parse import quote
 
 from aiohttp import hdrs, web
+from msgspec import UNSET
 
 from flamenco_p2p import routes
 from flamenco_p2p.api.queries import parse_number, read_limit
@@ -22,8 +23,8 @@ from flamenco_p2p.api.request_context import Farm, task_in_path_or_404
 from flamenco_p2p.api.streaming import blob_response, disconnect, requested_range
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown
-from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.ids import JobId, format_id, format_task_id
+from flamenco_p2p.farm.files import Blob, OutputFile
+from flamenco_p2p.farm.ids import JobId, TaskKey, format_id, format_task_id
 from flamenco_p2p.files.output_folder import intended_path
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.frames.blender_arguments import FrameNames, is_frame_of_video
@@ -31,6 +32,7 @@ from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.store.reads.files import ResultDetails
 from flamenco_p2p.submit.variants import download_folders
 from flamenco_p2p.transfers.file_locations import NoSource
+from flamenco_p2p.transfers.local_task_files import local_versions
 from flamenco_p2p.wire.files.transferred_files import MadeFile, MadeFiles
 
 PAGE_SIZE: Final = 500
@@ -62,7 +64,8 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
     details = await files.result_details(job_id, (task, path), limit)
     with_ranges = request.query.get("ranges") == "true"
     shown = [one for one in details if with_ranges or not is_range_file(one.result.file.path)]
-    page = MadeFiles(outputs=[_render_output(detail) for detail in shown])
+    here = await local_versions(files, farm.blobs, [_task_and_file(one) for one in shown])
+    page = MadeFiles(outputs=[_render_output(farm, one, here) for one in shown])
     if checkout is not None and checkout.submitting_node == farm.node_id:
         other = await asyncio.to_thread(_add_places, farm, job_id, checkout.folder_id, page.outputs)
         for one, output in zip(shown, page.outputs, strict=True):
@@ -128,8 +131,13 @@ def _add_places(
     return instead
 
 
-def _render_output(details: ResultDetails) -> MadeFile:
-    task, file = details.result.task, details.result.file
+def _task_and_file(details: ResultDetails) -> tuple[TaskKey, OutputFile]:
+    return details.result.task, details.result.file
+
+
+def _render_output(farm: Farm, details: ResultDetails, here: Mapping[Blob, Blob]) -> MadeFile:
+    """`here`: what this node has in place of results that it lacks."""
+    task, file = _task_and_file(details)
     output = MadeFile(
         path=file.path,
         size=file.size,
@@ -143,6 +151,10 @@ def _render_output(details: ResultDetails) -> MadeFile:
     )
     if (frame := frame_number(file.path, details.names)) is not None:
         output.frame = frame
+    if other := here.get(file.blob):
+        output.sha, output.size = other
+        output.url += f"?version={other.sha}"
+        output.holders, output.other_version = [format_id(farm.node_id)], output.home or UNSET
     return output
 
 
@@ -157,6 +169,9 @@ def frame_number(path: str, names: FrameNames) -> int | None:
 async def fetch_output(request: web.Request, farm: Farm) -> web.StreamResponse:
     task = task_in_path_or_404(request)
     file = await farm.manager.files.output(task, request.match_info["path"])
+    if file is not None and (sha := request.query.get("version")):
+        versions = await farm.manager.files.versions(task, file.path)
+        file = next((OutputFile(file.path, *one) for one in versions if one.sha == sha), None)
     if file is None:
         raise Unknown("The task has no such output file.", remedy="It may be rendering again.")
     start, stop = requested_range(request, file.size)
@@ -269,12 +284,14 @@ async def _archive(farm: Farm, folders: Mapping[JobId, str], platform: str) -> A
     pipe, names, missing = _Pipe(), set[str](), list[str]()
     archive = zipfile.ZipFile(pipe, "w")  # type: ignore[call-overload]  # it needs no more methods
     async for details in (one for job in folders async for one in _results(farm, job)):
-        file, task = details.result.file, details.result.task
+        task, file = _task_and_file(details)
+        here = await local_versions(farm.manager.files, farm.blobs, [(task, file)])
+        blob = here.get(file.blob, file.blob)
         if (name := folders[task.job] + file.path) in names:
             name = f"{folders[task.job]}task {task.no}/{file.path}"
         names.add(name)
         try:
-            await ensure_local(farm, file.path, file.blob)
+            await ensure_local(farm, file.path, blob)
         except FarmError as error:
             missing.append(f"{name}: {error}")
             continue
@@ -283,7 +300,7 @@ async def _archive(farm: Farm, folders: Mapping[JobId, str], platform: str) -> A
         entry = zipfile.ZipInfo(delivered_path(name, platform), date)
         entry.external_attr = 0o644 << 16
         with archive.open(entry, "w", force_zip64=True) as target:
-            async for chunk in _chunks(farm, file.blob, 0, file.size):
+            async for chunk in _chunks(farm, blob, 0, blob.size):
                 await asyncio.to_thread(target.write, chunk)  # computes the checksum
                 yield pipe.take()
     if missing:

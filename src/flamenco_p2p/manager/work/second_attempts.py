@@ -24,7 +24,7 @@ from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask, UseSecondAttempt
 from flamenco_p2p.farm.jobs import Assignment, Job, Overrides, Task
-from flamenco_p2p.farm.levels import EARLIER_START, SECOND_ATTEMPTS
+from flamenco_p2p.farm.levels import EARLIER_END, EARLIER_START, SECOND_ATTEMPTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.files.artifacts.previews import Thumbnails, read_look
@@ -190,9 +190,17 @@ class SecondAttempts(ManagerPart):
                 self._rendered.append(second)
                 await self._judge_rendered(clock.now_ms())
             else:
-                await self._use(second, "Another machine was faster")
+                await self._use(second, *await self._why_first_lost(second))
         elif update.task_status not in (UNSET, TaskStatus.ACTIVE):
             await self._give_up(second)
+
+    async def _why_first_lost(self, second: SecondAttempt) -> tuple[str, int]:
+        """Return why the first attempt ends, and since when its machine is silent, or 0."""
+        lease = self._claims.leases.get(second.task)
+        if lease is None or not (since_ms := self._live_state.absent_since_ms.get(lease.worker)):
+            return "Another machine was faster", 0
+        can_end_earlier = await self._reads.level() >= EARLIER_END
+        return "Its machine stopped reporting", since_ms if can_end_earlier else 0
 
     async def _give_up(self, second: SecondAttempt) -> None:
         """Forget an attempt without a result. Its frames stay doubtful, but are not tried again."""
@@ -278,7 +286,7 @@ class SecondAttempts(ManagerPart):
             by_second=checks.neighbours(job, frame, {second.worker}),
         )  # fmt: skip
 
-    async def _use(self, second: SecondAttempt, why: str) -> None:
+    async def _use(self, second: SecondAttempt, why: str, heard_ms: int = 0) -> None:
         """Let the farm use the result. It is no longer wanted if the task has ended meanwhile."""
         job = await self._reads.job(second.task.job)
         if job is None:
@@ -297,7 +305,7 @@ class SecondAttempts(ManagerPart):
                     attempt=second.attempt, started_ms=second.started_ms,
                     epoch=job.epoch + 1 if second.frames else second.epoch,
                     files=second.files, why=why, activity=message_of(second.result),
-                    completion=completion,
+                    completion=completion, heard_ms=heard_ms or UNSET,
                     blocked=second.first if second.frames and is_bad else None,
                 )
             )  # fmt: skip

@@ -7,7 +7,8 @@ Suffixes of stereo views and the `{…}` templates of Blender 5 are not handled 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, KeysView, Mapping, Sequence
+from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -156,7 +157,7 @@ class FrameNames(NamedTuple):
         if not self.frames:
             return int(numbers[-1]) if numbers else None
         endings = {int(digits[at:]) for digits in numbers for at in range(len(digits))}
-        for frame in endings.intersection(parse_frames(self.frames)):
+        for frame in endings & _ordered_frames(self.frames):
             for own in (frame_path(pattern, frame) for pattern in self.patterns):
                 if stem.startswith(own) and _VIEW_SUFFIX.fullmatch(stem, len(own)):
                     return frame
@@ -167,13 +168,18 @@ class FrameNames(NamedTuple):
         return next((frame for frame in found if frame is not None), None)
 
 
+@lru_cache(maxsize=4)  # asked for each file of a long video
+def _ordered_frames(frames: str) -> KeysView[int]:
+    return dict.fromkeys(parse_frames(frames)).keys()
+
+
 def frame_in_name(digits: str, frames: str) -> int | None:
     """Return the frame that a number in a file's name means; None if the task does not render it.
 
     `frames`: the task's frames; "" if unknown. Blender appends at least four digits to a name,
     which may end in digits itself.
     """
-    if not frames or int(digits) in (numbers := parse_frames(frames)):
+    if not frames or int(digits) in (numbers := _ordered_frames(frames)):
         return int(digits)
     return next(
         (one for one in numbers if digits.endswith(f"{one:0{DEFAULT_FRAME_DIGITS}d}")), None

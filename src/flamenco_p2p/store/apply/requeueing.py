@@ -255,7 +255,7 @@ def use_second_attempt(work: UnitOfWork, decision: jd.UseSecondAttempt) -> None:
     elif task.state is not TaskState.WAITING or task.epoch != decision.epoch:
         raise Conflict("The task was requeued or ended meanwhile.")
     elif task.attempt is not None:
-        work.end_lease(task, AttemptOutcome.CANCELED, decision.why)
+        work.end_lease(task, AttemptOutcome.CANCELED, decision.why, decision.heard_ms or 0)
         work.save_task(task)
     begin_attempt(work, work.task(key), decision.attempt, decision.worker, decision.started_ms)
     insert_results(work, task, decision.attempt, decision.files)

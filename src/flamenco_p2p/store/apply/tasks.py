@@ -295,9 +295,7 @@ def return_tasks(
         task = work.task(TaskKey(job_id, no))
         if attempt not in (None, task.attempt):
             continue
-        row = heard_ms and work.db.execute(TASKS["attempt"], (*task.key, task.attempt)).fetchone()
-        ended_ms = max(heard_ms, row[2]) if row else 0  # it may have got the task after that
-        work.end_lease(task, AttemptOutcome.HANDED_BACK, activity, ended_ms)
+        work.end_lease(task, AttemptOutcome.HANDED_BACK, activity, heard_ms)
         task.set_activity(activity)
         work.save_task(task)
     if attempt is None:

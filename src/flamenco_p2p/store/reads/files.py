@@ -212,6 +212,17 @@ class FileReads(Reads):
         return frozenset(Blob(*row) for row in db.execute(FILES["versions"], (*task, path)))
 
     @query
+    def other_versions(
+        self, db: sqlite3.Connection, results: Iterable[tuple[TaskKey, OutputFile]]
+    ) -> list[tuple[Blob, Blob]]:
+        """Return pairs of a result and what another part of a split farm has made in its place."""
+        return [
+            (file.blob, Blob(*row))
+            for task, file in results
+            for row in db.execute(FILES["other_versions"], (*task, file.path, file.sha))
+        ]
+
+    @query
     def count_results(self, db: sqlite3.Connection, job: JobId) -> JobOutputs:
         files, size, delivered = db.execute(FILES["count_results"], (job,)).fetchone()
         (safe,) = db.execute(FILES["count_safe"], (job,)).fetchone()

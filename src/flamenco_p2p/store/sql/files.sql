@@ -33,6 +33,10 @@ SELECT path FROM made WHERE job_id = ? GROUP BY path HAVING min(sha) <> max(sha)
 SELECT DISTINCT sha, size FROM results WHERE job_id = ? AND path = ?
 -- name: versions
 SELECT sha, size FROM results WHERE job_id = ? AND task_no = ? AND path = ?
+-- name: other_versions
+SELECT sha, size FROM results JOIN attempts USING (job_id, task_no, attempt_id)
+  JOIN tasks USING (job_id, task_no, epoch)
+ WHERE job_id = ? AND task_no = ? AND outcome = 'completed' AND path = ? AND sha <> ?
 -- name: finished
 SELECT task_no, away FROM tasks
  WHERE job_id = ? AND task_no >= ? AND state = 3 ORDER BY task_no LIMIT ?

@@ -22,7 +22,7 @@ from flamenco_p2p.farm.devices import VIDEOS, DeviceNeed
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.files.file_names import split_number
-from flamenco_p2p.rules.frames.blender_arguments import expected_image_paths
+from flamenco_p2p.rules.frames.blender_arguments import FrameNames, expected_image_paths
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.jobs import worker_commands
 from flamenco_p2p.system import disk
@@ -338,9 +338,10 @@ def with_renamed_frames(
     if frames.found and not frames.missing:
         return frames
     candidates: dict[int | None, list[Path]] = {}
+    names = FrameNames(format_frames(wanted))
     for path in Path(outputs).rglob(f"*{Path(pattern).suffix}"):
         if path.suffix.lower() in _PICTURES:
-            candidates.setdefault(_number(path.name), []).append(path)
+            candidates.setdefault(names.frame_of(path.name), []).append(path)
     for number in wanted - found.keys():
         if len(paths := candidates.get(number, [])) == 1:
             found[number] = Frame(str(paths[0]), number)

@@ -10,14 +10,14 @@ import pytest
 from PIL import Image
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.files import Blob, Checkout, OutputFile
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.job_decisions import HandBackTasks
 from flamenco_p2p.farm.job_reports import WorkerCode
 from flamenco_p2p.farm.jobs import Assignment, FrameProgress
-from flamenco_p2p.farm.levels import EARLIER_START
+from flamenco_p2p.farm.levels import EARLIER_END, EARLIER_START
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.files.artifacts.previews import format_look
@@ -222,6 +222,30 @@ async def test_an_idle_machine_renders_what_takes_too_long_elsewhere(
     assert [(one.outcome, one.message) for one in attempts] == [
         ("canceled", "Another machine was faster"), ("completed", "Completed"),
     ]  # fmt: skip
+
+
+async def test_a_silent_machine_was_not_slower_and_its_attempt_ends_at_its_loss(
+    farm: SmallFarm, machines: Sequence[WorkerId]
+) -> None:
+    await farm.replica.propose(RaiseLevel(level=EARLIER_END))
+    await farm.job(*[Task()] * 6, checkout=CHECKOUT)
+    node = NodeId(b"N" * 16)
+    lost, other = Machine(farm, await farm.worker("carl", node=node)), Machine(farm, machines[0])
+    stuck = await lost.begins()
+    while await other.renders():
+        pass
+    farm.nodes.append(NodeView(id=node, name="carl", contact=Contact.SILENT))
+    farm.manager.presence.look(clock.now_ms())
+    await farm.manager.second_attempts.check(clock.now_ms() + 5000)
+    await asyncio.sleep(0.01)  # so that "now" is later than the loss
+    assert await other.renders()
+    (first,) = [
+        one
+        for one in await TaskHistory(farm.reads).attempts(stuck.task)
+        if one.outcome == "canceled"
+    ]
+    assert first.message == "Its machine stopped reporting"
+    assert first.ended_ms == farm.manager.live_state.absent_since_ms[lost.worker]
 
 
 async def test_a_second_attempt_that_never_reached_its_worker_is_given_again(

@@ -17,6 +17,7 @@ from PIL import Image
 
 from flamenco_p2p.worker import programs
 from flamenco_p2p.worker.commands import CommandFailed, run_command
+from flamenco_p2p.worker.commands.ffmpeg import VideoFrames, with_renamed_frames
 from flamenco_p2p.worker.programs import FfmpegProgram, Programs
 from tests.unit.worker.recording_context import RecordingContext
 
@@ -158,6 +159,15 @@ async def test_a_video_shows_only_the_jobs_frames(tmp_path: Path) -> None:
     }
     shown = await made_of(tmp_path, folder / "*.png", **rendered)
     assert shown == [1, 2, 3, 5]
+
+
+def test_frames_that_a_template_has_named_may_have_other_numbers(tmp_path: Path) -> None:
+    names = ["0001_cam1.png", "0002_cam1.png", "0003_cam2.png"]
+    for name in names:
+        (tmp_path / name).touch()
+    rendered = [(f"{tmp_path}/####_{{camera_name}}", "1-3")]
+    frames = with_renamed_frames(VideoFrames([]), f"{tmp_path}/*.png", rendered, str(tmp_path))
+    assert [Path(one.path).name for one in frames.found] == names
 
 
 async def test_frames_in_another_format_are_found(tmp_path: Path) -> None:
