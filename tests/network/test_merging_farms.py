@@ -71,6 +71,9 @@ def test_a_node_that_leaves_has_its_own_farm_until_it_is_told_to_join(
     studio.wait(
         lambda: sees(gone, farm) and is_apart(), f"{gone.name} meets the farm as a stranger", LONG_S
     )
+    log = other.folder / "logs/node.log"
+    studio.wait(lambda: "belongs to another farm" in log.read_text(), "the farm meets it, too")
+    assert "accept" not in other.run("status"), "only the machine that left can undo that"
     gone.stop()
     gone.start("--join", other.address)
     studio.wait_one_farm()

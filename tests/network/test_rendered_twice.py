@@ -123,7 +123,8 @@ def test_frames_that_lack_the_overrides_of_the_other_part_are_rendered_again(
 ) -> None:
     studio, job, hers, his = split_during_two_frames(make_studio, tmp_path)
     anna, path = studio.machines[0], f"/api/v3/jobs/{job}"
-    anna.run("override", job, "samples=8")
+    studio.wait(lambda: "not responding" in anna.run("workers"), "bert is missed")
+    assert "Not responding: bert." in anna.run("override", job, "samples=8")
     let_bert_finish(studio, job, his)
     for frame in (1, 2):
         (his / f"end {frame}").unlink()

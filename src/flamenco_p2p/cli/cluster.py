@@ -105,7 +105,6 @@ def accept(*, farm: str) -> None:
     other, own = find_other_farm(farm, cluster.strangers), cluster.farm
     call_farm(FarmClient.accept_farm, other.farm, other.name)
     print_line(f"“{other.name}” and “{own}” become one farm as soon as their nodes connect.")
-    print_line("A machine that has left this farm returns only if you run `accept` there.")
 
 
 def find_other_farm(text: str, strangers: Iterable[StrangeFarm]) -> StrangeFarm:

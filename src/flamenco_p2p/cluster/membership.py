@@ -74,10 +74,11 @@ class Membership:
         self._manager_key = b""
         self._warned_of: set[NodeId] = set()
         self.level = 0  # the newest one that this program supports
-        # These four follow the tables.
+        # These five follow the tables.
         self.farm_level = 0
         self.farms: dict[FarmId, str] = {}  # oldest first, as ids contain the time
         self.nodes: dict[NodeId, tuple[str, bytes]] = {}  # name and public key
+        self.removed: set[NodeId] = set()
         self.trusted_networks: set[str] = set()
         self.greetings: dict[NodeId, Greeting] = {}
         self.last_seen_s: dict[NodeId, float] = {}  # when absent nodes were last connected
@@ -95,8 +96,8 @@ class Membership:
         self.farms = dict(sorted(farms))
         self.nodes = {node: (name, key) for node, name, key in nodes if not is_removed(key)}
         self.trusted_networks = set(trusted_networks)
-        removed = {node for node, _, key in nodes if is_removed(key)}
-        self.address_book.forget_absent(self.nodes.keys(), removed)
+        self.removed = {node for node, _, key in nodes if is_removed(key)}
+        self.address_book.forget_absent(self.nodes.keys(), self.removed)
         self.farm_level = await self.replica.reads.level()
         self.level = await asyncio.to_thread(newest_level)
         self._left = await asyncio.to_thread(read_ids, self.folder / LEFT_FARMS)
@@ -143,9 +144,11 @@ class Membership:
                 self.transport.retry_rejected()  # they may belong to this farm now
             case NodeChanged(node=node, public_key=key) if is_removed(key):
                 self.nodes.pop(node, None)
+                self.removed.add(node)
                 self.address_book.forget(node)
             case NodeChanged(node=node, name=name, public_key=key):
                 self.nodes[node] = (name, key)
+                self.removed.discard(node)
             case TrustedNetworkAdded(fingerprint=fingerprint):
                 self.trusted_networks.add(fingerprint)
             case LevelRaised(level=level):

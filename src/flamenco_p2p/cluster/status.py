@@ -317,6 +317,8 @@ class ClusterStatus:
     def _strangers(self) -> Iterator[cluster.ForeignFarmView]:
         now_s = clock.steady_s()
         for node, foreign_node in self._membership.foreign_nodes.items():
+            if node in self._membership.removed:
+                continue  # it has left, and returns only if it accepts this farm itself
             farms = foreign_node.greeting.farms
             if now_s - foreign_node.seen_s < FOREIGN_FARMS_SHOWN_S and farms:
                 yield cluster.ForeignFarmView(

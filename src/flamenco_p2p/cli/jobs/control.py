@@ -31,7 +31,13 @@ from flamenco_p2p.cli.output import (
     print_note,
     print_result,
 )
-from flamenco_p2p.cli.summary import label, offered_repair, set_progress_text, state_phrase
+from flamenco_p2p.cli.summary import (
+    label,
+    offered_repair,
+    set_progress_text,
+    state_of,
+    state_phrase,
+)
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.base_client import AnyJson, as_record
@@ -41,6 +47,7 @@ from flamenco_p2p.farm.errors import Conflict, FarmError, Refused
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import is_or_has, join_names, list_some
+from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.library.lookup import ListedSet, find_job, find_job_or_set, find_tag_id, jobs_in
 from flamenco_p2p.rules.frames.overrides import describe_overrides, parse_overrides
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
@@ -237,6 +244,13 @@ def override(*, job: Job, assignments: tuple[str, ...], remove_all: bool) -> Non
         print_line(f"The rest of {label(job)} is rendered with {describe_overrides(overrides)}.")
     else:
         print_line(f"{label(job)} is rendered as its file says.")
+    if (assignments or remove_all) and job.status == "active":
+        workers = call(routes.FETCH_WORKERS, query={"search": ""}).workers
+        if silent := [one.name for one in workers if state_of(one) == MachineState.NOT_RESPONDING]:
+            print_note(
+                f"Not responding: {join_names(silent)}. Frames that were finished there by now "
+                "are kept, too; `frames` renders them again."
+            )
 
 
 @click.command()

@@ -109,7 +109,7 @@ def leave(*, yes: bool, lose_results: bool) -> None:
         if lose_results or not (isinstance(error, FarmSaid) and error.answered == Conflict.status):
             raise
         raise _suggest_losing_results(error, "leave") from error
-    print_line(f"This machine has left the farm “{name}”.")
+    print_line(f"This machine has left the farm “{name}”. Its `status` shows how to return.")
 
 
 def _suggest_losing_results(error: FarmError, command: str) -> Refused:
