@@ -66,6 +66,15 @@ def set_row(jobs: Sequence[Job], lead: Job) -> Job:
     )
 
 
+def with_expected_jobs(row: Job) -> Job:
+    """Return the row of a set that is being submitted: it has not ended with its first jobs."""
+    if len(row.members) >= row.set_size:
+        return row
+    if row.has_ended:
+        row = replace(row, status="under-construction", state="being submitted")
+    return replace(row, total=row.set_size)
+
+
 def set_warnings(jobs: Sequence[Job]) -> tuple[str, ...]:
     """Return each warning of the jobs once, with the names of those that have it."""
     names: dict[str, list[str]] = {}

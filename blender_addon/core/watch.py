@@ -26,7 +26,7 @@ from .formatting import current_job
 from .job_types import JobType, load_job_types, read_job_types, save_job_types
 from .open_folder import frames_folder
 from .remote_node import RESULTS_FOLDER, Results
-from .set_rows import grouped, leading, set_row, set_warnings
+from .set_rows import grouped, leading, set_row, set_warnings, with_expected_jobs
 from .when_done import Plan, read_plans
 
 VIEWED_FOR_S = 3.0  # the panel counts as visible for this long after it was drawn
@@ -85,6 +85,7 @@ class Watch:
     software: str
     find: Callable[[], Node | None] = own_node
     search: Callable[[], tuple[Farm, ...]] = find_farms
+    is_submitting: Callable[[], bool] = lambda: False
 
     def __post_init__(self) -> None:
         self.view = View()
@@ -205,9 +206,10 @@ class Watch:
             for row in rows[MAX_JOBS:]
             if not all(job.has_ended for job in row) or (is_same and before.job(row[0].id))
         ]
-        return tuple(
-            _row(client, row, before.job(row[0].id), newest=row is rows[0]) for row in rows
-        )
+        jobs = [_row(client, row, before.job(row[0].id), newest=row is rows[0]) for row in rows]
+        if jobs and self.is_submitting():
+            jobs[0] = with_expected_jobs(jobs[0])
+        return tuple(jobs)
 
     def _note_stopped_jobs(self, before: View) -> None:
         """Note jobs that ended or got stuck, once `view` has them: their popup draws from it."""

@@ -32,7 +32,8 @@ class FlamencoP2PSet(bpy.types.PropertyGroup):
     unticked_variants: StringProperty(default="[]")  # their names as JSON
     draft: BoolProperty(
         name="Draft",
-        description="Render with a quick engine, at half the size, with frame numbers and a video",
+        description="Render with a quick engine, at half the size, with frame numbers. "
+        "Animations also get a video",
         options=set(),
     )
 

@@ -4,10 +4,11 @@ import bpy
 from bpy.props import EnumProperty
 
 from ..core.frames import frames_text
-from .job_settings import FRAMES, LINK, NAME
+from ..core.growing_image import IMAGE_JOB_TYPE
+from .job_settings import FRAMES, LINK, NAME, current_job_type
 
 SOURCES = (
-    ("SCENE", "Scene Range", "Follow the scene's frame range and frame step", "SCENE_DATA"),
+    ("SCENE", "Scene Range", "The scene's frame range and frame step", "SCENE_DATA"),
     ("ALL", "Every Frame", "The scene's range without its frame step", "TRACKING_FORWARDS"),
     (
         "STEP",
@@ -26,7 +27,7 @@ def frames_from(context, source):
     scene = context.scene
     if source == "ALL":
         return range(scene.frame_start, scene.frame_end + 1)
-    if source == "STEP":
+    if source in ("SCENE", "STEP"):
         return range(scene.frame_start, scene.frame_end + 1, scene.frame_step)
     if source == "PREVIEW":
         return range(scene.frame_preview_start, scene.frame_preview_end + 1)
@@ -40,7 +41,10 @@ def frames_from(context, source):
 
 def _selected_keys(objects):
     for item in objects:
-        for animated in (item, item.data):
+        if item.type in ("GPENCIL", "GREASEPENCIL"):
+            drawings = (frame for layer in item.data.layers for frame in layer.frames)
+            yield from (one.frame_number for one in drawings if one.select)
+        for animated in (item, item.data, getattr(item.data, "shape_keys", None)):
             data = getattr(animated, "animation_data", None)
             if data is None or data.action is None:
                 continue
@@ -74,7 +78,9 @@ class FLAMENCO_P2P_OT_choose_frames(bpy.types.Operator):
     def execute(self, context):
         group = getattr(context.scene, NAME)
         linkable = hasattr(group, LINK + FRAMES)
-        if self.source == "SCENE" and linkable:
+        job_type = current_job_type(context.scene)
+        is_image = job_type is not None and job_type.name == IMAGE_JOB_TYPE
+        if self.source == "SCENE" and linkable and not is_image:  # that follows the current frame
             setattr(group, LINK + FRAMES, True)
             return {"FINISHED"}
         text = frames_text(frames_from(context, self.source))

@@ -2,6 +2,7 @@
 
 import ast
 import json
+import math
 import re
 from contextlib import contextmanager, suppress
 from typing import Any, NamedTuple
@@ -163,6 +164,7 @@ def present_value(path, scene):
 
 def describe(path, value, scene):
     """Return an override in Blender's words: "Seat, Material: Red". Raises `FarmError`."""
+    definition = None
     if is_path(path):
         _, owner, name, _ = find(path, scene)
         definition = owner.bl_rna.properties.get(name) if hasattr(owner, "bl_rna") else None
@@ -176,5 +178,12 @@ def describe(path, value, scene):
     if is_in_data(value):
         value = getattr(find(value, scene).value, "name", value)
     parts = value if isinstance(value, list) else [value]
-    texts = (f"{round(one, 2):g}" if isinstance(one, float) else str(one) for one in parts)
+    is_angle = getattr(definition, "unit", "") == "ROTATION"
+    texts = (_number_text(one, is_angle) if isinstance(one, float) else str(one) for one in parts)
     return f"{path}: {', '.join(texts)}"
+
+
+def _number_text(number, is_angle):
+    if is_angle:
+        return f"{round(math.degrees(number), 1):g}°"
+    return f"{round(number, 2):g}" if abs(number) >= 0.1 else f"{round(number, 6):.2g}"

@@ -28,6 +28,7 @@ class Session:
             submitter=submitter(),
             cache_file=_config_folder() / "job-types.json",
             software=f"flamenco-p2p add-on/{VERSION} Blender/{bpy.app.version_string}",
+            is_submitting=lambda: self.submitting is not None,
         )
         self.calls: list[tuple[Background, Callable | None]] = []
         self.submitting: Background[Submission, str] | None = None

@@ -11,6 +11,13 @@ from .widgets import draw_button, draw_text
 CHOOSE = "flamenco_p2p.when_done"
 CHOICES = {"auto": "As Always", "stay-on": "Stay On", "sleep": "Sleep", "shut-down": "Shut Down"}
 SETTINGS = {**CHOICES, "auto": "Sleep If the Farm Woke It"}
+TOOLTIPS = {
+    "auto": "Follow the machine's own setting",
+    "stay-on": "Do not turn machines off when the queue is done",
+    "sleep": "Unused machines sleep after all results are delivered",
+    "shut-down": "Unused machines shut down after all results are delivered. "
+    "With Blender open, they sleep",
+}
 
 
 def draw(layout, width, view):
@@ -51,7 +58,7 @@ class FLAMENCO_P2P_MT_when_done(bpy.types.Menu):
 
 
 class FLAMENCO_P2P_OT_when_done(bpy.types.Operator):
-    """Unused machines turn off after all results are delivered. With Blender open, they sleep"""
+    """Choose what machines do when the queue is done"""
 
     bl_idname = CHOOSE
     bl_label = "When the Queue Is Done"
@@ -59,6 +66,12 @@ class FLAMENCO_P2P_OT_when_done(bpy.types.Operator):
     action: EnumProperty(items=[(*one, "") for one in CHOICES.items()], options={"SKIP_SAVE"})
     all_machines: BoolProperty(options={"SKIP_SAVE"})
     always: BoolProperty(options={"SKIP_SAVE"})
+
+    @classmethod
+    def description(cls, _context, properties):
+        if properties.always and properties.action == "auto":
+            return "Sleep when the queue is done, but only if the farm woke this machine"
+        return TOOLTIPS[properties.action]
 
     def execute(self, _context):
         current, plans = session(), _plans(self.all_machines)

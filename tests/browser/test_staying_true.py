@@ -215,6 +215,10 @@ def test_editing_a_variable_keeps_its_value_for_workers(page: Page, farm: Farm) 
     assert own in values
     assert {one["value"] for one in values} == {"/farm", "/render", "F:\\"}
 
+    variables.get_by_role("listitem").filter(has_text="{shots}").get_by_role("button").click()
+    variables.get_by_role("button", name="Remove").click()
+    expect(message(page, "{shots} is removed")).to_be_visible()
+
 
 def test_a_failed_request_is_repeated(page: Page, intercept: Interceptor, farm: Farm) -> None:
     intercept(page, "*/api/p2p/v1/settings", HeldRequest.break_off, once=True)

@@ -90,6 +90,9 @@ def test_frames_are_chosen_from_markers_keyframes_and_the_preview_range():
         bpy.ops.flamenco_p2p.choose_frames(source=source)
         assert settings.frames == frames, settings.frames
         assert not settings.autoeval_frames
+    cube.shape_key_add().keyframe_insert("value", frame=130)
+    bpy.ops.flamenco_p2p.choose_frames(source="KEYS")
+    assert settings.frames == "110, 120-122, 130"
     scene.use_preview_range, scene.frame_preview_start, scene.frame_preview_end = True, 5, 7
     bpy.ops.flamenco_p2p.choose_frames(source="PREVIEW")
     assert settings.frames == "5-7"
@@ -105,3 +108,6 @@ def test_frames_are_chosen_from_markers_keyframes_and_the_preview_range():
     assert submit().settings["frames"] == "1-4,7"
     bpy.ops.flamenco_p2p.choose_frames(source="SCENE")
     assert submit().settings["frames"] == "1-10x3"
+    settings = choose("render-image")
+    bpy.ops.flamenco_p2p.choose_frames(source="SCENE")
+    assert (settings.frames, settings.autoeval_frames) == ("1-10x3", False)

@@ -99,6 +99,20 @@ def test_a_set_is_one_row_and_ends_once(watch: Watch, farm: Farm, client: FarmCl
     assert [(one.name, one.status) for one in watch.ended_jobs] == [("chair", "canceled")]
 
 
+def test_a_set_does_not_end_while_it_is_submitted(watch: Watch, farm: Farm) -> None:
+    watch.is_submitting = lambda: True
+    job = farm.submit(submitter=ME, set={"id": str(uuid.uuid4()), "name": "chair", "size": 3})["id"]
+    worker = farm.worker()
+    watch.refresh()
+    while farm.job(job)["status"] != "completed":
+        worker.completes(worker.gets()["uuid"])
+    assert status_bar_text(watch.refresh().jobs[0]) == "chair: Being submitted, 1 of 3 jobs"
+    assert not watch.ended_jobs
+    watch.is_submitting = lambda: False
+    watch.refresh()
+    assert [one.status for one in watch.ended_jobs] == ["completed"]
+
+
 def test_an_ended_set_has_the_warnings_of_all_its_jobs(watch: Watch, farm: Farm) -> None:
     member, worker = {"id": str(uuid.uuid4()), "name": "chair", "size": 2}, farm.worker()
     for name, remarks in (("day", []), ("night", ["It is dark."])):

@@ -60,7 +60,8 @@ class _Frames(NamedTuple):
         pause = 0 if is_repeated or lacks_frame else 1
         if self.test == "small":
             steps -= _TEST_FRAMES + pause
-            if is_repeated and lacks_frame:  # at most two of the finished tasks are small
+            if lacks_frame and (is_repeated or job.tally.failed):
+                # At most two of the finished tasks are small.
                 steps = max(steps, job.tally.done - _TEST_FRAMES + 1)
         elif self.test and steps > _TEST_FRAMES:
             steps -= pause
@@ -150,7 +151,7 @@ def _failures(job: Job, missing: int | None, test: str) -> str:
     if missing is None:
         return f"{tally.failed:,} failed"
     untried = tally.total - tally.done - tally.failed  # such as the video of all frames
-    if missing and job.steps_total == tally.total:
+    if missing and job.steps_total <= tally.total:  # trials of samples have no steps
         return f"{min(tally.failed, missing):,} failed"
     if missing and job.status is JobStatus.FAILED and untried <= 1 and not test:
         return f"{missing:,} failed"

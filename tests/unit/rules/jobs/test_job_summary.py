@@ -39,6 +39,7 @@ def job(*, frames: int, per_task: int, tally: Tally, activity: str = "") -> Job:
         (10, Tally(total=5, done=2, failed=1, ready=1), "20 of 40 frames, 1 chunk failed"),
         (10, Tally(total=5, done=1, failed=2, canceled=1), "10 of 40 frames, 2 chunks failed"),
         (1, Tally(total=41, done=40, failed=1), "40 of 40 frames, 1 step failed"),
+        (1, Tally(total=44, done=12, failed=2, ready=29), "12 of 40 frames, 2 failed"),  # trials
         (1, Tally(total=41, done=12, ready=28), "12 of 40 frames"),
     ],
     ids=str,
@@ -66,6 +67,13 @@ def test_only_real_frames_count_while_a_job_runs(
     spec = replace(running.spec, settings=f'{{"frames": "1-40", {settings}}}'.encode())
     shown = replace(running, spec=spec, steps_total=steps_total, steps_done=steps_done)
     assert job_summary(shown, machines=0).done == frames
+
+
+def test_a_frame_that_fails_in_the_small_test_too_counts_once() -> None:
+    failed = job(frames=40, per_task=1, tally=Tally(total=45, done=41, failed=2))
+    settings = b'{"frames": "1-40", "test_first": false, "test_percentage": 25}'
+    failed = replace(failed, spec=replace(failed.spec, settings=settings), steps_total=45)
+    assert said(failed) == "39 of 40 frames, 1 failed"
 
 
 def test_a_stopped_job_says_why_and_what_helps() -> None:

@@ -16,6 +16,7 @@ import { onNextFrame } from '../../lib/farm/topics.js';
 import { SETTINGS_PATH } from '../../lib/farm/settings.js';
 
 const PATH = '/api/p2p/v1/variables';
+const HAVE_DEFAULTS = ['blender', 'blenderArgs'];
 const PLATFORMS = [['linux', 'Linux'], ['windows', 'Windows'], ['darwin', 'macOS']];
 
 /** @typedef {{name: string, is_twoway: boolean, is_set: boolean, values: {value: string, platform?: string, platforms?: string[], audience?: string}[]}} Variable */
@@ -76,7 +77,7 @@ class FarmVariables extends Component {
       <dl class="preview" aria-live="polite">${typeof preview === 'string' ? html`<dd class="fails">${preview}</dd>` : preview
         ? PLATFORMS.map(([platform, name]) => html`<dt>${name}</dt><dd><code>${/** @type {any} */ (preview)[platform]}</code></dd>`) : ''}</dl>
       <p><button class="primary">Save</button> <button type="button" @click=${() => this.#close()}>Close</button>
-      <button type="button" class="quiet" ?hidden=${!variable.is_set} @click=${() => this.#reset(variable)}>Reset to the default</button></p>
+      <button type="button" class="quiet" ?hidden=${!variable.is_set} @click=${() => this.#reset(variable)}>${HAVE_DEFAULTS.includes(variable.name) ? 'Reset to the default' : 'Remove'}</button></p>
     </form>`;
   }
 
@@ -84,7 +85,9 @@ class FarmVariables extends Component {
   #formValues() {
     const form = new FormData(/** @type {HTMLFormElement} */ (this.querySelector('form')));
     const field = (/** @type {string} */ name) => String(form.get(name) ?? '');
-    const values = PLATFORMS.filter(([platform]) => field(platform)).map(([platform]) => ({ platform, value: field(platform) }));
+    let values = PLATFORMS.filter(([platform]) => field(platform)).map(([platform]) => ({ platform, value: field(platform) }));
+    // A value for one platform would outrank those for an audience on all platforms.
+    if (values.length === PLATFORMS.length && values.every(({ value }) => value === values[0].value)) values = [{ platform: 'all', value: values[0].value }];
     values.push(.../** @type {any[]} */ (this.#open?.values.filter(hasAudience) ?? []));
     return { name: field('name'), path: field('path'), variable: { is_twoway: form.has('twoway'), values } };
   }
@@ -114,7 +117,7 @@ class FarmVariables extends Component {
 
   /** @param {Variable} variable */
   async #reset({ name }) {
-    await runAction([name], () => request('PATCH', SETTINGS_PATH, { [`variables.${name}`]: null }), () => `{${name}} is reset to the default.`);
+    await runAction([name], () => request('PATCH', SETTINGS_PATH, { [`variables.${name}`]: null }), () => `{${name}} is ${HAVE_DEFAULTS.includes(name) ? 'reset to the default' : 'removed'}.`);
     this.#close();
   }
 }
