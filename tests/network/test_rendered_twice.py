@@ -31,12 +31,12 @@ def split_during_two_frames(
     start(anna, worker=True)
     studio.wait_one_farm([anna])
     stand_in_for_blender(anna, tmp_path)
+    anna.run("settings", "worker_timeout", "15s")
     job = submit(anna, SCENE, tmp_path / "frames", script, 2, then)
     studio.wait((hers / "begun 1").exists, "anna renders", LONG_S)
     start(bert, worker=True)
     studio.wait((his / "begun 2").exists, "bert renders", LONG_S)
     studio.wait_voters(2)
-    anna.run("settings", "worker_timeout", "15s")
 
     studio.lan.isolate(bert.number)
     return studio, job, hers, his
@@ -66,7 +66,29 @@ def test_after_a_split_nothing_is_running_replaced_or_credited_wrongly(
     listed = re.search(r"(?m)^1\.frame .* delivered \(rendered twice\)(.*)", anna.run("files", job))
     assert listed[1].strip() == "anna", "only she has the picture in her folder"
     assert re.search(r"frame 2 .* bert", anna.run("tasks", job))
+    assert "repeated" in anna.get(f"/api/p2p/v1/jobs/{job}/machine-time")["uses"]
     studio.wait(lambda: "running" not in anna.run("attempts", f"{job}/2"), "her attempt has ended")
+
+
+def test_frames_that_outlast_a_split_go_on(
+    make_studio: Callable[..., Studio], tmp_path: Path
+) -> None:
+    script = 'echo $1 >> "$GATES/runs"\n' + RENDER
+    studio, job, hers, his = split_during_two_frames(make_studio, tmp_path, script)
+    anna, bert = studio.machines
+    studio.wait(lambda: "handed-back" in anna.run("attempts", f"{job}/2"), "he is given up", LONG_S)
+    studio.wait(lambda: "handed-back" in bert.run("attempts", f"{job}/1"), "she, too", LONG_S)
+    studio.lan.heal()
+    studio.wait_voters(2)
+    for frame in (1, 2):
+        studio.wait(lambda no=frame: "running" in anna.run("attempts", f"{job}/{no}"), "it runs")
+
+    (hers / "end 1").touch()
+    (his / "end 2").touch()
+    path = f"/api/v3/jobs/{job}"
+    studio.wait(lambda: anna.get(path)["status"] == "completed", "both frames are done", LONG_S)
+    assert [(one / "runs").read_text() for one in (hers, his)] == ["1\n", "2\n"]
+    assert "handed-back" not in anna.run("attempts", f"{job}/1") + anna.run("attempts", f"{job}/2")
 
 
 def test_a_frame_that_was_rendered_twice_needs_only_one_of_its_machines(

@@ -53,6 +53,7 @@ class TaskLeaseChanged(Struct, frozen=True, kw_only=True):
     attempt: AttemptId | None = None
     name: str = ""
     steps_total: int = 0
+    started_ms: int = 0  # if that was before now
 
 
 class WorkerChanged(Struct, frozen=True, kw_only=True):

@@ -234,7 +234,8 @@ class AssignTask(Decision, frozen=True, kw_only=True, omit_defaults=True):
     """`at_once`: how many tasks the worker may have with this one.
 
     `again`: it may have failed the task before; from `FAIR_FAILURES` on. `started_ms`: if the
-    attempt runs already; from `EARLIER_START` on.
+    attempt runs already; from `EARLIER_START` on. `resumes`: the worker has lost this attempt, but
+    is still at it; from `RESUMED_ATTEMPTS` on.
     """
 
     job: JobId
@@ -244,6 +245,7 @@ class AssignTask(Decision, frozen=True, kw_only=True, omit_defaults=True):
     at_once: int = 1
     again: bool = False
     started_ms: int = 0
+    resumes: bool = False
 
 
 class CompleteTask(Decision, frozen=True, kw_only=True):

@@ -39,3 +39,4 @@ OUTDATED_RESULTS: Final = 13
 SKIPPED_FRAMES = OUTDATED_RESULTS  # and how many of their frames existed already
 EARLIER_START = OUTDATED_RESULTS  # an attempt that runs already can be assigned
 EARLIER_END = OUTDATED_RESULTS  # that of a silent worker ends when its loss was noticed
+RESUMED_ATTEMPTS = OUTDATED_RESULTS  # and goes on if the worker is back before another one begins

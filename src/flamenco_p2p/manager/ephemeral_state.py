@@ -38,7 +38,8 @@ MAX_MESSAGE_BYTES = 192 * 1024
 MAX_LOG_BYTES = 48 * 1024
 SEEN_BYTES = 30
 AVAILABILITY_BYTES = 200
-LEASE_BYTES = 60
+LEASE_BYTES = 70
+START_RESOLUTION_MS = 2000
 LINE_BYTES = 60
 MAX_THUMBNAILS = 500
 
@@ -110,6 +111,7 @@ class EphemeralState(ManagerPart):
             now = LeaseProgress(
                 lease.worker, lease.attempt, lease.last_report_ms, lease.steps_done,
                 lease.activity[:MAX_ACTIVITY_LENGTH], lease.frame,
+                clock.now_ms() - lease.started_ms, lease.steps_ms,
             )  # fmt: skip
             if room > 0 and _has_changed(now, self._sent.leases.get(lease.attempt)):
                 leases.append(now)
@@ -192,9 +194,15 @@ class EphemeralState(ManagerPart):
             return []  # the lease ended here already, or is about to begin
         lease.last_report_ms, lease.activity = progress.touched_ms, progress.activity
         steps = min(max(0, progress.steps_done), lease.steps_total)
-        if steps == lease.steps_done and progress.frame == lease.frame:
+        # This node may have started, or got the farm's data, long after the task began.
+        is_timed = progress.ran_ms is not None and lease.suspended_ms is None
+        started_ms = clock.now_ms() - (progress.ran_ms or 0) if is_timed else lease.started_ms
+        if is_older := started_ms < lease.started_ms - START_RESOLUTION_MS:
+            lease.started_ms = started_ms
+        if steps == lease.steps_done and progress.frame == lease.frame and not is_older:
             return []
         self._live_state.update_steps(lease, steps)
+        lease.steps_ms = progress.steps_ms or lease.steps_ms
         lease.frame = progress.frame
         return self._live_state.progress_events(lease, progress.touched_ms)
 

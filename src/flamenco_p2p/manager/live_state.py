@@ -353,6 +353,7 @@ class LiveState:
             lease = self.claims.begin_lease(event.worker, event.task, event.attempt)
             lease.name, lease.steps_total = event.name, event.steps_total
             lease.last_report_ms = self.seen_ms.get(event.worker, 0)
+            lease.started_ms = min(lease.started_ms, event.started_ms or lease.started_ms)
             if (last := self._last_task.pop(event.worker, None)) and last[0] != event.task.job:
                 self._left_early.append((last[0], clock.now_ms()))
         self._wake_ups.wake(event.worker)

@@ -256,10 +256,13 @@ class TaskRow(schema.Tasks, LoadedRow):
         self.write(db, _TASK_CHANGES)
         return now == "ready" != before
 
-    def lease_event(self, worker: WorkerId, attempt: AttemptId) -> events.TaskLeaseChanged:
+    def lease_event(
+        self, worker: WorkerId, attempt: AttemptId, started_ms: int
+    ) -> events.TaskLeaseChanged:
         return events.TaskLeaseChanged(
-            worker=worker, task=self.key, attempt=attempt, name=self.name, steps_total=self.steps
-        )
+            worker=worker, task=self.key, attempt=attempt, name=self.name, steps_total=self.steps,
+            started_ms=started_ms,
+        )  # fmt: skip
 
     def record(self, commands: bytes = b"[]") -> Task:
         return self._record(

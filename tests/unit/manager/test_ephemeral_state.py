@@ -70,6 +70,15 @@ async def test_every_node_knows_the_progress_of_a_task(farm: SmallFarm, member: 
     assert kinds == [TaskChanged, JobChanged, TaskLogged, TaskLogged]
 
 
+async def test_a_node_that_came_later_learns_for_how_long_a_task_has_run(
+    farm: SmallFarm, member: SmallFarm
+) -> None:
+    _, task = await rendering(farm, member)
+    farm.manager.live_state.claims.leases[task].started_ms -= 600_000
+    send(farm, member)
+    assert clock.now_ms() - member.manager.live_state.claims.leases[task].started_ms >= 600_000
+
+
 async def test_unchanged_values_are_only_sent_again_with_a_full_batch(
     farm: SmallFarm, member: SmallFarm
 ) -> None:

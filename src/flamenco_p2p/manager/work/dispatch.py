@@ -14,11 +14,11 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.decisions import SetWorkerStatus
 from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
-from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.jobs import Assignment, BatchTask, Tally
-from flamenco_p2p.farm.levels import BATCHES, DEVICE_NEEDS, SEVERAL_TASKS
-from flamenco_p2p.farm.statuses import WorkerStatus
+from flamenco_p2p.farm.levels import BATCHES, DEVICE_NEEDS, RESUMED_ATTEMPTS, SEVERAL_TASKS
+from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
@@ -177,6 +177,7 @@ class Dispatch(ManagerPart):
         self._live_state.mark_seen(worker, clock.now_ms())
         if update.preparation is not UNSET:
             self._comparisons.add_sample(worker, task.job, update.preparation, update.times or None)
+        is_at_work = update.task_status in (UNSET, TaskStatus.ACTIVE)
         match self._claims.find(worker, task, update.attempt_id):
             case Comparison() as comparison:
                 self._comparisons.report(comparison, update)
@@ -186,6 +187,8 @@ class Dispatch(ManagerPart):
             case Claim() as lease:
                 await self._held_frames.report(lease, update)
                 await self._updates.report(lease, update, request)
+            case None if is_at_work and await self._resume(worker, task, update.attempt_id):
+                await self.report(worker, task, update, request)
             case None:
                 await self._updates.report_without_lease(worker, task, update, request)
 
@@ -203,6 +206,8 @@ class Dispatch(ManagerPart):
                         _NOT_CLAIMED, reason=reason, status_change_requested=True
                     )
                 if (claim := self._claims.find(worker, task, None)) is None:
+                    if await self._resume(worker, task):
+                        continue
                     return _NOT_CLAIMED
                 claim.last_report_ms = clock.now_ms()
                 if not await waiter.wait_until(deadline):
@@ -254,6 +259,33 @@ class Dispatch(ManagerPart):
         with suppress(Refused):
             return await self._assign(lease)
         return None
+
+    async def _resume(
+        self, worker_id: WorkerId, task: TaskKey, attempt: AttemptId | None = None
+    ) -> bool:
+        """Return a task to a worker that was taken for silent, unless another one has it now.
+
+        Each part of a split farm takes the other's workers for silent, so a merge would stop all.
+        """
+        worker = self._live_state.worker(worker_id)
+        if worker.node is None or await self._reads.level() < RESUMED_ATTEMPTS:
+            return False
+        async with self._choosing:  # a report and `may_run` come at the same time
+            if self._claims.find(worker_id, task, attempt):
+                return True
+            if worker.status is not WorkerStatus.ERROR or worker.requested is not None:
+                return False
+            own = [one.id for one in await self._history.attempts(task) if one.worker == worker_id]
+            if not own or attempt not in (None, own[-1]) or self._claims.is_taken(task):
+                return False
+            decision = AssignTask(
+                job=task.job, task=task.no, worker=worker_id, attempt=own[-1], again=True,
+                at_once=len(self._claims.leases_of(worker_id)) + 1, resumes=True,
+            )  # fmt: skip
+            with suppress(Refused):
+                await self._require_awake(worker_id)
+                await self._proposer.propose(decision)
+            return self._claims.find(worker_id, task, attempt) is not None
 
     async def _assign_reserved(self, worker: Worker) -> Assignment | None:
         if self._claims.reserved_for(worker.id) is None:

@@ -131,8 +131,8 @@ class WorkerHistory:
                 self._add_entry(worker.id, worker.status)
             case events.AvailabilityChanged(worker=id_) if id_ in self._live_state.workers:
                 self._add_entry(id_, self._live_state.workers[id_].status)
-            case events.TaskLeaseChanged(worker=worker_id, task=task, attempt=attempt) if attempt:
-                self._last_tasks[worker_id] = task  # also after its end: pictures may come late
+            case events.TaskLeaseChanged():
+                self._note_lease(event)
             case events.ThumbnailStored(key=task):
                 for worker_id, last in self._last_tasks.items():
                     if last == task:
@@ -143,6 +143,16 @@ class WorkerHistory:
                 }
             case _:
                 pass
+
+    def _note_lease(self, event: events.TaskLeaseChanged) -> None:
+        """A worker's last task is kept after its end, as pictures may come late."""
+        if event.attempt:
+            others = (id_ for id_, last in self._last_tasks.items() if last == event.task)
+            for id_ in list(others):
+                del self._last_tasks[id_]
+            self._last_tasks[event.worker] = event.task
+        elif event.worker in self._live_state.absent:  # a second attempt has ended it
+            self._last_tasks.pop(event.worker, None)
 
     def _add_entry(self, worker: WorkerId, status: WorkerStatus) -> None:
         if worker in self._live_state.absent and status not in AWAY:

@@ -3,7 +3,7 @@
 A rule gets a group of columns from both rows, and keeps the greater one in a total order. So
 merging is commutative, associative and idempotent, and branches may be merged in any order, in
 part, and repeatedly. Each decision must move every group upwards in its order: otherwise merging
-an older row would undo the decision.
+an older row would undo the decision. Only resuming an attempt accepts that.
 """
 
 from __future__ import annotations

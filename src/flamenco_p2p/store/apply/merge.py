@@ -264,7 +264,7 @@ class _Merge:
                 task.attempt, task.worker, task.touched_ms = attempt, worker, started_ms
                 self._work.write_task(task)
                 self._jobs.add(key.job)
-                self._work.emit(task.lease_event(worker, attempt))
+                self._work.emit(task.lease_event(worker, attempt, started_ms))
 
     def _lease_holders(self) -> dict[TaskKey, tuple[AttemptId, WorkerId, int]]:
         youngest: dict[WorkerId, tuple[int, AttemptId, TaskKey]] = {}

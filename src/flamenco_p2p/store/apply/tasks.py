@@ -42,6 +42,7 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     if task.attempt == decision.attempt and task.worker == decision.worker:
         return _assignment(work, task)
     held = work.db.execute(TASKS["held_by_worker"], (worker.id,)).fetchall()
+    attempt = (*task.key, decision.attempt)
     if (
         worker.status is not WorkerStatus.AWAKE
         or worker.open_request() is not None
@@ -49,9 +50,10 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
         or (task.failed_at and not may_repeat and task.was_failed_by(work.db, worker.id))
         or job.blocks(work.db, worker.id, task.type)
         or len(held) >= (decision.at_once if work.level >= SEVERAL_TASKS else 1)
-        or work.db.execute(TASKS["attempt"], (*task.key, decision.attempt)).fetchone()
+        or (not decision.resumes and work.db.execute(TASKS["attempt"], attempt).fetchone())
     ):
         raise Conflict("The task cannot be given to this worker any more.")
+    resumed_ms = _start_of_resumed(work, task, decision) if decision.resumes else 0
     # After a merge of two branches of history, attempts may be open that hold no task.
     ended_now = (work.mod, work.now_ms, AttemptOutcome.HANDED_BACK, *task.key, None, "")
     work.db.execute(TASKS["end_attempts"], ended_now)
@@ -59,23 +61,40 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
         work.db.execute(TASKS["end_attempts_of_worker"], (work.mod, work.now_ms, worker.id))
     task.worker, task.attempt = worker.id, decision.attempt
     task.touched_ms = work.now_ms
-    begin_attempt(work, task, decision.attempt, worker.id, decision.started_ms or work.now_ms)
+    if decision.resumes:
+        # The only change that a later merge may undo; then the frame begins anew.
+        key = {"job_id": task.job_id, "task_no": task.no, "attempt_id": decision.attempt}
+        work.update(schema.Attempts, ended_ms=None, outcome="", message="", **key)
+    else:
+        begin_attempt(work, task, decision.attempt, worker.id, decision.started_ms or work.now_ms)
     job.started = max(job.started, job.requeued)
     work.save_task(task)
-    work.emit(task.lease_event(worker.id, decision.attempt))
+    work.emit(task.lease_event(worker.id, decision.attempt, resumed_ms))
     return _assignment(work, task)
+
+
+def _start_of_resumed(work: UnitOfWork, task: TaskRow, decision: jd.AssignTask) -> int:
+    """Raises `Conflict` unless the attempt makes what a new one would."""
+    facts = (decision.worker, task.epoch, task.job.overridden_ms, _input_revisions(work, task))
+    found = work.db.execute(TASKS["resumable_attempt"], (*task.key, decision.attempt, *facts))
+    if (row := found.fetchone()) is None:
+        raise Conflict("The task has changed since this attempt began.")
+    return int(row[0])
+
+
+def _input_revisions(work: UnitOfWork, task: TaskRow) -> int:
+    if work.level >= OUTDATED_RESULTS and task.before and task.job.epoch > 1:
+        return int(work.db.execute(TASKS["input_revisions"], task.key).fetchone()[0])
+    return 0
 
 
 def begin_attempt(
     work: UnitOfWork, task: TaskRow, attempt: AttemptId, worker: WorkerId, started_ms: int
 ) -> None:
-    revisions = 0
-    if work.level >= OUTDATED_RESULTS and task.before and task.job.epoch > 1:
-        (revisions,) = work.db.execute(TASKS["input_revisions"], task.key).fetchone()
     work.insert(
         schema.Attempts, job_id=task.job_id, task_no=task.no, attempt_id=attempt, epoch=task.epoch,
         worker_id=worker, started_ms=started_ms, overridden_ms=task.job.overridden_ms,
-        input_revisions=revisions,
+        input_revisions=_input_revisions(work, task),
     )  # fmt: skip
 
 

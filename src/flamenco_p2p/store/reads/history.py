@@ -186,7 +186,9 @@ class TaskHistory(Reads):
         id_, name, steps, has_same_overrides = before
         if not has_same_overrides:  # a draft says nothing about the final frames
             return []
-        return [TaskDuration(sum(_machine_time(db, id_, name, now_ms).workers.values()), steps)]
+        time = _machine_time(db, id_, name, now_ms)
+        (repeated_ms,) = db.execute(HISTORY["repeated_ms"], (id_,)).fetchone()
+        return [TaskDuration(sum(time.workers.values()) - repeated_ms / 1000 / time.at_once, steps)]
 
     @query
     def groups(self, db: sqlite3.Connection, job: JobId) -> list[reports.JobGroup]:

@@ -87,9 +87,19 @@ SELECT worker_id,
             WHEN epoch < ?2 AND epoch < (
                 SELECT tasks.epoch FROM tasks
                  WHERE tasks.job_id = attempts.job_id AND tasks.task_no = attempts.task_no
+            ) THEN 'repeated'
+            WHEN EXISTS (  -- both parts of a split farm have completed it
+                SELECT 1 FROM attempts AS first
+                 WHERE first.job_id = attempts.job_id AND first.task_no = attempts.task_no
+                   AND first.epoch = attempts.epoch AND first.outcome = 'completed'
+                   AND (first.ended_ms, first.attempt_id) < (attempts.ended_ms, attempts.attempt_id)
             ) THEN 'repeated' END,
        json_group_array(json_array(ended_ms - started_ms, completion, message))
   FROM attempts WHERE job_id = ?1 AND ended_ms IS NOT NULL GROUP BY 1, 2
+-- name: repeated_ms
+-- The time of completed attempts, without one for each task.
+SELECT total(ms) FROM (SELECT sum(ended_ms - started_ms) - max(ended_ms - started_ms) AS ms
+                         FROM attempts WHERE job_id = ? AND outcome = 'completed' GROUP BY task_no)
 -- name: job_before
 -- The last completed job from the same file and scene of the same project.
 SELECT jobs.job_id, jobs.name, jobs.steps_total, jobs.overrides IS this.overrides

@@ -75,6 +75,10 @@ UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'handed-back'
  WHERE worker_id = ? AND ended_ms IS NULL
 -- name: attempt
 SELECT epoch, worker_id, started_ms FROM attempts WHERE job_id = ? AND task_no = ? AND attempt_id = ?
+-- name: resumable_attempt
+SELECT started_ms FROM attempts
+ WHERE job_id = ? AND task_no = ? AND attempt_id = ? AND worker_id = ? AND epoch = ?
+   AND overridden_ms = ? AND input_revisions = ? AND outcome IN ('', 'handed-back')
 -- name: last_attempt_of_worker
 SELECT attempt_id, epoch FROM attempts
  WHERE job_id = ? AND task_no = ? AND worker_id = ? ORDER BY started_ms DESC, attempt_id DESC LIMIT 1

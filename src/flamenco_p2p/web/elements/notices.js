@@ -141,7 +141,7 @@ class FarmStatus extends Component {
     const onlineCount = nodes.filter(({ online }) => online).length;
     if (!here) return '';
     const stuck = runningTasks().filter((task) => task.stuck).length;
-    return html`${stuck ? html`<a class="stuck" href="/machines">${stuck} stuck</a>` : ''}<span title=${`${here.name} serves this page; every other machine shows the same.`}>${
+    return html`${stuck ? html`<a class="stuck" href="/machines">${stuck} stuck</a>` : ''}<span title=${`${here.name} serves this page; every connected machine shows the same.`}>${
       connection.open ? `${onlineCount === 1 ? '1 machine' : `${onlineCount} machines`}, connected to ${here.name}` : `reconnecting to ${here.name}…`
     }</span>`;
   }

@@ -199,7 +199,7 @@ def _decode(decoder: msgspec.msgpack.Decoder[T], content: bytes | memoryview) ->
 
 
 class LeaseProgress(Struct, frozen=True, array_like=True):
-    """The progress of a worker in its task."""
+    """The progress of a worker in its task. `ran_ms`, `steps_ms`: of it, and of its done steps."""
 
     worker: WorkerId
     attempt: AttemptId
@@ -207,6 +207,8 @@ class LeaseProgress(Struct, frozen=True, array_like=True):
     steps_done: int
     activity: str
     frame: FrameProgress | None = None
+    ran_ms: int | None = None
+    steps_ms: int = 0
 
 
 class EphemeralBatch(Struct, frozen=True, array_like=True):

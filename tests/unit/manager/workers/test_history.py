@@ -11,7 +11,7 @@ from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.events import JobRemoved, ThumbnailStored
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.farm.levels import EARLIER_END
+from flamenco_p2p.farm.levels import EARLIER_END, RESUMED_ATTEMPTS
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.workers.presence import WorkerHistory
 from tests.unit.manager.small_farm import SmallFarm, Task
@@ -48,6 +48,36 @@ async def test_a_picture_belongs_to_the_worker_that_made_it_also_after_its_task(
     assert {id_: one.frame for id_, one in diary.pictures.items()} == {anna: 1, bert: 2}
     farm.bus.publish([JobRemoved(job=first.job)])
     assert diary.pictures == {}
+
+
+async def test_a_picture_is_not_that_of_a_worker_that_had_the_task_before(farm: SmallFarm) -> None:
+    await farm.job(Task())
+    anna, bert = await farm.worker("anna"), await farm.worker("bert")
+    task = await farm.gets(anna)
+    await farm.fails(anna, task)
+    assert await farm.gets(bert) == task
+    farm.manager.worker_history.on_event(ThumbnailStored(key=task, frame=1, at_ms=0))
+    assert [*farm.manager.worker_history.pictures] == [bert]
+
+
+@pytest.mark.parametrize("meanwhile", ["nothing", "another worker", "an override"])
+async def test_a_silent_worker_that_returns_keeps_its_task_if_that_is_unchanged(
+    farm: SmallFarm, meanwhile: str
+) -> None:
+    await farm.replica.propose(RaiseLevel(level=RESUMED_ATTEMPTS))
+    job = await farm.job(Task())
+    anna, manager = await farm.worker(node=NodeId(b"N" * 16)), farm.manager
+    task = await farm.gets(anna)
+    manager.live_state.mark_seen(anna, clock.now_ms() - HOUR)
+    await manager.worker_sessions.fail_silent_workers(clock.now_ms())
+    if meanwhile == "another worker":
+        assert await farm.gets(await farm.worker("bert")) == task
+    elif meanwhile == "an override":
+        await manager.job_control.set_overrides(job, {"samples": 8}, clock.fresh_request_id())
+    goes_on = (await manager.dispatch.may_run(anna, task)).may_keep_running
+    first, *_ = await manager.job_reports.attempts(task)
+    assert goes_on == (meanwhile == "nothing")
+    assert first.outcome == ("" if goes_on else "handed-back")
 
 
 async def test_the_wait_for_a_silent_machine_is_no_work(farm: SmallFarm) -> None:

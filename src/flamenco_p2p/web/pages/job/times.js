@@ -11,7 +11,7 @@ import { html } from '../../vendor/lit-html.js';
 import { colour, fitCanvas } from '../../lib/browser/theme.js';
 import { Component } from '../../lib/component.js';
 import { showFrame, shownFrame, stepWithKeys } from '../../lib/jobs/shown-frame.js';
-import { NO, STATUS, taskId } from '../../lib/jobs/tasks.js';
+import { NO, STATUS, WORKER, taskId } from '../../lib/jobs/tasks.js';
 import { counted, formatDuration, formatSize, joinNames } from '../../lib/format.js';
 
 const SLOW_FACTOR = 2.5; // slower than this times the median
@@ -143,7 +143,7 @@ class JobTimes extends Component {
  */
 function memoryOf(job, row) {
   const { attempts = [] } = cachedGet(`/api/p2p/v1/tasks/${taskId(job, row[NO])}/attempts`, `${row[STATUS]} ${farm.taskResets}`).data ?? {};
-  return attempts.findLast((/** @type {any} */ one) => one.outcome === 'completed')?.memory_bytes ?? 0;
+  return attempts.findLast((/** @type {any} */ one) => one.outcome === 'completed' && one.worker.id.endsWith(row[WORKER]))?.memory_bytes ?? 0;
 }
 
 /** Return how long each frame took, and on which machine. @param {import('../../lib/jobs/tasks.js').Tasks | null} tasks @returns {FrameTimes} */
