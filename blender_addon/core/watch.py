@@ -207,7 +207,8 @@ class Watch:
             if not all(job.has_ended for job in row) or (is_same and before.job(row[0].id))
         ]
         jobs = [_row(client, row, before.job(row[0].id), newest=row is rows[0]) for row in rows]
-        if jobs and self.is_submitting():
+        known = before.job(jobs[0].id) if jobs else None
+        if jobs and self.is_submitting() and not (known and known.has_ended):  # else an older set
             jobs[0] = with_expected_jobs(jobs[0])
         return tuple(jobs)
 

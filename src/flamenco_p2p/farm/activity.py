@@ -19,6 +19,8 @@ IN_AN_EARLIER_FRAME: Final = (
 )
 """Precedes an error that came while Blender evaluated the frames before the task's own."""
 ALL_FAIL_ALIKE: Final = "All its tasks fail alike"
+STOPPED_REPORTING: Final = "Its machine stopped reporting"  # such an attempt may be resumed
+
 _EXIT_CODE: Final = re.compile(r" \(command exited abnormally with code -?[0-9]+\)")
 _FRAME: Final = re.compile(r" \(at frame (-?[0-9]{1,9})\)$")
 

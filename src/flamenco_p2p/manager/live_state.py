@@ -289,7 +289,7 @@ class LiveState:
     def restart_all_timers(self, now_ms: int) -> None:
         self.reset_timeouts(now_ms)
         for lease in self.claims.leases.values():
-            lease.started_ms = now_ms
+            lease.started_ms, lease.unseen_ms = now_ms, 0
 
     def update_steps(self, lease: Claim, steps: int) -> None:
         job = lease.task.job
@@ -353,7 +353,9 @@ class LiveState:
             lease = self.claims.begin_lease(event.worker, event.task, event.attempt)
             lease.name, lease.steps_total = event.name, event.steps_total
             lease.last_report_ms = self.seen_ms.get(event.worker, 0)
-            lease.started_ms = min(lease.started_ms, event.started_ms or lease.started_ms)
+            if 0 < event.started_ms < lease.started_ms:
+                lease.unseen_ms = lease.started_ms - event.started_ms
+                lease.started_ms = event.started_ms
             if (last := self._last_task.pop(event.worker, None)) and last[0] != event.task.job:
                 self._left_early.append((last[0], clock.now_ms()))
         self._wake_ups.wake(event.worker)

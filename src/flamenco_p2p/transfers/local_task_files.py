@@ -66,15 +66,19 @@ class TaskInputs(NamedTuple):
 
 async def local_versions(
     files: FileReads, blobs: BlobStore, results: Iterable[tuple[TaskKey, OutputFile]]
-) -> dict[Blob, Blob]:
-    """Return what this node has in place of results that it lacks.
+) -> dict[tuple[TaskKey, str], Blob]:
+    """Return what this node has in place of results that it lacks, by task and path.
 
     If both parts of a split farm have rendered a frame, the machine that was first may be gone.
     """
-    if not (pairs := await files.other_versions(results)):
+    if not (others := await files.other_versions(results)):
         return {}
     return await blobs.in_thread(
-        lambda: {one: other for one, other in pairs if blobs.has(other) and not blobs.has(one)}
+        lambda: {
+            (task, file.path): other
+            for task, file, other in others
+            if blobs.has(other) and not blobs.has(file.blob)
+        }
     )
 
 
@@ -288,7 +292,7 @@ class LocalTaskFiles(TransferPart):
         results: dict[str, Blob] = {}
         async for page in self._files.dependency_outputs(task):
             here = await local_versions(self._files, self._blobs, page)
-            results |= {file.path: here.get(file.blob, file.blob) for _, file in page}
+            results |= {file.path: here.get((key, file.path), file.blob) for key, file in page}
         if not results:
             return results
         ranges = {blob for path, blob in results.items() if is_range_file(path)}

@@ -111,6 +111,8 @@ def test_a_set_does_not_end_while_it_is_submitted(watch: Watch, farm: Farm) -> N
     watch.is_submitting = lambda: False
     watch.refresh()
     assert [one.status for one in watch.ended_jobs] == ["completed"]
+    watch.is_submitting = lambda: True  # something else
+    assert watch.refresh().jobs[0].has_ended
 
 
 def test_an_ended_set_has_the_warnings_of_all_its_jobs(watch: Watch, farm: Farm) -> None:

@@ -135,7 +135,9 @@ def _task_and_file(details: ResultDetails) -> tuple[TaskKey, OutputFile]:
     return details.result.task, details.result.file
 
 
-def _render_output(farm: Farm, details: ResultDetails, here: Mapping[Blob, Blob]) -> MadeFile:
+def _render_output(
+    farm: Farm, details: ResultDetails, here: Mapping[tuple[TaskKey, str], Blob]
+) -> MadeFile:
     """`here`: what this node has in place of results that it lacks."""
     task, file = _task_and_file(details)
     output = MadeFile(
@@ -151,7 +153,7 @@ def _render_output(farm: Farm, details: ResultDetails, here: Mapping[Blob, Blob]
     )
     if (frame := frame_number(file.path, details.names)) is not None:
         output.frame = frame
-    if other := here.get(file.blob):
+    if other := here.get((task, file.path)):
         output.sha, output.size = other
         output.url += f"?version={other.sha}"
         output.holders, output.other_version = [format_id(farm.node_id)], output.home or UNSET
@@ -286,7 +288,7 @@ async def _archive(farm: Farm, folders: Mapping[JobId, str], platform: str) -> A
     async for details in (one for job in folders async for one in _results(farm, job)):
         task, file = _task_and_file(details)
         here = await local_versions(farm.manager.files, farm.blobs, [(task, file)])
-        blob = here.get(file.blob, file.blob)
+        blob = here.get((task, file.path), file.blob)
         if (name := folders[task.job] + file.path) in names:
             name = f"{folders[task.job]}task {task.no}/{file.path}"
         names.add(name)

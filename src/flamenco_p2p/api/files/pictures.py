@@ -204,7 +204,7 @@ async def _files(request: web.Request, task: Task, job: Job) -> list[_File]:
         if frame_number(one.path, names) == frame
     ]
     here = await local_versions(farm.manager.files, farm.blobs, made)
-    blobs = {one.path: here.get(one.blob, one.blob) for _, one in made}
+    blobs = {one.path: here.get((key, one.path), one.blob) for key, one in made}
     files = [_File(path, blob.sha, blob) for path, blob in blobs.items()]
     if job.spec.checkout is None and task.worker is not None:
         if frame is None and stems:  # added frames rename a video, unless the manager was older

@@ -84,6 +84,7 @@ class Claim(Struct, eq=False):
     name: str = ""
     confirmed_s: float = math.inf  # by the steady clock
     started_ms: int = 0  # moved forward by suspensions
+    unseen_ms: int = 0  # of its run time, before the confirmation; its machine may have slept
     suspended_ms: int | None = None  # since when a person needs the machine
     last_report_ms: int = 0
     last_progress_ms: int = 0

@@ -11,6 +11,7 @@ from functools import partial
 from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.activity import STOPPED_REPORTING
 from flamenco_p2p.farm.decisions import SetWorkerStatus
 from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
@@ -268,18 +269,20 @@ class Dispatch(ManagerPart):
         Each part of a split farm takes the other's workers for silent, so a merge would stop all.
         """
         worker = self._live_state.worker(worker_id)
-        if worker.node is None or await self._reads.level() < RESUMED_ATTEMPTS:
+        if worker.node is None or worker.requested is not None:
+            return False
+        if await self._reads.level() < RESUMED_ATTEMPTS:
             return False
         async with self._choosing:  # a report and `may_run` come at the same time
             if self._claims.find(worker_id, task, attempt):
                 return True
-            if worker.status is not WorkerStatus.ERROR or worker.requested is not None:
+            own = [one for one in await self._history.attempts(task) if one.worker == worker_id]
+            if not own or attempt not in (None, own[-1].id) or self._claims.is_taken(task):
                 return False
-            own = [one.id for one in await self._history.attempts(task) if one.worker == worker_id]
-            if not own or attempt not in (None, own[-1]) or self._claims.is_taken(task):
+            if own[-1].ended_ms is not None and own[-1].message != STOPPED_REPORTING:
                 return False
             decision = AssignTask(
-                job=task.job, task=task.no, worker=worker_id, attempt=own[-1], again=True,
+                job=task.job, task=task.no, worker=worker_id, attempt=own[-1].id, again=True,
                 at_once=len(self._claims.leases_of(worker_id)) + 1, resumes=True,
             )  # fmt: skip
             with suppress(Refused):

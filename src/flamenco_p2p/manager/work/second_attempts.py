@@ -18,6 +18,7 @@ import msgspec
 from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.activity import STOPPED_REPORTING
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskChanged
 from flamenco_p2p.farm.files import OutputFile
@@ -200,7 +201,7 @@ class SecondAttempts(ManagerPart):
         if lease is None or not (since_ms := self._live_state.absent_since_ms.get(lease.worker)):
             return "Another machine was faster", 0
         can_end_earlier = await self._reads.level() >= EARLIER_END
-        return "Its machine stopped reporting", since_ms if can_end_earlier else 0
+        return STOPPED_REPORTING, since_ms if can_end_earlier else 0
 
     async def _give_up(self, second: SecondAttempt) -> None:
         """Forget an attempt without a result. Its frames stay doubtful, but are not tried again."""

@@ -38,7 +38,8 @@ class TaskTimeouts(ManagerPart):
     async def check(self, now_ms: int) -> None:
         limits = self._settings.now
         for lease in self._running_leases():
-            silent_ms, ran_ms = now_ms - lease.last_report_ms, now_ms - lease.started_ms
+            silent_ms = now_ms - lease.last_report_ms
+            ran_ms = now_ms - lease.started_ms - lease.unseen_ms
             if why := (
                 estimates.silence_timeout(silent_ms=silent_ms, limit_ms=limits.task_timeout_ms)
                 or estimates.run_time_limit(ran_ms=ran_ms, limit_ms=limits.run_limit_ms)

@@ -12,6 +12,7 @@ from msgspec import UNSET, UnsetType
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import decisions
+from flamenco_p2p.farm.activity import STOPPED_REPORTING
 from flamenco_p2p.farm.errors import Conflict, NotAllowed, Outdated, Unfitting, Unknown
 from flamenco_p2p.farm.ids import RequestId, TagId, WorkerId, parse_id
 from flamenco_p2p.farm.levels import EARLIER_END
@@ -57,7 +58,7 @@ class WorkerSessions(ManagerPart):
                 decisions.SetWorkerStatus(
                     worker=worker.id,
                     status=WorkerStatus.ERROR,
-                    activity="Its machine stopped reporting",  # shown with the task that it loses
+                    activity=STOPPED_REPORTING,  # shown with the task that it loses
                     heard_ms=await self._last_heard(worker, now_ms - silent_ms),
                 )
             )

@@ -57,7 +57,7 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     # After a merge of two branches of history, attempts may be open that hold no task.
     ended_now = (work.mod, work.now_ms, AttemptOutcome.HANDED_BACK, *task.key, None, "")
     work.db.execute(TASKS["end_attempts"], ended_now)
-    if not held:
+    if not (held or decision.resumes):
         work.db.execute(TASKS["end_attempts_of_worker"], (work.mod, work.now_ms, worker.id))
     task.worker, task.attempt = worker.id, decision.attempt
     task.touched_ms = work.now_ms

@@ -214,10 +214,10 @@ class FileReads(Reads):
     @query
     def other_versions(
         self, db: sqlite3.Connection, results: Iterable[tuple[TaskKey, OutputFile]]
-    ) -> list[tuple[Blob, Blob]]:
-        """Return pairs of a result and what another part of a split farm has made in its place."""
+    ) -> list[tuple[TaskKey, OutputFile, Blob]]:
+        """Return results, each with what another part of a split farm has made in its place."""
         return [
-            (file.blob, Blob(*row))
+            (task, file, Blob(*row))
             for task, file in results
             for row in db.execute(FILES["other_versions"], (*task, file.path, file.sha))
         ]

@@ -80,6 +80,25 @@ async def test_a_silent_worker_that_returns_keeps_its_task_if_that_is_unchanged(
     assert first.outcome == ("" if goes_on else "handed-back")
 
 
+async def test_all_tasks_of_a_returning_worker_go_on_and_its_absence_reaches_no_limit(
+    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await farm.replica.propose(RaiseLevel(level=RESUMED_ATTEMPTS))
+    await farm.set(task_run_limit="1h")
+    await farm.job(*[Task()] * 6)
+    anna, manager = await farm.worker(node=NodeId(b"N" * 16)), farm.manager
+    first = await farm.gets(anna)
+    tasks = first, (await manager.dispatch.task_beside(anna, first)).task
+    later_ms = clock.now_ms() + 8 * HOUR
+    monkeypatch.setattr(clock, "now_ms", lambda: later_ms)
+    await manager.worker_sessions.fail_silent_workers(clock.now_ms())
+    assert not manager.live_state.claims.leases
+    for task in tasks:
+        assert (await manager.dispatch.may_run(anna, task)).may_keep_running
+    await manager.task_timeouts.check(clock.now_ms())
+    assert manager.live_state.claims.leases.keys() == {*tasks}
+
+
 async def test_the_wait_for_a_silent_machine_is_no_work(farm: SmallFarm) -> None:
     await farm.replica.propose(RaiseLevel(level=EARLIER_END))
     await farm.job(Task())
