@@ -199,6 +199,11 @@ def test_all_agree_however_a_machine_goes(
         studio.lan.link(bert.number, up=False)
         look.reads(SILENT, SILENT + MOVES, SILENT + WAKES)
 
+        anna.pause()  # she serves the page
+        expect(look.page.locator("farm-status")).to_contain_text("no answer from anna")
+        anna.resume()
+        expect(look.page.locator("farm-status")).to_contain_text("connected to anna")
+
         in_terminal(url, "use", "anna", "never")
         waiting = look.page.locator(".waiting .why")
         expect(waiting).to_contain_text("anna is set to never render, bert is not responding.")

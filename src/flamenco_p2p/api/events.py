@@ -41,6 +41,8 @@ MIN_INTERVAL_S: Final = 0.1
 MANAGER_POLL_S: Final = 0.2  # how soon a new manager is noticed
 CLUSTER_POLL_S: Final = 1.0  # how soon other changes without an event are noticed
 CLUSTER_REFRESH_S: Final = 5.0
+PULSE_S: Final = 1.0
+_PULSE: Final = b"event: pulse\ndata: {}\n\n"  # browsers do not pass comments on
 NO_POSITION: Final = "none"  # a client that continues from here gets the full state
 
 
@@ -128,6 +130,7 @@ class _StateStream:
         await asyncio.sleep(MIN_INTERVAL_S)
         changes = ChangeSet(self._job)
         live_state = self._farm.manager.live_state
+        has_pulse, began_s = self._request.query.get("pulse") == "true", clock.steady_s()
         while True:
             before_ms, self._looked_ms = self._looked_ms, clock.now_ms()
             changes.worked_on |= live_state.left_by_workers(before_ms, self._looked_ms)
@@ -139,6 +142,8 @@ class _StateStream:
                 self._advance_position()
                 news = await self._farm.manager.state_sync.render_changes(changes)
                 return self._format_event(news, cluster)
+            if has_pulse and clock.steady_s() - began_s >= PULSE_S:
+                return _PULSE
             try:
                 async with asyncio.timeout(MANAGER_POLL_S):
                     first = await self._stream.next()

@@ -212,7 +212,8 @@ STREAM_STATE = Route[None, route.EventStream](
     "Stream the state of the farm, then its changes, as `News`.",
     Role.LOOK, Routing.FRESH_REPLICA, released_as="followFarm",
     query={"job": "Include the task changes of the job with this id.",
-           "since": "The id of the last event received: send only later changes."})
+           "since": "The id of the last event received: send only later changes.",
+           "pulse": "true: send an event `pulse` after each second without news."})
 GET_OPENAPI = Route[None, JsonObject](
     "GET", "/api/p2p/v1/openapi", "meta.get_openapi",
     "Get this description.",

@@ -8,7 +8,7 @@ import { html, repeat } from '../vendor/lit-html.js';
 import { handOffHash } from '../lib/browser/me.js';
 import { Component, withCode } from '../lib/component.js';
 import { hasUnsavedInput, otherNodes } from '../lib/browser/route.js';
-import { connection } from '../lib/farm/stream.js';
+import { connection, isQuiet } from '../lib/farm/stream.js';
 import { publish } from '../lib/farm/topics.js';
 import { formatDuration } from '../lib/format.js';
 import { runningTasks } from '../lib/jobs/problems.js';
@@ -142,7 +142,7 @@ class FarmStatus extends Component {
     if (!here) return '';
     const stuck = runningTasks().filter((task) => task.stuck).length;
     return html`${stuck ? html`<a class="stuck" href="/machines">${stuck} stuck</a>` : ''}<span title=${`${here.name} serves this page; every connected machine shows the same.`}>${
-      connection.open ? `${onlineCount === 1 ? '1 machine' : `${onlineCount} machines`}, connected to ${here.name}` : `reconnecting to ${here.name}…`
+      connection.open && isQuiet() ? `no answer from ${here.name}…` : connection.open ? `${onlineCount === 1 ? '1 machine' : `${onlineCount} machines`}, connected to ${here.name}` : `reconnecting to ${here.name}…`
     }</span>`;
   }
 }

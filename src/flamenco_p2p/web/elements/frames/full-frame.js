@@ -78,7 +78,7 @@ export class FullFrame extends Component {
     const { bitmap, file, view, pass = '' } = this.#own.loaded;
     this.#other.show(other, { ...this.#choice, pass: this.#choice.pass || pass });
     const isLoading = this.#own.isLoading || this.#other.isLoading;
-    const facts = [name, file && `${bitmap?.width} × ${bitmap?.height}`, file?.name.split('.').at(-1)?.toUpperCase(), view];
+    const facts = [name, file && `${bitmap?.width} × ${bitmap?.height}`, file?.name.match(/\.([a-z][a-z0-9]*)$/i)?.[1].toUpperCase(), view];
     return html`<dialog class="full-frame" aria-label="Frame in full size" aria-busy=${String(isLoading)} @close=${() => this.#openedAt && history.back()}
         @keydown=${(/** @type {KeyboardEvent} */ event) => this.#onKey(event)}>
       <div class="viewport" .style="--wiped: ${this.#split}%">

@@ -14,6 +14,7 @@ import { taskId } from '../jobs/tasks.js';
 import { publish, subscribe } from './topics.js';
 
 const SILENCE_MS = 12_000; // the farm sends something every five seconds
+const QUIET_MS = 3000; // and a pulse every second, unless the node is older
 const RETRY_MS = 500;
 const LOCKED_RETRY_MS = 5000;
 const HIDDEN_MS = 20_000;
@@ -40,6 +41,10 @@ let hideTimer = 0;
 /** Whether events may have been missed that are sent only once. */
 let missedEvents = true;
 let loading = false;
+let hasPulse = false;
+
+/** Whether the node's pulse has stopped. The connection is kept for longer: a busy node recovers. */
+export const isQuiet = () => Boolean(source) && hasPulse && Date.now() - lastMessageAt > QUIET_MS;
 
 /** Connect, and stay connected from now on. */
 export function start() {
@@ -84,7 +89,7 @@ function connect() {
   missedEvents = true;
   lastMessageAt = Date.now();
   followedJob = farm.tasks?.job ?? '';
-  const query = new URLSearchParams({ since: farm.position, ...(followedJob && { job: followedJob }) });
+  const query = new URLSearchParams({ since: farm.position, pulse: 'true', ...(followedJob && { job: followedJob }) });
   source = new EventSource(`/api/p2p/v1/follow?${query}`);
   source.onmessage = (event) => {
     connection.heard = lastMessageAt = Date.now();
@@ -96,6 +101,10 @@ function connect() {
     if (missedEvents && !document.hidden) catchUp();
     if (!hasSlot()) rest();
   };
+  source.addEventListener('pulse', () => {
+    connection.heard = lastMessageAt = Date.now();
+    hasPulse = true;
+  });
   source.onerror = () => {
     if (source?.readyState === EventSource.CLOSED) get('/api/p2p/v1/access').catch(noteLockedOut); // refused, not broken
     reconnectSoon();
