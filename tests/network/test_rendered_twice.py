@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from PIL import Image
@@ -14,7 +15,7 @@ from tests.network.test_artists_away import SCENE
 
 RENDER = """touch "$GATES/begun $1"
 while ! [ -e "$GATES/end $1" ]; do sleep 0.05; done
-echo "$GATES $1" > "{outputs}/$1.frame"
+echo "$GATES $1" | tee "{outputs}/$1.frame"
 """
 
 
@@ -68,6 +69,9 @@ def test_after_a_split_nothing_is_running_replaced_or_credited_wrongly(
     assert re.search(r"frame 2 .* bert", anna.run("tasks", job))
     assert "repeated" in anna.get(f"/api/p2p/v1/jobs/{job}/machine-time")["uses"]
     studio.wait(lambda: "running" not in anna.run("attempts", f"{job}/2"), "her attempt has ended")
+    log = partial(anna.run, "log", f"{job}/2", "--attempt")
+    studio.wait(lambda: f"{his} 2" in log("1"), "his lines are those of his attempt")
+    assert f"{his} 2" not in log("2")
 
 
 def test_frames_that_outlast_a_split_go_on(

@@ -132,7 +132,7 @@ class Manager:
         # Work.
         images = Images(context, workers)
         one_blender = OneBlender(context, workers)
-        log_notes = TaskLogNotes(context)
+        self._log_notes = log_notes = TaskLogNotes(context)
         self.ready_tasks = ReadyTasks(context, workers, images, queue, FrameGates(context))
         self.failures = Failures(context, workers, self.ready_tasks)
         self.task_updates = TaskUpdates(context, workers, self.failures)
@@ -268,6 +268,7 @@ class Manager:
         for worker in self.live_state.availability:  # as the previous manager has told them
             self.workers.use.show(worker, second_attempt=None)
         self.outdated_results.reset()
+        self._log_notes.note_inherited_leases()
         self.workers.probation.reset()
         self.live_state.desired_of_sets.clear()
         if self.settings.access.locks:

@@ -101,11 +101,12 @@ async def fetch_attempt_log(
     if attempt_id not in {attempt.id for attempt in attempts}:
         raise Unknown("There is no such attempt.", remedy="See the task's attempts.")
     paths, sizes = await _log_parts(farm, task_id)
-    if (section := await asyncio.to_thread(find_attempt, paths, sizes, attempt_id)) is None:
+    if not (sections := await asyncio.to_thread(find_attempt, paths, sizes, attempt_id)):
         return empty_response()
     response = web.StreamResponse(headers=_headers(TEXT_TYPE))
-    response.content_length = section.stop - section.start
-    return await _send(request, response, _read_chunks(paths, sizes, section.start, section.stop))
+    response.content_length = sum(stop - start for start, stop in sections)
+    chunks = (one for section in sections for one in _read_chunks(paths, sizes, *section))
+    return await _send(request, response, chunks)
 
 
 async def search_job_logs(request: web.Request, farm: Farm, job_id: JobId) -> wire.SaidInLogs:

@@ -209,12 +209,13 @@ def attempt_marker(attempt: AttemptId) -> str:
     return f"[attempt {format_id(attempt)}]"
 
 
-def find_attempt(
-    paths: Sequence[Path], sizes: Sequence[int], attempt: AttemptId
-) -> LogRange | None:
-    """Scan a log for an attempt. `sizes` limits each part, as text may be added meanwhile."""
+def find_attempt(paths: Sequence[Path], sizes: Sequence[int], attempt: AttemptId) -> list[LogRange]:
+    """Scan a log for an attempt; after a split, another one may lie between its sections.
+
+    `sizes` limits each part, as text may be added meanwhile.
+    """
     wanted = format_id(attempt).encode()
-    start, at = None, 0
+    sections, start, at = [], None, 0
     for path, size in zip(paths, sizes, strict=True):
         end = at + size
         with path.open("rb") as file:
@@ -223,10 +224,11 @@ def find_attempt(
                     if marker[1] == wanted:
                         start = at if start is None else start
                     elif start is not None:
-                        return LogRange(start, at)
+                        sections.append(LogRange(start, at))
+                        start = None
                 at += len(line)
         at = end
-    return None if start is None else LogRange(start, at)
+    return sections if start is None else [*sections, LogRange(start, at)]
 
 
 def search_logs(

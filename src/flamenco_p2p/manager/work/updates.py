@@ -270,14 +270,22 @@ class TaskLogNotes(ManagerPart):
         finally:
             self._left_out.remove(job)
 
+    def note_inherited_leases(self) -> None:
+        """Mark whose lines follow: the last manager may go on with the logs in a split farm."""
+        for lease in self._claims.leases.values():
+            self._note_lease(lease.worker, lease.task, lease.attempt, " (continued)")
+
+    def _note_lease(self, id_: WorkerId, task: TaskKey, attempt: AttemptId, more: str = "") -> None:
+        worker = self._live_state.workers.get(id_)
+        name = worker.name if worker is not None else "?"
+        self._logs.append_buffered(task, assignment_note(name + more, attempt))
+
     def on_event(self, event: TaskLeaseChanged | TaskChanged) -> None:
         if not self.is_managing:
             return  # only the manager writes logs
         match event:
-            case TaskLeaseChanged(worker=worker_id, task=task, attempt=attempt) if attempt:
-                worker = self._live_state.workers.get(worker_id)
-                name = worker.name if worker is not None else "?"
-                self._logs.append_buffered(task, assignment_note(name, attempt))
+            case TaskLeaseChanged(worker=worker, task=task, attempt=attempt) if attempt:
+                self._note_lease(worker, task, attempt)
             case TaskChanged(key=key) if key.job in self._left_out:
                 pass
             case TaskChanged(key=key, status=status, previous=before) if (

@@ -20,10 +20,9 @@ def find_part(folder: Path, attempt: AttemptId, *texts: str) -> str | None:
     for path, text in zip(paths, texts, strict=True):
         path.write_text(text, encoding="utf-8", newline="")
     sizes = [path.stat().st_size for path in paths]
-    log_range = find_attempt(paths, sizes, attempt)
-    if log_range is None:
-        return None
-    return "".join(texts).encode()[log_range.start : log_range.stop].decode()
+    log = "".join(texts).encode()
+    sections = find_attempt(paths, sizes, attempt)
+    return "".join(log[start:stop].decode() for start, stop in sections) or None
 
 
 def test_an_attempt_ends_at_the_next_marker(tmp_path: Path) -> None:
@@ -59,6 +58,4 @@ def test_text_added_meanwhile_is_left_out(tmp_path: Path) -> None:
     path.write_text(start_line(FIRST) + "one\n", encoding="utf-8", newline="")
     size = path.stat().st_size
     path.write_text(start_line(FIRST) + "one\ntwo\n", encoding="utf-8", newline="")
-    log_range = find_attempt([path], [size], FIRST)
-    assert log_range is not None
-    assert log_range.stop == size
+    assert find_attempt([path], [size], FIRST) == [(0, size)]

@@ -41,7 +41,7 @@ function taskDetails(job) {
   const isTest = frames === 1 && isInTest(job) && farm.tasks?.tests.includes(cell);
   const status = at < 0 || isTest ? cell[STATUS] : /** @type {any} */ (farm.tasks).statusAt(at);
   const isInPieces = at >= 0 && farm.tasks?.isInPieces(at);
-  const took = isInPieces ? `${formatDuration(farm.tasks?.secondsAt(at) ?? 0)} of machine time` : formatDuration(cell[SECONDS] / Math.max(1, frames));
+  const took = isInPieces ? `${formatDuration(farm.tasks?.secondsAt(at) ?? 0)}, summed over its parts` : formatDuration(cell[SECONDS] / Math.max(1, frames));
   const attempts = settled ? (polledGet(`/api/p2p/v1/tasks/${id}/attempts`, `${cell[STATUS]} ${cell[WORKER]} ${farm.taskResets}`).data?.attempts ?? []) : [];
   const waits = settled && ['queued', 'soft-failed'].includes(cell[STATUS]);
   const reason = waits ? polledGet(`/api/p2p/v1/tasks/${id}/why`, job.updated, 5000).data?.reasons?.[0] : null;

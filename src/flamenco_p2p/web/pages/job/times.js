@@ -61,7 +61,7 @@ class JobTimes extends Component {
       return html`<li><button @click=${() => showFrame(frame)}>${thumbnail(picture ? { job_id: tasks.job, frame, task: row[NO], at: picture } : undefined)}
         <span><span class="dim">${what}</span><strong>Frame ${frame}</strong><span>${took}${memory ? `, ${formatSize(memory)} of memory` : ''}</span></span></button></li>`;
     };
-    return html`<p>Frames usually take <strong>${formatDuration(medianSeconds)}</strong>${tasks.frames.pieces.size ? ' of machine time' : ''}. ${slow.length
+    return html`<p>Frames usually take <strong>${formatDuration(medianSeconds)}</strong>${tasks.frames.pieces.size ? ', summed over their parts' : ''}. ${slow.length
         ? html`${counted(slow.length, 'frame')} took much longer: ${slow.slice(0, MAX_SLOW).map(
             (at) => html`<button class="quiet" @click=${() => showFrame(frames[at])}>${frames[at]} <span class="dim">${formatDuration(seconds[at])}</span></button>`,
           )}`
