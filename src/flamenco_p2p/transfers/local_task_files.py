@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from functools import partial
@@ -64,22 +64,24 @@ class TaskInputs(NamedTuple):
     is_shared: bool
 
 
-async def local_versions(
-    files: FileReads, blobs: BlobStore, results: Iterable[tuple[TaskKey, OutputFile]]
-) -> dict[tuple[TaskKey, str], Blob]:
-    """Return what this node has in place of results that it lacks, by task and path.
+async def with_local_versions(
+    files: FileReads, blobs: BlobStore, results: Sequence[tuple[TaskKey, OutputFile]]
+) -> list[OutputFile]:
+    """Return results; those that this node lacks are replaced by other versions that it has.
 
     If both parts of a split farm have rendered a frame, the machine that was first may be gone.
     """
-    if not (others := await files.other_versions(results)):
-        return {}
-    return await blobs.in_thread(
-        lambda: {
-            (task, file.path): other
+    others = await files.other_versions(results)
+
+    def find_local() -> dict[tuple[TaskKey, OutputFile], OutputFile]:
+        return {
+            (task, file): OutputFile(file.path, *other)
             for task, file, other in others
             if blobs.has(other) and not blobs.has(file.blob)
         }
-    )
+
+    here = await blobs.in_thread(find_local) if others else {}
+    return [here.get(one, one[1]) for one in results]
 
 
 class LocalTaskFiles(TransferPart):
@@ -267,7 +269,7 @@ class LocalTaskFiles(TransferPart):
                 raise TemporarilyUnavailable(f"The job “{own[0].job_name}” is not completed yet.")
             if only_newer and not results.files:
                 continue
-            added |= place_results(own, results.files)
+            added |= place_results(own, await with_local_versions(files, blobs, results.files))
             holders |= results.holders
             is_shared &= results.is_done and not results.is_part
             if dependency is not None:  # else somebody has let it continue anyway
@@ -291,8 +293,8 @@ class LocalTaskFiles(TransferPart):
     ) -> dict[str, Blob]:
         results: dict[str, Blob] = {}
         async for page in self._files.dependency_outputs(task):
-            here = await local_versions(self._files, self._blobs, page)
-            results |= {file.path: here.get((key, file.path), file.blob) for key, file in page}
+            usable = await with_local_versions(self._files, self._blobs, page)
+            results |= {file.path: file.blob for file in usable}
         if not results:
             return results
         ranges = {blob for path, blob in results.items() if is_range_file(path)}

@@ -32,7 +32,7 @@ from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.store.reads.files import ResultDetails
 from flamenco_p2p.submit.variants import download_folders
 from flamenco_p2p.transfers.file_locations import NoSource
-from flamenco_p2p.transfers.local_task_files import local_versions
+from flamenco_p2p.transfers.local_task_files import with_local_versions
 from flamenco_p2p.wire.files.transferred_files import MadeFile, MadeFiles
 
 PAGE_SIZE: Final = 500
@@ -64,8 +64,10 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
     details = await files.result_details(job_id, (task, path), limit)
     with_ranges = request.query.get("ranges") == "true"
     shown = [one for one in details if with_ranges or not is_range_file(one.result.file.path)]
-    here = await local_versions(files, farm.blobs, [_task_and_file(one) for one in shown])
-    page = MadeFiles(outputs=[_render_output(farm, one, here) for one in shown])
+    usable = await with_local_versions(files, farm.blobs, [*map(_task_and_file, shown)])
+    page = MadeFiles(
+        outputs=[_render_output(farm, *one) for one in zip(shown, usable, strict=True)]
+    )
     if checkout is not None and checkout.submitting_node == farm.node_id:
         other = await asyncio.to_thread(_add_places, farm, job_id, checkout.folder_id, page.outputs)
         for one, output in zip(shown, page.outputs, strict=True):
@@ -135,11 +137,9 @@ def _task_and_file(details: ResultDetails) -> tuple[TaskKey, OutputFile]:
     return details.result.task, details.result.file
 
 
-def _render_output(
-    farm: Farm, details: ResultDetails, here: Mapping[tuple[TaskKey, str], Blob]
-) -> MadeFile:
-    """`here`: what this node has in place of results that it lacks."""
-    task, file = _task_and_file(details)
+def _render_output(farm: Farm, details: ResultDetails, file: OutputFile) -> MadeFile:
+    """`file`: the result, or this node's other version of it."""
+    task = details.result.task
     output = MadeFile(
         path=file.path,
         size=file.size,
@@ -153,9 +153,8 @@ def _render_output(
     )
     if (frame := frame_number(file.path, details.names)) is not None:
         output.frame = frame
-    if other := here.get((task, file.path)):
-        output.sha, output.size = other
-        output.url += f"?version={other.sha}"
+    if file != details.result.file:
+        output.url += f"?version={file.sha}"
         output.holders, output.other_version = [format_id(farm.node_id)], output.home or UNSET
     return output
 
@@ -286,14 +285,13 @@ async def _archive(farm: Farm, folders: Mapping[JobId, str], platform: str) -> A
     pipe, names, missing = _Pipe(), set[str](), list[str]()
     archive = zipfile.ZipFile(pipe, "w")  # type: ignore[call-overload]  # it needs no more methods
     async for details in (one for job in folders async for one in _results(farm, job)):
-        task, file = _task_and_file(details)
-        here = await local_versions(farm.manager.files, farm.blobs, [(task, file)])
-        blob = here.get((task, file.path), file.blob)
+        task, made = details.result.task, [_task_and_file(details)]
+        (file,) = await with_local_versions(farm.manager.files, farm.blobs, made)
         if (name := folders[task.job] + file.path) in names:
             name = f"{folders[task.job]}task {task.no}/{file.path}"
         names.add(name)
         try:
-            await ensure_local(farm, file.path, blob)
+            await ensure_local(farm, file.path, file.blob)
         except FarmError as error:
             missing.append(f"{name}: {error}")
             continue
@@ -302,7 +300,7 @@ async def _archive(farm: Farm, folders: Mapping[JobId, str], platform: str) -> A
         entry = zipfile.ZipInfo(delivered_path(name, platform), date)
         entry.external_attr = 0o644 << 16
         with archive.open(entry, "w", force_zip64=True) as target:
-            async for chunk in _chunks(farm, blob, 0, blob.size):
+            async for chunk in _chunks(farm, file.blob, 0, file.size):
                 await asyncio.to_thread(target.write, chunk)  # computes the checksum
                 yield pipe.take()
     if missing:

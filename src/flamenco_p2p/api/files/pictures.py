@@ -35,7 +35,7 @@ from flamenco_p2p.rules.frames import blender_arguments
 from flamenco_p2p.rules.frames.blender_arguments import is_image, is_video
 from flamenco_p2p.rules.frames.overrides import view_overrides
 from flamenco_p2p.rules.jobs.worker_commands import VIDEO_COMMAND, add_rendered_frames
-from flamenco_p2p.transfers.local_task_files import local_versions
+from flamenco_p2p.transfers.local_task_files import with_local_versions
 from flamenco_p2p.wire.files.artifacts import Picture, Pictures
 from flamenco_p2p.worker.blender.pictures import Conversion, convert
 from flamenco_p2p.worker.programs import BlenderProgram, find_blenders
@@ -203,9 +203,8 @@ async def _files(request: web.Request, task: Task, job: Job) -> list[_File]:
         for one in page
         if frame_number(one.path, names) == frame
     ]
-    here = await local_versions(farm.manager.files, farm.blobs, made)
-    blobs = {one.path: here.get((key, one.path), one.blob) for key, one in made}
-    files = [_File(path, blob.sha, blob) for path, blob in blobs.items()]
+    usable = await with_local_versions(farm.manager.files, farm.blobs, made)
+    files = [_File(one.path, one.sha, one.blob) for one in usable]
     if job.spec.checkout is None and task.worker is not None:
         if frame is None and stems:  # added frames rename a video, unless the manager was older
             named = partial(add_rendered_frames, "", task.commands, settings=job.spec.settings)

@@ -486,7 +486,7 @@ class AwaitedResults(NamedTuple):
     `holders`: the nodes that have the results of each of these tasks.
     """
 
-    files: list[OutputFile]
+    files: list[tuple[TaskKey, OutputFile]]
     is_done: bool
     is_part: bool
     holders: set[Holders]
@@ -533,6 +533,6 @@ def _awaited_results(
     spans = [(0, MAX_TASK_NUMBER)] if part is None else [(no, no) for no in part]
     tasks = sorted(row for span in spans for row in db.execute(HISTORY["ends"], (awaited, *span)))
     recent = [no for ended_ms, no, _ in tasks if ended_ms >= since_ms]
-    files = [file for no in recent for file in _files_of(db, awaited, no)]
+    files = [(TaskKey(awaited, no), file) for no in recent for file in _files_of(db, awaited, no)]
     holders = {frozenset(nodes) for no in recent if (nodes := _newest_locations(db, awaited, no))}
     return AwaitedResults(files, all(done for _, _, done in tasks), part is not None, holders)

@@ -16,6 +16,7 @@ from msgspec import structs
 
 from flamenco_p2p.farm import job_reports as reports
 from flamenco_p2p.farm.completion import TaskTimes
+from flamenco_p2p.farm.deadlines import PROBE_TASKS
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
 from flamenco_p2p.farm.levels import OUTDATED_RESULTS
@@ -93,8 +94,9 @@ class TaskHistory(Reads):
         """
         if level_of(db) < OUTDATED_RESULTS:
             return [], []
+        lacking = db.execute(HISTORY["lacking_overrides"], (job,))
         return (
-            [no for (no,) in db.execute(HISTORY["lacking_overrides"], (job,))],
+            [no for (no,) in lacking if no not in PROBE_TASKS],  # trials have their own samples
             [no for (no,) in db.execute(HISTORY["lacking_inputs"], (job,))],
         )
 
