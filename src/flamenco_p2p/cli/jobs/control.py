@@ -151,6 +151,7 @@ def frames(*, job: Job, numbers: str) -> None:
         if ids:
             shown = join_names([names.get(one, one) for one in ids], most=12)
             print_line(f"{label(job)}, {change}: {shown}.")
+    _warn_of_changed_files(job)
 
 
 @click.command()

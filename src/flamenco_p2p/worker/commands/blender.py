@@ -24,7 +24,12 @@ from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.wire.submissions import DESCRIPTION, FOLDER, BlenderProfile
 from flamenco_p2p.worker.blender import devices, frame_files
 from flamenco_p2p.worker.blender.output_parser import NO_OSL_CARD, USED_CARD
-from flamenco_p2p.worker.commands.blender_run import BlenderRun, CannotStayOpen, OpenBlenderFailed
+from flamenco_p2p.worker.commands.blender_run import (
+    REPORT_OPEN_FILE,
+    BlenderRun,
+    CannotStayOpen,
+    OpenBlenderFailed,
+)
 from flamenco_p2p.worker.commands.context import (
     CommandContext,
     CommandFailed,
@@ -137,7 +142,8 @@ async def _render(
     file = _file_arguments(device, blendfile, shown_file, context, renders=bool(frames))
     begin = [*own_args, *profile]
     outputs = _output_arguments(context.folders, node_folders, rules)
-    argv = _command_line(program, [*begin, *outputs, *before, *file, *_portable_arguments(args)])
+    opens = [*begin, *outputs, *before, *file]
+    argv = _command_line(program, [*opens, *_portable_arguments(args)])
     is_quiet = not _QUIET.isdisjoint(argv)
     context.stopwatch.is_complete &= not is_quiet
     required = 0 if is_quiet or is_range else frames
@@ -186,8 +192,9 @@ async def _render(
         await context.log(f"note: a new Blender renders this again, as an open one failed: {error}")
         await _move_stale_frames_aside(patterns, context)
         is_plain = isinstance(error, CannotStayOpen) and not is_range
+        plain = _command_line(program, [*opens, *REPORT_OPEN_FILE, *_portable_arguments(args)])
         try:
-            await (run.alone(argv) if is_plain else in_open_blender())
+            await (run.alone(plain) if is_plain else in_open_blender())
         except OpenBlenderFailed as again:
             raise CommandFailed(str(again)) from again
 

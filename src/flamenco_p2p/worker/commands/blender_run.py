@@ -38,6 +38,8 @@ from flamenco_p2p.worker.commands.context import (
 _KILL_SIGNALS: Final = (signal.SIGTERM, getattr(signal, "SIGKILL", signal.SIGTERM))
 _FIRST_CRASH_STATUS: Final = 0xC0000000  # of Windows
 _FILE_IS_OPEN: Final = "The file is open."  # printed by scripts/frame_server
+REPORT_OPEN_FILE: Final = ("--python-expr", f"print({_FILE_IS_OPEN!r}, flush=True)")
+"""Without this, the time of the file's handlers would count as Blender's start."""
 _FILE_OPENS_AGAIN: Final = "The file is opened again"  # begins a line of scripts/frame_server
 _NEEDS_FRAMES_BEFORE: Final = "This frame depends on the ones before."  # the same
 _EVALUATES: Final = "Evaluating "  # begins a line of scripts/frame_server
@@ -88,7 +90,7 @@ class BlenderRun:
         self._context.repeat_steps()
         async with self._without_doubtful_frames():
             status = await run_logged(
-                argv, self._context, on_output=self._parse_line, on_begin=self._begin_start,
+                argv, self._context, on_output=self._handle_plain_line, on_begin=self._begin_start,
                 variables=self._variables,
             )  # fmt: skip
             await self._check_result(status)
@@ -213,6 +215,10 @@ class BlenderRun:
         self._is_rendering = True
         for sentence in self._context.resident_blender.warnings_of_file:
             await self._remark(sentence)
+
+    async def _handle_plain_line(self, line: str) -> None:
+        self._time_opening(line)
+        await self._parse_line(line)
 
     async def _handle_line(self, line: str) -> None:
         if self._time_preparation(line):

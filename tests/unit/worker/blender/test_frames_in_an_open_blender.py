@@ -455,6 +455,7 @@ async def test_a_stuck_blender_is_replaced(
     await run_command("blender-render", render(file, tmp_path, 2), context)
     assert len(context.started) == 2
     assert context.ended[0] == context.started[0]
+    assert context.stopwatch._opened_s < math.inf, "the frame's handlers are no part of the start"
 
 
 async def test_the_machine_is_measured_even_if_each_frame_follows_at_once(
