@@ -53,7 +53,7 @@ def set_row(jobs: Sequence[Job], lead: Job) -> Job:
         members=tuple(jobs),
         noun="job",
         done=sum(job.status == "completed" for job in jobs),
-        total=len(jobs),
+        total=len(jobs) if lead.status == "completed" else max(len(jobs), lead.set_size),
         steps=sum(job.steps for job in jobs),
         failed=failed,
         failures=f"{failed} failed" if failed else "",

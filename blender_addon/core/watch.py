@@ -95,7 +95,7 @@ class Watch:
         self._submitted: set[str] = set()
         self._announced: set[str] = set()  # jobs whose end was in `ended_jobs`
         self._results = Results()
-        self._viewed_s = float("-inf")
+        self._viewed_s = self._refreshed_s = float("-inf")
         self._slow_refreshed_s = self._searched_s = float("-inf")
         self._lock = threading.Lock()
         self._wake = threading.Event()
@@ -145,7 +145,13 @@ class Watch:
                 self._show(self._offline_view(error))
             except (LookupError, TypeError, ValueError, AttributeError):
                 self._show(self._offline_view(INCOMPATIBLE))
+            self._refreshed_s = time.monotonic()
             return self.view
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether the view is from before a pause in which nothing showed it."""
+        return time.monotonic() - self._refreshed_s > 2 * HIDDEN_PAUSE_S
 
     def _run(self) -> None:
         while not self._closed.is_set():

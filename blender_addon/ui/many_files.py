@@ -95,4 +95,4 @@ def draw(layout, width):
     if current.files_summary:
         draw_text(layout.column(align=True), width, current.files_summary, "INFO")
     for problem in current.file_problems:
-        draw_text(layout.column(align=True), width, problem, "ERROR")
+        draw_text(layout.column(align=True), width, f"Last try: {problem}", "ERROR")

@@ -327,7 +327,7 @@ class FLAMENCO_P2P_OT_open_panel(bpy.types.Operator):
 
 def _is_complete(scene, waited_s):
     view = session().watch.view
-    if view.looking:
+    if view.looking or session().watch.is_outdated:
         return False
     has_files = not saved_file.is_due or waited_s > FILES_S
     is_checked = (checks.is_done and has_files) or waited_s > CHECKS_S

@@ -48,7 +48,7 @@ def test_a_farm_is_locked_joined_and_shared_with_clicks(
         with NodeInAThread(tmp_path / "box", name="BOX-3", join=(anna.url,), **apart):
             expect(owner.get_by_text("BOX-3 asks to join")).to_be_visible()
             owner.get_by_role("button", name="Make a code").click()
-            expect(owner.get_by_text("For one machine")).to_be_visible()
+            expect(owner.get_by_text("It works once")).to_be_visible()
             assert serious_violations(owner) == []
             owner.get_by_role("button", name="Admit").click()
             expect(owner.get_by_label("Machines that are let in")).to_contain_text("BOX-3")

@@ -18,7 +18,8 @@ def test_a_job_that_is_dropped_on_another_waits_until_it_continues_anyway(
     expect(page.get_by_text("“glow” waits for “smoke”.")).to_be_visible()
     follow_link(page, f"/jobs/{sim}")
     job = page.get_by_role("region", name="Job", exact=True)
-    job.get_by_role("button", name="Delete", exact=True).click()
+    # A click so soon after the drag may be refused, as the page has changed under the pointer.
+    job.get_by_role("button", name="Delete", exact=True).press("Enter")
     expect(job.get_by_role("button", name="Delete: “glow” will not start")).to_be_visible()
     farm.cancel(sim)
     job.locator("job-summary").get_by_role("link", name="glow").click()

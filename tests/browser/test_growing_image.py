@@ -50,7 +50,7 @@ def test_an_image_is_shown_while_it_grows_and_its_time_is_that_of_all_parts(page
         *slices, last = (cell[7] for cell in cells)
         assert sum(slices) > last
         shown = page.evaluate(FORMAT_DURATION, sum(slices) + last)
-        expect(page.locator("job-task")).to_contain_text(f"in {shown}, summed over its parts")
+        expect(page.locator("job-task")).to_contain_text(f"in {shown}, summed over its steps")
         page.get_by_role("link", name="Times").click()
         expect(page.locator("job-times")).to_contain_text(f"take {shown}, summed over their")
         expect(page.locator("job-times .legend")).to_contain_text("for its parts of 1 frame")

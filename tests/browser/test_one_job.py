@@ -253,6 +253,12 @@ def test_attempts_are_loaded_again_after_a_merge(page: Page, jobs: JobUrls) -> N
         with expect_answer(page, "/attempts"):
             update = f"{{ now: new Date().toISOString(), {news} }}"
             run_on_page_state(page, f"applyUpdate({update}, farm.position)")
+    assert changes.merged
+    with expect_answer(page, "/errors"):
+        page.goto(f"{jobs.whole}?tab=problems")
+    with expect_answer(page, "/errors"):
+        update = "{ now: new Date().toISOString(), merged: true }"
+        run_on_page_state(page, f"applyUpdate({update}, farm.position)")
 
 
 def test_details_are_requested_only_for_the_frame_that_rests(page: Page, jobs: JobUrls) -> None:

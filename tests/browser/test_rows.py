@@ -145,6 +145,12 @@ def test_permanent_deletion_asks_for_confirmation(
     expect(page.get_by_role("heading", name="Job not found")).to_be_visible()
 
 
+def test_the_short_id_of_the_terminal_opens_its_job(page: Page, farm: Farm) -> None:
+    job = paused(farm, "by its short id")
+    page.goto(f"{farm.url}/jobs/{job[:13]}")
+    expect(page.get_by_role("heading", name="by its short id")).to_be_visible()
+
+
 def test_a_late_answer_does_not_restore_a_deleted_job(
     page: Page, intercept: Interceptor, farm: Farm
 ) -> None:

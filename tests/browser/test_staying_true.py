@@ -188,6 +188,7 @@ def test_the_first_steps_also_show_what_needs_attention(page: Page, farm: Farm) 
     """A farm that has lost its jobs begins with them, too."""
     page.goto(f"{farm.url}/start")
     expect(page.get_by_role("heading", name="1. The add-on for Blender")).to_be_visible()
+    expect(page.get_by_text("Its frames appear in the overview")).to_be_visible()
     note = page.get_by_text("Events do not reach the MQTT broker")
     expect(note).to_have_count(0)
     broker = {"mqtt.client.enabled": True, "mqtt.client.broker": "tcp://127.0.0.1:9"}

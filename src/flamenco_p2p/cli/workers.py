@@ -199,7 +199,7 @@ def _request_text(worker: Worker, earlier_status: str) -> str:
         is_kept = worker.status in ("offline", "error") or change.status in _LASTING
         when = "when it is back" if is_kept else "if it is back before `worker_timeout`"
         if worker.status == "offline":
-            when = "when flamenco-p2p is started there again"
+            when = "when flamenco-p2p is restarted there"
         return f"{label(worker)} is {state_of(worker)}; it {action} {when}."
     return f"{label(worker)} {action} {when}."
 

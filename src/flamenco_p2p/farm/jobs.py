@@ -198,6 +198,7 @@ class Job(Struct, frozen=True, kw_only=True):
     conditions: Conditions = NO_CONDITIONS
     hold_finding: HoldFinding = HoldFinding.NONE
     held_frames: int = 0  # that workers have found, finished or not
+    undivided: bool = False  # its images have slices, but Blender renders each in one piece
     outlook: DeadlineOutlook | None = None
 
     @property

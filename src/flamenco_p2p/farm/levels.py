@@ -40,3 +40,6 @@ SKIPPED_FRAMES = OUTDATED_RESULTS  # and how many of their frames existed alread
 EARLIER_START = OUTDATED_RESULTS  # an attempt that runs already can be assigned
 EARLIER_END = OUTDATED_RESULTS  # that of a silent worker ends when its loss was noticed
 RESUMED_ATTEMPTS = OUTDATED_RESULTS  # and goes on if the worker is back before another one begins
+
+UNDIVIDED_IMAGES: Final = 14
+"""A job records that Blender could not divide its images."""

@@ -6,6 +6,7 @@ A client that was away names the last log entry that it knows, to any node.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from itertools import islice
 from typing import Final
 
 from msgspec import UNSET, UnsetType, structs
@@ -27,6 +28,7 @@ from flamenco_p2p.wire.json import rfc3339
 from flamenco_p2p.wire.tasks import TaskCell
 
 MAX_JOBS: Final = 500
+MAX_RECHECKED_JOBS: Final = 50
 MAX_TASK_SUMMARIES: Final = 2000
 """If more tasks of a job have changed, the client loads them all again."""
 
@@ -94,6 +96,7 @@ class StateSync(ManagerPart):
                 for job, one in changes.newest_thumbnails.items()
             ],
             settings=changes.settings,
+            merged=changes.merged,
             job=followed,
         )
 
@@ -113,6 +116,9 @@ class StateSync(ManagerPart):
     def _changed_jobs(self, changes: ChangeSet) -> Iterable[Job]:
         """Return the changed jobs, those that wait for them, and those with other workers now."""
         waiting = {one.task.job for id_ in changes.workers for one in self._claims.leases_of(id_)}
+        if changes.has_new_status:  # a job's obstacle depends on which workers are there
+            ready = (job.id for job in self._live_state.jobs.values() if job.tally.ready)
+            waiting.update(islice(ready, MAX_RECHECKED_JOBS))
         followers = self._live_state.waiting_jobs.followers
         for id_ in (*changes.jobs, *changes.removed):
             waiting.update(followers(JobId(id_)))
@@ -209,6 +215,8 @@ class ChangeSet:
         self.newest_thumbnails: dict[JobId, events.ThumbnailStored] = {}
         self.thumbnails: list[events.ThumbnailStored] = []
         self.tasks_reset = False
+        self.has_new_status = False  # of a worker
+        self.merged = False
         self.tags = False
         self.settings = False
 
@@ -241,13 +249,14 @@ class ChangeSet:
                 self.worked_on.add(key.job)
             case events.WorkerChanged(worker=changed) if changed.deleted_ms is not None:
                 self.removed.add(changed.id)
-            case events.WorkerChanged(worker=changed):
+            case events.WorkerChanged(worker=changed, previous=previous):
                 self.workers.add(changed.id)
+                self.has_new_status |= previous not in (None, changed.status)
             case events.AvailabilityChanged(worker=id_):
                 self.workers.add(id_)
                 self.assignments.add(id_)  # its tasks may wait now
             case events.AttemptsMerged():
-                self.tasks_reset = self.job is not None
+                self.merged, self.tasks_reset = True, self.job is not None
             case events.TagChanged():
                 self.tags = True
             case events.SettingsChanged():

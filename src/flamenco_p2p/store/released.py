@@ -26,9 +26,9 @@ from flamenco_p2p.farm.decisions import AnyDecision, SignOnWorker
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.jobs import ChosenBlender, JobSpec
-from flamenco_p2p.farm.levels import LAST_WRITE_WINS, TYPED_FIELDS
+from flamenco_p2p.farm.levels import EARLIER_END, LAST_WRITE_WINS, TYPED_FIELDS
 from flamenco_p2p.farm.workers import TEMPORARY_MARK
-from flamenco_p2p.rules.cluster.row_merge import MergeRule, Row, greatest
+from flamenco_p2p.rules.cluster.row_merge import MergeRule, Row, greatest, merge_attempt_end_by_time
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, later_choice
 from flamenco_p2p.store.fields import layout, update_sql
 from flamenco_p2p.store.schema import CHOSEN, DEVICE, SERIES, TABLES
@@ -141,6 +141,8 @@ def merge_rules(table: str, level: int) -> Mapping[str, MergeRule]:
     """Return the rules by which older members merge other than `schema` says."""
     if table == "jobs" and level < TYPED_FIELDS:
         return {"blender": lambda a, b: {"blender": join_needs(a["blender"], b["blender"])}}
+    if table == "attempts" and level < EARLIER_END:
+        return {"ended_ms": merge_attempt_end_by_time}
     return {"epoch": greatest} if table == "blocks" and level < LAST_WRITE_WINS else {}
 
 

@@ -191,6 +191,7 @@ class Jobs(Table, table="jobs"):
     hold_finding = f.merged(Kind("INTEGER", 0, HoldFinding, int), greatest, level=12)
     held_frames = f.merged(INTEGER, greatest, level=12)
     overridden_ms = f.merged(TIME, greatest, level=13)  # when its overrides last got other values
+    undivided = f.merged(FLAG, greatest, level=14)  # the slices of its images have made nothing
 
     warnings: tuple[str, ...] = f.merged(f.json_text(tuple[str, ...], ()), greatest, level=8)
     complete = f.merged(FLAG, greatest)  # all its tasks are stored

@@ -322,11 +322,12 @@ class News(Struct, frozen=True, kw_only=True, omit_defaults=True):
     read-only visitor. `settings`: some settings have changed. `headline`: what the farm does, in a
     sentence. `node` and `page`: the node that answers, and the version of the web page that it
     serves. Only the first message has these two. It names every worker, and settings may have
-    changed before it.
+    changed before it. `merged`: work from another part of a split farm has arrived.
     """
 
     now: Timestamp
     anew: bool = False
+    merged: bool = False
     older: int = 0
     node: str = ""
     page: str = ""

@@ -75,6 +75,7 @@ WHOLE_JOBS_ALLOWED = {
     "reads.blocks_of_job": "has a row per blocked worker, not per task",
     "lists.count_tasks": "each task may match",
     "history.machine_time": "sums up all attempts, when a person asks or the pace is measured anew",
+    "files.has_ranges": "once for an image; the first row is one if there are any",
     "history.repeated_ms": "sums up the attempts of the job before, together with its machine time",
     "history.job_before": "only the job's own row",
     "history.all_": "summarizes all tasks, when a person asks",

@@ -206,6 +206,9 @@ class Forecast(ManagerPart):
             earlier[job.id] = await self._history.previous_job_duration(job, clock.now_ms())
             paces.pop(job.id, None)
         for job in due.values():
+            if job.undivided:  # its empty slices say nothing about its images
+                paces[job.id] = _Measure(0, None, 1.0)
+                continue
             has_chunks = job.steps_total > job.tally.total
             tally = Tally(total=job.steps_total, done=job.steps_done) if has_chunks else job.tally
             done, measured = tally.done, paces[job.id].done if job.id in paces else -1

@@ -14,9 +14,10 @@ from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.errors import FarmError, Unknown
 from flamenco_p2p.farm.ids import format_id, format_task_id
 from flamenco_p2p.farm.job_decisions import HandBackTasks
+from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
-from flamenco_p2p.manager.work.claims import Claim
+from flamenco_p2p.manager.work.claims import Claim, Extra
 from flamenco_p2p.manager.work.failures import Failures
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames.image_slices import has_usual_time
@@ -52,8 +53,12 @@ class TaskTimeouts(ManagerPart):
 
     async def _end_stray_attempts(self) -> None:
         """End attempts that a merge has left open; else they run until their worker's next task."""
+        state = self._live_state
         for worker in await self._history.with_stray_attempts():
-            if all(claim.worker != worker for claim in self._claims):
+            known = state.workers.get(worker)
+            if known and known.status is WorkerStatus.ERROR and worker not in state.absent:
+                continue  # it is about to ask whether it may go on
+            if all(one.worker != worker or isinstance(one, Extra) for one in self._claims):
                 await self._proposer.propose(HandBackTasks(worker=worker, activity=""))
 
     def _running_leases(self) -> list[Claim]:

@@ -16,6 +16,8 @@ from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState
 Row = dict[str, Any]  # SQLite's values by column: integers, text, bytes, null
 MergeRule = Callable[[Row, Row], Row]
 
+_REPORTED = {AttemptOutcome.COMPLETED: 0, AttemptOutcome.FAILED: 1}
+
 
 def greatest(a: Row, b: Row) -> Row:
     """For registers, epochs and latches. The first column decides, so stamps come first."""
@@ -55,7 +57,15 @@ def _progress(task: Row) -> tuple[Any, ...]:
 
 
 def merge_attempt_end(a: Row, b: Row) -> Row:
-    """Keep the completed attempt, then the one that ended first, then the open one."""
+    """Keep the completed attempt, then a failed one, the one that ended first, and the open one.
+
+    Only the worker's own branch knows of a result or failure; the other one takes it for silent.
+    """
+    return min(a, b, key=lambda row: (_REPORTED.get(row["outcome"], 2), _nulls_last(row)))
+
+
+def merge_attempt_end_by_time(a: Row, b: Row) -> Row:
+    """As `merge_attempt_end` before `EARLIER_END`: a failure has no precedence."""
     return min(a, b, key=lambda row: (row["outcome"] != AttemptOutcome.COMPLETED, _nulls_last(row)))
 
 

@@ -84,10 +84,11 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
         done, total, noun = job.tally.done, job.tally.total, "frame" if frames.number else "item"
     if job.spec.type == IMAGE_JOB_TYPE and noun == "task":
         noun = "part"
-        if job.status is JobStatus.COMPLETED:
+        if job.status is JobStatus.COMPLETED or job.undivided:
             submitted = frames.number * _count_cameras(job.spec.settings)
-            done = total = max(submitted, total // (SLICES + 1))  # some may have been added
-            noun = "image"
+            left = 0 if job.status is JobStatus.COMPLETED else total - done
+            total = max(submitted, total // (SLICES + 1))  # some may have been added
+            done, noun = max(0, total - left), "image"
     if job.status in ENDED_STATUSES:
         machines = 0  # a worker counts for a moment after its last task
     is_stopped = was_stopped(job)

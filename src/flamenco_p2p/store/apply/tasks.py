@@ -17,8 +17,15 @@ from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, OutputFile, ReplicaState, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment
-from flamenco_p2p.farm.levels import DEVICE_NEEDS, OUTDATED_RESULTS, SEVERAL_TASKS, SKIPPED_FRAMES
+from flamenco_p2p.farm.levels import (
+    DEVICE_NEEDS,
+    OUTDATED_RESULTS,
+    SEVERAL_TASKS,
+    SKIPPED_FRAMES,
+    UNDIVIDED_IMAGES,
+)
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState, WorkerStatus
+from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE, SLICES
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.rules.jobs.status import too_many_failed
 from flamenco_p2p.store import schema
@@ -68,6 +75,8 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     else:
         begin_attempt(work, task, decision.attempt, worker.id, decision.started_ms or work.now_ms)
     job.started = max(job.started, job.requeued)
+    if work.level >= UNDIVIDED_IMAGES and job.type == IMAGE_JOB_TYPE and task.before >= SLICES:
+        job.undivided |= not work.db.execute(FILES["has_ranges"], (job.id,)).fetchone()
     work.save_task(task)
     work.emit(task.lease_event(worker.id, decision.attempt, resumed_ms))
     return _assignment(work, task)

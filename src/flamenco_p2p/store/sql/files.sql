@@ -26,6 +26,8 @@ SELECT attempt_id, epoch, worker_id, started_ms FROM attempts
 SELECT path, sha, size FROM made WHERE job_id = ? AND task_no = ? AND path > ? ORDER BY path LIMIT ?
 -- name: first_paths
 SELECT path FROM made WHERE job_id = ? AND path NOT GLOB '.ranges/*' LIMIT ?
+-- name: has_ranges
+SELECT 1 FROM results WHERE job_id = ? AND path GLOB '.ranges/*' LIMIT 1
 -- name: contested_paths
 SELECT path FROM made WHERE job_id = ? GROUP BY path HAVING min(sha) <> max(sha)
 -- name: results_at

@@ -23,7 +23,7 @@ function urlForOthers() {
 
 export function addMachineHint() {
   const url = urlForOthers();
-  if (url) return html`<p class="dim">To add another machine, open <a href="/get">${url.replace(/\/$/, '')}/get</a> there and install this program. The machine then appears here.</p>`;
+  if (url) return html`<p class="dim">To add another machine, open <a href="/get">${url.replace(/\/$/, '')}/get</a> there and install this program. The machine then ${farm.cluster?.locked ? 'asks to join' : 'appears here'}.</p>`;
   const why = url === undefined ? 'Loading…' : farm.cluster?.unreachable || 'To add another machine, connect this one to a network.';
   return html`<p class="dim">${withCode(why)}</p>`;
 }

@@ -13,6 +13,7 @@ import { continueAnyway } from '../lib/jobs/conditions.js';
 import { allowCpu, repairJob, runJobAction, setPriority, setTag } from '../lib/jobs/jobs.js';
 import { summaryOf } from '../lib/jobs/summary.js';
 import { changeTags, isGone, presenceText, runMachineAction, statusOf } from '../lib/machines/machines.js';
+import { followTopic } from '../lib/component.js';
 import { formatTime } from '../lib/format.js';
 
 /** @typedef {import('../lib/farm/farm.js').Job} Job */
@@ -42,14 +43,16 @@ const OBSTACLES = {
   running: ['is working on it', 'are working on it'],
   free: ['is about to start it', 'are about to start it'],
 };
+const RECHECK_MS = 15_000; // some reasons end without an event
 /** Not worth mentioning while the job is being rendered. */
 const NORMAL = ['offline', 'busy', 'running', 'free'];
 
 /** Return the reasons why a job waits, the most important first. @param {Job} job @returns {Reason[]} */
 function reasonsOf(job) {
+  followTopic('farm');
   const { state } = summaryOf(job);
   const away = [...farm.workers.values()].filter((worker) => !['awake', 'busy'].includes(statusOf(worker))).map(presenceText);
-  const version = [state, job.status, job.updated, job.priority, job.worker_tag, job.tally.ready > 0, farm.work.size, farm.workers.size, away, farm.status, queueDigest(), summaryOf(job).waits_for, JSON.stringify(job.conditions)].join();
+  const version = [state, job.status, job.updated, job.priority, job.worker_tag, job.tally.ready > 0, farm.work.size, farm.workers.size, away, farm.status, farm.settingsVersion, Math.floor(Date.now() / RECHECK_MS), queueDigest(), summaryOf(job).waits_for, JSON.stringify(job.conditions)].join();
   const answer = cachedGet(pathOf(job), version, hasStrandedWork(job.id) ? 1000 : 5000); // its sentence counts down
   if (!answer.version.startsWith(`${state},`)) return []; // it explains a state that the job has left
   return (answer.data?.reasons ?? []).filter((/** @type {Reason} */ reason) => reason.code !== 'running' || hasLostMachine(reason));

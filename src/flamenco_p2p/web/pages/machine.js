@@ -16,7 +16,7 @@ import { MACHINE_BUTTONS, OFFLINE_ACTIONS, PENDING_ACTIONS, ROLES, USE_AGAIN, ac
 import { fetchTimeline, historyOf } from '../lib/machines/machine-history.js';
 import { Component, row, withCode } from '../lib/component.js';
 import { isOnNodesMachine, route } from '../lib/browser/route.js';
-import { counted, formatDuration, formatSize, timeAgo } from '../lib/format.js';
+import { counted, formatDuration, formatSize, formatTime, timeAgo } from '../lib/format.js';
 import { publish } from '../lib/farm/topics.js';
 import { taskNumber } from '../lib/jobs/tasks.js';
 
@@ -225,6 +225,7 @@ const MARKS = { problem: 'failed', warning: 'soft-failed' };
 class MachineDoctor extends Component {
   #node = '';
   #isRunning = false;
+  #checkedAt = 0;
   #error = '';
   /** @type {Finding[] | null} */
   #findings = null;
@@ -242,7 +243,7 @@ class MachineDoctor extends Component {
     const problems = (this.#findings ?? []).filter(({ verdict }) => verdict !== 'ok');
     const passed = (this.#findings?.length ?? 0) - problems.length;
     return html`<p><button title="Checks its network, firewall, disk and clock; contacts only the farm’s own machines" ?disabled=${this.#isRunning} @click=${() => this.#check()}>${this.#isRunning ? 'Running…' : 'Run diagnostics'}</button>
-        <span class="dim" role="status">${this.#findings ? (problems.length ? '' : `${counted(passed, 'check')} passed.`) : ''}</span></p>
+        <span class="dim" role="status">${this.#findings || this.#error ? `At ${formatTime(this.#checkedAt)}: ` : ''}${this.#findings && !problems.length ? `${counted(passed, 'check')} passed.` : ''}</span></p>
       ${this.#error ? html`<p class="fails" role="alert">${this.#error}</p>` : ''}
       <ul class="findings">${problems.sort((a, b) => a.verdict.localeCompare(b.verdict)).map((one) => html`<li>${chip(MARKS[one.verdict], one.verdict)}
         <div>${withCode(one.finding)}<p class="dim">${withCode(one.remedy)}</p></div></li>`)}</ul>`;
@@ -251,6 +252,8 @@ class MachineDoctor extends Component {
   async #check() {
     const node = this.#node;
     this.#isRunning = true;
+    this.#checkedAt = Date.now();
+    this.#findings = null;
     this.#error = '';
     this.redraw();
     try {

@@ -35,9 +35,9 @@ export const quitView = () => html`<main id="main" class="locked-out"><section c
   </section></main>`;
 
 const outlook = () =>
-  farm.cluster?.nodes.some(({ id }) => id !== farm.node)
+  farm.cluster?.nodes.some(({ id, online }) => online && id !== farm.node)
     ? 'Other machines go on with what they can render; your frames arrive when this one runs again.'
-    : 'Rendering waits until you start the farm again.';
+    : `${(farm.cluster?.nodes.length ?? 0) > 1 ? 'No other machine is connected; rendering here' : 'Rendering'} waits until you start the farm again.`;
 
 const question = () => `${outlook()} Quit?`;
 

@@ -6,13 +6,13 @@ import '../elements/farm-update.js';
 import { addMachineHint } from '../elements/add-machine.js';
 import { farmNotes } from '../elements/notices.js';
 import { chip } from '../elements/status.js';
-import { cachedGet, request } from '../lib/farm/api.js';
+import { request } from '../lib/farm/api.js';
 import { farm } from '../lib/farm/farm.js';
 import { html, repeat } from '../vendor/lit-html.js';
-import { hardwareText, statusOf } from '../lib/machines/machines.js';
-import { isOnNodesMachine } from '../lib/browser/route.js';
+import { hardwareText, machineDetails, statusOf } from '../lib/machines/machines.js';
+import { isOnNodesMachine, route } from '../lib/browser/route.js';
 import { Component } from '../lib/component.js';
-import { formatDuration } from '../lib/format.js';
+import { formatDuration, formatTime } from '../lib/format.js';
 import { publish } from '../lib/farm/topics.js';
 import { kindOf } from '../lib/jobs/summary.js';
 
@@ -39,9 +39,9 @@ class FirstSteps extends Component {
     const busy = [...tests.values()].some((testResult) => testResult.busy);
     const successes = [...tests.values()].filter((testResult) => testResult.picture).length;
     const notes = farmNotes();
-    const machines = cachedGet('/api/p2p/v1/machines').data?.machines ?? [];
+    const machines = machineDetails()?.machines ?? [];
     return html`<header class="headline"><h1>${hasFrames() || farm.jobs.size || !ready.length ? 'How to render a scene.' : 'This farm is ready for its first frame.'}</h1>
-        <p>${hasAddon() ? 'The add-on is installed: render from Blender.' : 'Install the add-on, then render from Blender.'}</p></header>
+        <p>${hasAddon() ? 'The add-on is installed: render from Blender.' : 'With the add-on installed, render from Blender.'}</p></header>
       ${notes.length ? html`<section class="step attention"><h2>Needs attention</h2><ul>${notes}</ul></section>` : ''}
       <farm-update class="step"></farm-update>
       <section class="step"><h2>${stepMark(hasAddon())}1. The add-on for Blender</h2>
@@ -56,7 +56,7 @@ class FirstSteps extends Component {
       </section>
       <section class="step"><h2>${stepMark(hasFrames())}2. Your scene</h2>
         <p>Open it in Blender, press <strong>Render Farm</strong> in the status bar, at the bottom of the window, and then <strong>Render … Frames</strong>. The same panel is in the Output properties.</p>
-        <p class="dim">Its frames appear here as they are finished.</p>
+        <p class="dim">Its frames appear ${route.view === 'start' ? html`in the <a href="/">overview</a>` : 'here'} as they are finished.</p>
       </section>
       <section class="step"><h2>Machines</h2>
         ${addMachineHint()}
@@ -76,7 +76,7 @@ class FirstSteps extends Component {
       installation.said = answer.said;
       if (!answer.has_failed) addonInstalled();
     } catch (error) {
-      installation.said = [/** @type {Error} */ (error).message];
+      installation.said = [`The try at ${formatTime(Date.now())} failed: ${/** @type {Error} */ (error).message}`];
     }
     installation.busy = false;
     this.redraw();
@@ -95,7 +95,7 @@ class FirstSteps extends Component {
       const found = await request('POST', `/api/p2p/v1/nodes/${worker.node}/test-frame`);
       tests.set(worker.id, { busy: false, began: 0, ...found });
     } catch (error) {
-      tests.set(worker.id, { busy: false, began: 0, error: /** @type {Error} */ (error).message });
+      tests.set(worker.id, { busy: false, began: 0, error: `The test at ${formatTime(Date.now())} failed: ${/** @type {Error} */ (error).message}` });
     }
     this.redraw();
   }

@@ -6,10 +6,14 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import WorkerId, format_id
+from flamenco_p2p.farm.levels import UNDIVIDED_IMAGES
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.work import images
+from flamenco_p2p.rules.frames.image_slices import SLICES
+from flamenco_p2p.rules.jobs.job_summary import job_summary
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.manager.work.test_reservations import CHECKOUT, HOME, LONG_S
@@ -69,3 +73,22 @@ async def test_the_machine_that_has_rendered_ranges_finishes_the_image_itself(
     await farm.manager.dispatch.report(slow, first.task, update)
     assert (await farm.gets(slow) is not None) == has_ranges
     assert (await farm.gets(fast) is None) == has_ranges
+
+
+@pytest.mark.parametrize(
+    ("has_ranges", "shown"), [(False, (0, 1, "image")), (True, (64, 65, "part"))]
+)
+async def test_empty_slices_are_no_progress(farm, workers, has_ranges, shown) -> None:
+    await farm.replica.propose(RaiseLevel(level=UNDIVIDED_IMAGES))
+    tasks = *[Task()] * SLICES, Task(after=[*range(1, SLICES + 1)])
+    job = await farm.job(
+        *tasks, checkout=CHECKOUT, type="render-image", settings=b'{"frames": "1"}'
+    )
+    files = (OutputFile(".ranges/rows.exr", "ab" * 32, 1),) * has_ranges
+    while (one := await farm.manager.dispatch.long_poll(workers[1])).task.no <= SLICES:
+        update = TaskUpdate(
+            task_status=TaskStatus.COMPLETED, attempt=format_id(one.attempt), files=files
+        )
+        await farm.manager.dispatch.report(workers[1], one.task, update)
+    summary = job_summary(await farm.shown(job), machines=1)
+    assert (summary.done, summary.total, summary.noun) == shown

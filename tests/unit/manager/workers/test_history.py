@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+from pathlib import Path
 
 import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import Contact, NodeView
-from flamenco_p2p.farm.decisions import RaiseLevel
+from flamenco_p2p.farm.decisions import MergeRows, RaiseLevel
 from flamenco_p2p.farm.events import JobRemoved, ThumbnailStored
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.levels import EARLIER_END, RESUMED_ATTEMPTS
 from flamenco_p2p.farm.statuses import WorkerStatus
+from flamenco_p2p.manager.work.claims import Extra
 from flamenco_p2p.manager.workers.presence import WorkerHistory
-from tests.unit.manager.small_farm import SmallFarm, Task
+from flamenco_p2p.store.payloads import collect_changes
+from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
 HOUR = 3_600_000
 
@@ -97,6 +100,26 @@ async def test_all_tasks_of_a_returning_worker_go_on_and_its_absence_reaches_no_
         assert (await manager.dispatch.may_run(anna, task)).may_keep_running
     await manager.task_timeouts.check(clock.now_ms())
     assert manager.live_state.claims.leases.keys() == {*tasks}
+
+
+async def test_an_attempt_that_a_merge_left_open_ends_although_its_worker_has_extra_work(
+    farm: SmallFarm, tmp_path: Path
+) -> None:
+    async def merge(source: SmallFarm, target: SmallFarm) -> None:
+        for payload in await source.reads.ask(lambda db: [*collect_changes(db, 0)]):
+            await target.replica.propose(MergeRows(payload=payload))
+
+    await farm.job(Task())
+    async with small_farm(tmp_path / "other") as other:
+        await merge(farm, other)
+        anna, manager = await farm.worker(), farm.manager
+        task = await farm.gets(anna)
+        await other.does_all(await other.worker("bert"))
+        await merge(other, farm)
+    manager.live_state.claims.add_extra(Extra(anna, task, clock.fresh_attempt_id()))
+    await manager.task_timeouts.check(clock.now_ms())
+    attempts = await manager.job_reports.attempts(task)
+    assert sorted(one.outcome for one in attempts) == ["completed", "handed-back"]
 
 
 async def test_the_wait_for_a_silent_machine_is_no_work(farm: SmallFarm) -> None:

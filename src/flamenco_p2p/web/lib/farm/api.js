@@ -145,11 +145,13 @@ const cache = new Map();
  */
 export function cachedGet(path, version = '', interval = MIN_INTERVAL_MS) {
   followTopic(`answers${path}`);
+  followTopic('merges');
+  const wanted = `${version} ${farm.merges}`;
   const entry = cache.get(path) ?? { data: undefined, error: '', version: '', fetchedAt: 0, tookMs: 0, loading: false, stale: true, timer: 0 };
   cache.delete(path);
   cache.set(path, entry);
   if (cache.size > MAX_ENTRIES) evictOldest();
-  if ((entry.stale || entry.version !== String(version)) && !entry.loading) void fetchEntry(path, entry, String(version), interval);
+  if ((entry.stale || entry.version !== wanted) && !entry.loading) void fetchEntry(path, entry, wanted, interval);
   return entry;
 }
 

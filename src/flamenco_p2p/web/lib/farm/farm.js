@@ -41,7 +41,7 @@ import { publish } from './topics.js';
  * @typedef {{
  *   farm: string, generation: string, depth: number, term: number, now: string, age_s: number | null,
  *   manager: {id: string, name: string, url: string} | null, nodes: FarmNode[], voters: string[],
- *   provisional: boolean, notes: string[], unreachable?: string, disconnected?: string, has_provider?: boolean, strangers: {farm: string, name: string, node_name: string, url: string}[]
+ *   provisional: boolean, notes: string[], unreachable?: string, disconnected?: string, has_provider?: boolean, locked?: boolean, strangers: {farm: string, name: string, node_name: string, url: string}[]
  * }} Cluster
  */
 
@@ -66,6 +66,8 @@ export const farm = {
   resets: 0,
   /** Counts changes to many tasks of the open job at once, such as a merge of their attempts. */
   taskResets: 0,
+  /** Counts merges of a split farm: each may change any answer, although its job looks the same. */
+  merges: 0,
   /** Counts deletions: an answer requested before one may still contain the deleted thing. */
   deletions: 0,
   /** The farm's log position of this state; empty before the first complete update. */
@@ -97,6 +99,10 @@ export function applyUpdate(update, position) {
   if (update.node) for (const records of [farm.workers, farm.work]) records.clear(); // the first update lists all of them
   if (update.anew) farm.archivedCount = update.older ?? 0;
   if (update.anew || update.node) farm.taskResets++; // a merge may have been missed
+  if (update.merged || (update.anew && farm.position)) {
+    farm.merges++;
+    publish('merges');
+  }
   if (update.page) farm.pageVersion = update.page;
   if (update.headline !== undefined && update.headline !== farm.headline) {
     farm.headline = update.headline;

@@ -6,6 +6,7 @@ import { summaryOf } from './summary.js';
 import { counted } from '../format.js';
 import { runAction } from '../farm/actions.js';
 import { farm } from '../farm/farm.js';
+import { runningWork } from '../machines/machines.js';
 import { taskLabel, taskNumber } from './tasks.js';
 
 /* Why a job has failed, in a sentence. */
@@ -94,7 +95,11 @@ const PATH = '/api/p2p/v1/running';
 const EVERY_MS = 20_000;
 
 /** Return the running tasks, stuck ones first. @returns {Running[]} */
-export const runningTasks = () => (farm.work.size ? (cachedGet(PATH, Math.floor(Date.now() / EVERY_MS), EVERY_MS / 2).data?.tasks ?? []) : []);
+export function runningTasks() {
+  const known = farm.work.size ? (cachedGet(PATH, Math.floor(Date.now() / EVERY_MS), EVERY_MS / 2).data?.tasks ?? []) : [];
+  const present = new Set(runningWork().map(({ worker_id, task_id }) => `${worker_id} ${task_id}`));
+  return known.filter((/** @type {Running} */ { worker_id, task_id }) => present.has(`${worker_id} ${task_id}`));
+}
 
 /** Requeue a running task for another machine. @param {Running} task */
 export const tryOtherMachine = (task) =>

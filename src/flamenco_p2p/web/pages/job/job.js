@@ -35,6 +35,7 @@ import { navigate, route, withQuery } from '../../lib/browser/route.js';
 import { framesLabel, queryForOtherJob, selectFrames, selectedFrames, showFrame, shownFrame } from '../../lib/jobs/shown-frame.js';
 import { FRAMES, rangesText, spansOf } from '../../lib/jobs/tasks.js';
 import { counted, durationText, formatNumber } from '../../lib/format.js';
+import { onNextFrame } from '../../lib/farm/topics.js';
 import { settingValue } from '../../lib/farm/settings.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
@@ -60,6 +61,8 @@ const SCRIPT_TABS = [
 /** Return the buttons whose places stay empty once a job has ended. @param {Job} job */
 const needlessButtons = (job) => (job.status in ENDED_KINDS ? ['Pause', 'Cancel', ...(job.status === 'failed' && REPAIR.fits(job) ? [RETRY.name] : [])] : []);
 
+const ID_LENGTH = 36;
+
 class JobView extends Component {
   get topics() {
     return ['route', 'shown-frame', `jobs/${route.id}`, 'tags', 'me'];
@@ -78,6 +81,7 @@ class JobView extends Component {
 
   draw() {
     if (route.view !== 'jobs' || !route.id || findSet(route.id)) return ''; // another view is about to open
+    if (route.id.length !== ID_LENGTH) return jobWithShortId();
     followTasks(route.id);
     const job = farm.jobs.get(route.id);
     if (!job) return farm.position ? missingJob() : '';
@@ -183,6 +187,15 @@ function missingJob() {
     <div class="actions">${actionButtons(DELETED_JOB_ACTIONS, jobsIn([job]))}</div></div>`;
 }
 
+/** Open the job whose id begins with that of the address, as the terminal shows it. */
+function jobWithShortId() {
+  followTopic('jobs');
+  const [job, other] = [...farm.jobs.keys()].filter((id) => id.startsWith(route.id));
+  if (!job || other) return farm.position ? missingJob() : '';
+  onNextFrame(() => navigate(`/jobs/${job}${location.search}`, { replace: true }));
+  return '';
+}
+
 /** Return the deleted set that the address names; null if there is none, undefined while that is not known. */
 function deletedSet() {
   followTopic('jobs');
@@ -215,6 +228,7 @@ function priorityOutlook(job) {
   const isQueued = (/** @type {Job} */ { status }) => status === 'active' || status === 'queued';
   const higher = PRIORITIES.findLast((one) => one > job.priority);
   if (!higher || !isQueued(job) || ![...farm.jobs.values()].some((other) => other !== job && isQueued(other))) return '';
+  followTopic('farm'); // it comes every few seconds
   const { data } = cachedGet(`/api/p2p/v1/jobs/${job.id}/outlook?priority=${higher}`, Math.floor(Date.now() / OUTLOOK_MS), OUTLOOK_MS);
   const [loser] = data?.delayed ?? [];
   const when = finishTime(data?.eta) || finishRange(data?.eta);
@@ -277,7 +291,7 @@ class JobTest extends Component {
         <button class="primary" @click=${() => runJobAction('Resume', [job])}>Render all</button>
         <button @click=${() => runJobAction('Cancel', [job])}>Cancel</button>
         <p class="dim small">Something is wrong? Cancel the job, fix and save the scene in Blender, and submit it again:
-          new test frames are rendered, and <em>Compare</em> shows what has changed.
+          new test frames are rendered. Click one of them: <em>Compare</em> shows what has changed.
           ${limit === '0s' ? '' : `Without a decision, the job resumes after ${durationText(limit)}.`}</p>
       </div>`;
   }

@@ -50,7 +50,7 @@ class JobLog extends Component {
           @change=${(/** @type {any} */ event) => ((this.#followsRunning = event.target.checked), this.redraw())}>Follow what is rendered</label></p>
       <nav class="kinds" aria-label="Attempts" ?hidden=${attempts.length < 2 && !attempt}>
         <a href=${attemptUrl(null)} aria-current=${attempt ? nothing : 'true'}>All</a>
-        ${attempts.map((/** @type {any} */ one, /** @type {number} */ at) => html`<a href=${attemptUrl(one.id)}
+        ${attempts.map((/** @type {any} */ one, /** @type {number} */ at) => html`<a href=${attemptUrl(one.ended ? one.id : null)}
           aria-current=${one.id === attempt ? 'true' : nothing}>${at + 1}. ${one.worker.name} <span class="dim">${one.outcome}</span></a>`)}
       </nav>
       ${this.#search ? this.#searchResults(job) : ''}

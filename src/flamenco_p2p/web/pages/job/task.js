@@ -11,7 +11,7 @@ import { frameText, interruption, lossToConfirm, runningWork, workOn } from '../
 import { Component, withCode } from '../../lib/component.js';
 import { route, withQuery } from '../../lib/browser/route.js';
 import { shownFrame } from '../../lib/jobs/shown-frame.js';
-import { isInTest, runsScript } from '../../lib/jobs/summary.js';
+import { ENDED_KINDS, isInTest, runsScript, summaryOf } from '../../lib/jobs/summary.js';
 import { FRAMES, NAME, SECONDS, STATUS, WORKER, countFrames, taskId } from '../../lib/jobs/tasks.js';
 import { counted, formatDateTime, formatDuration, formatNumber } from '../../lib/format.js';
 
@@ -33,15 +33,15 @@ function taskDetails(job) {
   const { frame, task, settled } = shownFrame();
   const cell = task === null ? undefined : farm.tasks?.get(task);
   if (!cell && runsScript(job)) return html`<p class="dim small">Select an item to see how it ran.</p>`;
-  if (!cell || task === null) return farm.tasks?.isComplete ? html`<p class="dim small">${job.tally.done ? 'Select a frame to see how it was rendered.' : 'Frames appear here as machines finish them.'}</p>` : '';
+  if (!cell || task === null) return farm.tasks?.isComplete ? html`<p class="dim small">${job.tally.done ? 'Select a frame to see how it was rendered.' : job.status in ENDED_KINDS ? 'No frame was finished.' : 'Frames appear here as machines finish them.'}</p>` : '';
   const id = taskId(job.id, task);
   const frames = countFrames(cell[FRAMES]);
   const at = frame === null ? -1 : (farm.tasks?.indexOfFrame(frame) ?? -1);
-  if (at >= 0 && !frames) return html`<h2>Frame ${frame}</h2><p class="dim small">${job.status === 'completed' ? 'It was rendered in parts.' : 'It is rendered in parts, and gets clearer with each of them.'}</p>`;
+  if (at >= 0 && !frames) return html`<h2>Frame ${frame}</h2><p class="dim small">${job.status === 'completed' ? 'This is one of its parts.' : summaryOf(job).noun === 'image' ? 'It cannot be divided, so one machine renders it.' : 'It is rendered in parts. This is a preview of the finished ones that have arrived.'}</p>`;
   const isTest = frames === 1 && isInTest(job) && farm.tasks?.tests.includes(cell);
   const status = at < 0 || isTest ? cell[STATUS] : /** @type {any} */ (farm.tasks).statusAt(at);
   const isInPieces = at >= 0 && farm.tasks?.isInPieces(at);
-  const took = isInPieces ? `${formatDuration(farm.tasks?.secondsAt(at) ?? 0)}, summed over its parts` : formatDuration(cell[SECONDS] / Math.max(1, frames));
+  const took = isInPieces ? `${formatDuration(farm.tasks?.secondsAt(at) ?? 0)}, summed over its steps` : formatDuration(cell[SECONDS] / Math.max(1, frames));
   const attempts = settled ? (polledGet(`/api/p2p/v1/tasks/${id}/attempts`, `${cell[STATUS]} ${cell[WORKER]} ${farm.taskResets}`).data?.attempts ?? []) : [];
   const waits = settled && ['queued', 'soft-failed'].includes(cell[STATUS]);
   const reason = waits ? polledGet(`/api/p2p/v1/tasks/${id}/why`, job.updated, 5000).data?.reasons?.[0] : null;
@@ -49,14 +49,14 @@ function taskDetails(job) {
     <h2>${frame === null ? cell[NAME] : `${isTest ? 'Test frame' : 'Frame'} ${frame}`}</h2>
     <p>${chip(status)}${status === 'completed' && cell[SECONDS] ? html` in ${took}` : ''} <span>${status === 'active' ? interruption(workOn(id)) || frameText(workOn(id)) : ''}</span></p>
     <p class="dim small" ?hidden=${frames < 2}>${cell[SECONDS] ? `The average of ${counted(frames, 'frame')} that a machine got at once` : `A machine gets ${counted(frames, 'frame')} at once`}</p>
-    <p class="dim small" ?hidden=${!isInPieces || !attempts.length}>It is rendered in parts. Its last step:</p>
+    <p class="dim small" ?hidden=${!isInPieces || !attempts.length}>Its last step joins its parts, or renders it in one piece if it cannot be divided:</p>
     <p class="small" ?hidden=${!reason}>${reason?.sentence ?? ''} <span class="dim">${withCode(reason?.remedy)}</span></p>
     <ol class="attempts small">
       ${[...attempts].reverse().map(
         (/** @type {any} */ one) => html`<li>
           <a href=${`/machines/${one.worker.id}`}>${one.worker.name || 'a removed machine'}</a>
           <span class="dim" title=${formatDateTime(Date.parse(one.started))}>${one.outcome}, ${formatDuration(one.ended ? one.seconds : Math.max(0, now() - Date.parse(one.started)) / 1000)}${one.outcome === 'completed' && frames ? ' with its preparation' : ''}</span>
-          <a href=${withQuery({ tab: 'log', task: String(task), frame: null, attempt: one.id, line: null })}>Log</a>
+          <a href=${withQuery({ tab: 'log', task: String(task), frame: null, attempt: one.ended ? one.id : null, line: null })}>Log</a>
           ${one.outcome === 'failed' || one.outcome === 'timed-out' ? html`<p class="fails">${one.message}</p>` : ''}
         </li>`,
       )}

@@ -44,7 +44,7 @@ class JobTimes extends Component {
     const tasks = farm.tasks;
     this.#times = measureFrames(tasks);
     const { seconds, medianSeconds, longest, machines } = this.#times;
-    if (!tasks || !longest) return html`<p class="nothing">Times are shown once the first frames or chunks are done.</p>`;
+    if (!tasks || !longest) return html`<p class="nothing">There are no times, as no frame or chunk is done.</p>`;
     const slow = [...seconds.keys()].filter((at) => seconds[at] > SLOW_FACTOR * medianSeconds).sort((a, b) => seconds[b] - seconds[a]);
     const { frames } = tasks.frames;
     const names = new Map([...farm.workers.values()].map(({ id, name }) => [id.slice(-8), name]));
@@ -61,7 +61,7 @@ class JobTimes extends Component {
       return html`<li><button @click=${() => showFrame(frame)}>${thumbnail(picture ? { job_id: tasks.job, frame, task: row[NO], at: picture } : undefined)}
         <span><span class="dim">${what}</span><strong>Frame ${frame}</strong><span>${took}${memory ? `, ${formatSize(memory)} of memory` : ''}</span></span></button></li>`;
     };
-    return html`<p>Frames usually take <strong>${formatDuration(medianSeconds)}</strong>${tasks.frames.pieces.size ? ', summed over their parts' : ''}. ${slow.length
+    return html`<p>Frames usually take <strong>${formatDuration(medianSeconds)}</strong>${tasks.frames.pieces.size ? ', summed over their steps' : ''}. ${slow.length
         ? html`${counted(slow.length, 'frame')} took much longer: ${slow.slice(0, MAX_SLOW).map(
             (at) => html`<button class="quiet" @click=${() => showFrame(frames[at])}>${frames[at]} <span class="dim">${formatDuration(seconds[at])}</span></button>`,
           )}`

@@ -13,7 +13,7 @@ import { farm, ownNode } from '../../lib/farm/farm.js';
 import { html, keyed, nothing, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { navigate, route } from '../../lib/browser/route.js';
-import { counted, durationText, joinNames, readDuration } from '../../lib/format.js';
+import { counted, durationText, formatTime, joinNames, readDuration } from '../../lib/format.js';
 import { onNextFrame } from '../../lib/farm/topics.js';
 import { DEPENDENT, SECTIONS, sectionUrl } from './sections.js';
 import { askToNotify } from '../../lib/jobs/job-notifications.js';
@@ -145,8 +145,10 @@ class StorageCheck extends Component {
   static observedAttributes = ['path'];
   /** @type {{is_usable: boolean, cause: string} | null} */
   #found = null;
+  #checkedAt = 0;
 
   async attributeChangedCallback() {
+    this.#checkedAt = Date.now();
     const path = this.getAttribute('path');
     this.#found = null;
     const found = await request('POST', '/api/v3/configuration/check/shared-storage', { path }).catch(() => null);
@@ -156,7 +158,7 @@ class StorageCheck extends Component {
 
   draw() {
     const here = ownNode()?.name;
-    return this.#found && html`<span class=${this.#found.is_usable ? '' : 'fails'}>On ${here}: ${this.#found.cause}</span>`;
+    return this.#found && html`<span class=${this.#found.is_usable ? '' : 'fails'}>On ${here}, at ${formatTime(this.#checkedAt)}: ${this.#found.cause}</span>`;
   }
 }
 
@@ -169,6 +171,7 @@ const CHANNELS = {
 /** A button that sends a test message, and whether messages arrive. */
 class MessageTest extends Component {
   #result = '';
+  #seen = { version: 0, known: '' }; // other settings, or a new failure, outdate the result
   #isSending = false;
 
   get topics() {
@@ -178,6 +181,8 @@ class MessageTest extends Component {
   draw() {
     const { trouble } = Object.values(CHANNELS).find(({ channel }) => channel === this.getAttribute('channel')) ?? { trouble: ' ' };
     const known = farm.cluster?.notes.find((note) => note.startsWith(trouble)) ?? '';
+    if (farm.settingsVersion !== this.#seen.version || (known && known !== this.#seen.known)) this.#result = '';
+    this.#seen = { version: farm.settingsVersion, known };
     return html`<button type="button" class="quiet" ?disabled=${this.#isSending} @click=${() => this.#send()}>Send a test message</button>
       <span role="status" class=${this.#result === SENT ? '' : 'fails'}>${this.#isSending ? '' : this.#result || known}</span>`;
   }
