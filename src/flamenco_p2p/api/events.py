@@ -107,6 +107,10 @@ class _StateStream:
     _sent_s: float = 0.0
     _looked_ms: int = field(default_factory=lambda: clock.now_ms())  # for workers that left a job
 
+    @property
+    def _has_pulse(self) -> bool:
+        return self._request.query.get("pulse") == "true"
+
     async def initial_event(self, since: str) -> bytes:
         """Return the first event; `since`: the id of the last event that the client received."""
         farm = self._farm
@@ -121,7 +125,7 @@ class _StateStream:
         return self._format_event(news, self._changed_cluster())
 
     async def events(self, first: bytes) -> AsyncIterator[bytes]:
-        yield first
+        yield first + _PULSE * self._has_pulse  # a busy farm leaves no second without news
         while (event := await self._next_event()) is not None:
             yield event
 
@@ -130,7 +134,7 @@ class _StateStream:
         await asyncio.sleep(MIN_INTERVAL_S)
         changes = ChangeSet(self._job)
         live_state = self._farm.manager.live_state
-        has_pulse, began_s = self._request.query.get("pulse") == "true", clock.steady_s()
+        began_s = clock.steady_s()
         while True:
             before_ms, self._looked_ms = self._looked_ms, clock.now_ms()
             changes.worked_on |= live_state.left_by_workers(before_ms, self._looked_ms)
@@ -142,7 +146,7 @@ class _StateStream:
                 self._advance_position()
                 news = await self._farm.manager.state_sync.render_changes(changes)
                 return self._format_event(news, cluster)
-            if has_pulse and clock.steady_s() - began_s >= PULSE_S:
+            if self._has_pulse and clock.steady_s() - began_s >= PULSE_S:
                 return _PULSE
             try:
                 async with asyncio.timeout(MANAGER_POLL_S):

@@ -198,6 +198,7 @@ class EphemeralState(ManagerPart):
         is_timed = progress.ran_ms is not None and lease.suspended_ms is None
         started_ms = clock.now_ms() - (progress.ran_ms or 0) if is_timed else lease.started_ms
         if is_older := started_ms < lease.started_ms - START_RESOLUTION_MS:
+            lease.unseen_ms += lease.started_ms - started_ms
             lease.started_ms = started_ms
         if steps == lease.steps_done and progress.frame == lease.frame and not is_older:
             return []

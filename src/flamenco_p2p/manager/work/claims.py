@@ -98,6 +98,10 @@ class Claim(Struct, eq=False):
     def lane(self) -> Lane:
         return Lane(self.worker, self.is_beside)
 
+    def seen_run_ms(self, now_ms: int) -> int:
+        """Return the run time by which a task is judged to be slow."""
+        return now_ms - self.started_ms - self.unseen_ms
+
     def awaited_tasks(self) -> dict[TaskKey, Candidate] | None:
         """Return the batch for the stage `LOST`; None if there is no report to wait for."""
         if not self.batch or self.chosen is None:

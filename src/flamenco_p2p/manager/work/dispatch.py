@@ -255,7 +255,7 @@ class Dispatch(ManagerPart):
         """Assign a worker's present task again: it may have restarted, or missed the answer."""
         lease.note_only_first_task()
         lease.started_ms = clock.now_ms() - lease.steps_ms  # the attempt keeps its saved frames
-        lease.frame = lease.suspended_ms = None
+        lease.frame, lease.suspended_ms, lease.unseen_ms = None, None, 0
         self._logs.append_buffered(lease.task, log_note(_ASSIGNED_AGAIN))
         with suppress(Refused):
             return await self._assign(lease)
@@ -273,22 +273,21 @@ class Dispatch(ManagerPart):
             return False
         if await self._reads.level() < RESUMED_ATTEMPTS:
             return False
+        own = [one for one in await self._history.attempts(task) if one.worker == worker_id]
+        if not own or attempt not in (None, own[-1].id):
+            return False
+        if own[-1].ended_ms is not None and own[-1].message != STOPPED_REPORTING:
+            return False
         async with self._choosing:  # a report and `may_run` come at the same time
-            if self._claims.find(worker_id, task, attempt):
-                return True
-            own = [one for one in await self._history.attempts(task) if one.worker == worker_id]
-            if not own or attempt not in (None, own[-1].id) or self._claims.is_taken(task):
-                return False
-            if own[-1].ended_ms is not None and own[-1].message != STOPPED_REPORTING:
-                return False
-            decision = AssignTask(
-                job=task.job, task=task.no, worker=worker_id, attempt=own[-1].id, again=True,
-                at_once=len(self._claims.leases_of(worker_id)) + 1, resumes=True,
-            )  # fmt: skip
-            with suppress(Refused):
-                await self._require_awake(worker_id)
-                await self._proposer.propose(decision)
-            return self._claims.find(worker_id, task, attempt) is not None
+            if not self._claims.is_taken(task):
+                decision = AssignTask(
+                    job=task.job, task=task.no, worker=worker_id, attempt=own[-1].id, again=True,
+                    at_once=len(self._claims.leases_of(worker_id)) + 1, resumes=True,
+                )  # fmt: skip
+                with suppress(Refused):
+                    await self._require_awake(worker_id)
+                    await self._proposer.propose(decision)
+        return self._claims.find(worker_id, task, attempt) is not None
 
     async def _assign_reserved(self, worker: Worker) -> Assignment | None:
         if self._claims.reserved_for(worker.id) is None:

@@ -379,7 +379,7 @@ class SecondAttempts(ManagerPart):
             # A batch reports its frames at its end, so it looks slow until then.
             is_batch = bool(lease.batch) and not isinstance(lease, Range)
             if not is_slow(
-                ran_ms=now_ms - lease.started_ms - is_batch * round(1000 * LONGEST_BATCH_S),
+                ran_ms=lease.seen_run_ms(now_ms) - is_batch * round(1000 * LONGEST_BATCH_S),
                 steps_done=lease.steps_done,
                 steps_total=lease.steps_total,
                 usual_ms=usual[job.id] if has_usual_time(job, lease.name) else 0,

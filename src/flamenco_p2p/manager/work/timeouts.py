@@ -39,8 +39,7 @@ class TaskTimeouts(ManagerPart):
     async def check(self, now_ms: int) -> None:
         limits = self._settings.now
         for lease in self._running_leases():
-            silent_ms = now_ms - lease.last_report_ms
-            ran_ms = now_ms - lease.started_ms - lease.unseen_ms
+            silent_ms, ran_ms = now_ms - lease.last_report_ms, lease.seen_run_ms(now_ms)
             if why := (
                 estimates.silence_timeout(silent_ms=silent_ms, limit_ms=limits.task_timeout_ms)
                 or estimates.run_time_limit(ran_ms=ran_ms, limit_ms=limits.run_limit_ms)
@@ -106,7 +105,10 @@ class TaskTimeouts(ManagerPart):
             silent_s=silent_ms / 1000,
             usual_s=usual_ms / 1000,
             stuck=estimates.suspicious_reason(
-                steps_done=lease.steps_done, ran_ms=ran_ms, silent_ms=silent_ms, usual_ms=usual_ms
+                steps_done=lease.steps_done,
+                ran_ms=lease.seen_run_ms(now_ms),
+                silent_ms=silent_ms,
+                usual_ms=usual_ms,
             ),
         )
 

@@ -16,7 +16,7 @@ from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState
 Row = dict[str, Any]  # SQLite's values by column: integers, text, bytes, null
 MergeRule = Callable[[Row, Row], Row]
 
-_REPORTED = {AttemptOutcome.COMPLETED: 0, AttemptOutcome.FAILED: 1}
+_REPORTED = {AttemptOutcome.COMPLETED: 0, AttemptOutcome.FAILED: 1, AttemptOutcome.TIMED_OUT: 1}
 
 
 def greatest(a: Row, b: Row) -> Row:

@@ -13,7 +13,7 @@ from flamenco_p2p.farm.activity import Cause, failure_message, stop_text
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import JobGroup, JobState, JobSummary
-from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.farm.jobs import Job, Tally
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.errors import needs_new_file, normalize_message, remedy_for
@@ -86,7 +86,7 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
         noun = "part"
         if job.status is JobStatus.COMPLETED or job.undivided:
             submitted = frames.number * _count_cameras(job.spec.settings)
-            left = 0 if job.status is JobStatus.COMPLETED else total - done
+            left = 0 if job.status is JobStatus.COMPLETED else _images_left(job.tally)
             total = max(submitted, total // (SLICES + 1))  # some may have been added
             done, noun = max(0, total - left), "image"
     if job.status in ENDED_STATUSES:
@@ -109,6 +109,14 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
         needs_attention=obstacle is not None
         or (job.status is JobStatus.FAILED and not job.dismissed),
     )  # fmt: skip
+
+
+def _images_left(tally: Tally) -> int:
+    """Return how many undivided images are unfinished; a blocked one waits for its empty slices."""
+    if not tally.blocked:
+        return tally.total - tally.done
+    beside_slices = max(0, tally.active - 1)
+    return max(tally.blocked + beside_slices, tally.total - tally.done - SLICES * tally.blocked)
 
 
 def renders_first_test(job: Job) -> bool:

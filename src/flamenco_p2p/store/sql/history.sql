@@ -23,13 +23,14 @@ SELECT total(json_extract(completion, '$.holds.copied')), total(json_extract(com
           AND done.outcome = 'completed' AND done.epoch = tasks.epoch
         ORDER BY ended_ms, attempt_id LIMIT 1)
 -- name: lacking_overrides
--- A result from before the change stays, unless its task was requeued or done again after it.
+-- A result from before the change stays, unless its task was requeued after it, or done with it, too.
 SELECT task_no FROM jobs CROSS JOIN attempts USING (job_id) CROSS JOIN tasks USING (job_id, task_no)
  WHERE job_id = ? AND jobs.overridden_ms > 0 AND attempts.epoch = tasks.epoch
    AND (ended_ms IS NULL OR outcome = 'completed')
  GROUP BY task_no
 HAVING min(attempts.overridden_ms) < jobs.overridden_ms
-   AND max(ended_ms IS NULL OR max(ended_ms, tasks.since, attempts.overridden_ms) >= jobs.overridden_ms)
+   AND max(min(coalesce(ended_ms, jobs.overridden_ms)), tasks.since, max(attempts.overridden_ms))
+       >= jobs.overridden_ms
 -- name: has_earlier_overrides
 SELECT 1 FROM jobs CROSS JOIN attempts USING (job_id) CROSS JOIN tasks USING (job_id, task_no)
  WHERE job_id = ? AND jobs.overridden_ms > 0 AND attempts.epoch = tasks.epoch

@@ -136,7 +136,8 @@ def test_newer_columns_are_zero_in_older_rows() -> None:
         (attempt(5, "failed"), attempt(None, "")),
         (attempt(9, "completed"), attempt(5, "handed-back")),
         (attempt(5, "handed-back"), attempt(6, "canceled")),
-        (attempt(5, "canceled"), attempt(5, "timed-out")),
+        (attempt(5, "canceled"), attempt(5, "handed-back")),
+        (attempt(9, "timed-out"), attempt(5, "handed-back")),
         (attempt(9, "failed"), attempt(5, "handed-back")),
     ],
 )

@@ -121,3 +121,18 @@ def test_images_that_were_added_count() -> None:
     tally = Tally(total=132, done=132)
     two = replace(the.PLAIN_JOB, spec=spec, tally=tally, steps_total=132)
     assert said(replace(two, status=JobStatus.COMPLETED)) == "2 of 2 images"
+
+
+@pytest.mark.parametrize(
+    ("tally", "done"),
+    [
+        (Tally(total=196, done=65, active=1, ready=128), 0),  # the first image
+        (Tally(total=196, done=66, ready=128), 1),
+        (Tally(total=196, done=100, active=2, ready=92), 0),  # beside the slices of the second
+        (Tally(total=196, done=194, active=1, ready=1), 1),
+    ],
+)
+def test_undivided_images_count_when_they_are_done(tally: Tally, done: int) -> None:
+    spec = replace(the.PLAIN_SPEC, type="render-image", settings=b'{"frames": "1-3"}')
+    three = replace(the.PLAIN_JOB, spec=spec, tally=tally, steps_total=196, undivided=True)
+    assert said(replace(three, status=JobStatus.ACTIVE)) == f"{done} of 3 images"

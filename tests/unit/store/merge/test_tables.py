@@ -431,6 +431,17 @@ def test_a_frame_is_outdated_if_it_was_rendered_before_the_overrides_and_with_th
     assert outdated(anna, job) == ([2], [])
 
 
+def test_a_frame_from_before_the_overrides_stays_although_the_other_part_repeats_it(farm, split):
+    job, hers, his = farm.job(FILM), farm.worker(), farm.worker()
+    anna, bert = split()
+    anna.render(job, 1, worker=hers)
+    anna.decide(jd.SetOverrides(job=job, overrides={"samples": 64}))
+    bert.advance_clock_to(anna)
+    bert.render(job, 1, 2, worker=his)
+    heal(anna, bert)
+    assert outdated(anna, job) == ([2], [])
+
+
 def test_a_running_frame_is_outdated_by_other_overrides_but_not_by_the_same_ones(farm, split):
     changed, same = farm.job(), farm.job()
     workers = farm.worker(), farm.worker()

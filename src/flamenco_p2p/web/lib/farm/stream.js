@@ -87,6 +87,7 @@ function connect() {
   clearTimeout(timer);
   if (!document.hidden) takeFreeSlot();
   missedEvents = true;
+  hasPulse = false;
   lastMessageAt = Date.now();
   followedJob = farm.tasks?.job ?? '';
   const query = new URLSearchParams({ since: farm.position, pulse: 'true', ...(followedJob && { job: followedJob }) });

@@ -37,7 +37,7 @@ function taskDetails(job) {
   const id = taskId(job.id, task);
   const frames = countFrames(cell[FRAMES]);
   const at = frame === null ? -1 : (farm.tasks?.indexOfFrame(frame) ?? -1);
-  if (at >= 0 && !frames) return html`<h2>Frame ${frame}</h2><p class="dim small">${job.status === 'completed' ? 'This is one of its parts.' : summaryOf(job).noun === 'image' ? 'It cannot be divided, so one machine renders it.' : 'It is rendered in parts. This is a preview of the finished ones that have arrived.'}</p>`;
+  if (at >= 0 && !frames) return html`<h2>Frame ${frame}</h2><p class="dim small">${job.status === 'completed' ? 'This is one of its parts.' : summaryOf(job).noun === 'image' ? 'An image that cannot be divided is rendered by one machine.' : 'It is rendered in parts. This is a preview of the finished ones that have arrived.'}</p>`;
   const isTest = frames === 1 && isInTest(job) && farm.tasks?.tests.includes(cell);
   const status = at < 0 || isTest ? cell[STATUS] : /** @type {any} */ (farm.tasks).statusAt(at);
   const isInPieces = at >= 0 && farm.tasks?.isInPieces(at);
