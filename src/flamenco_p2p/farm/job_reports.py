@@ -244,7 +244,7 @@ class TimeUse(StrEnum):
     """How machines used the time of a job. The first five are phases of tasks that render."""
 
     RENDERING = "rendering"
-    STARTING = "starting"  # Blender, and opening the file
+    STARTING = "starting"  # Blender, opening the file, and evaluating earlier frames
     REOPENING = "reopening"  # the file, in an open Blender
     COPYING = "copying"  # the job's files
     SAVING = "saving"

@@ -401,7 +401,7 @@ def _change_jobs(
     among: ListJobs = FarmClient.jobs,
     change_set: Change | None = None,
 ) -> list[Job]:
-    """Change jobs and return them; one that the farm refuses does not hold up the others.
+    """Change jobs; return those that are unfinished now. A refused one holds up no other.
 
     Without `change_set`, each job of a set gets the `change`.
     """
@@ -438,7 +438,8 @@ def _change_jobs(
     warn_if_disconnected("Until then, they do not know of this change.")
     if refusals:
         raise Refused("\n".join(["Not changed:", *refusals]))
-    return jobs_in(*changed)
+    jobs_now = as_record([after[one.id] for one in jobs_in(*changed) if one.id in after], list[Job])
+    return [job for job in jobs_now if job.status not in ENDED_STATUSES]
 
 
 def _set_outcome(old: ListedSet, after: dict[str, AnyJson]) -> str:

@@ -245,13 +245,13 @@ def _sentence(use: TimeUse, time: MachineTime, worker_name: Callable[[WorkerId],
     if use is TimeUse.FAILED:
         return f"{_failures(time.failures, worker_name)}. The job's errors say more."
     if use is TimeUse.STARTING:
-        what = "starting Blender and opening the file"
+        what = "starting Blender, opening the file and evaluating any earlier frames it needs"
         if time.starts <= 2 * len(time.workers):
-            return f"{what}. Each machine does so once, so it matters less in longer jobs."
+            return f"{what}. A machine does so when it begins the job, or returns to it."
         # Larger chunks only help if Blender does not stay open between them.
         if 2 * (time.starts - time.lost - len(time.workers)) >= time.rendered:
             return f"{what}, {time.starts} times. To do so less often, {_MORE_FRAMES}."
-        return f"{what}, {time.starts} times, mostly after the job was interrupted."
+        return f"{what}, {time.starts} times, mostly after interruptions or crashes."
     return _SENTENCES[use]
 
 

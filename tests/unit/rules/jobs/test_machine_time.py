@@ -78,7 +78,7 @@ def test_the_largest_other_use_is_named(use: TimeUse, start: str) -> None:
 
 def test_blender_that_starts_anew_for_most_tasks_differs_from_one_start_per_machine() -> None:
     assert "50 times. To do so less often, submit" in advice(TimeUse.STARTING, 50)
-    assert "Each machine does so once" in advice(TimeUse.STARTING, 3)
+    assert "when it begins the job" in advice(TimeUse.STARTING, 3)
 
 
 @pytest.mark.parametrize(
@@ -138,4 +138,4 @@ def test_starts_after_interruptions_are_no_reason_for_larger_chunks(
     )  # fmt: skip
     found = rendering_report(time, str)
     assert found is not None
-    assert found.advice.endswith("9 times, mostly after the job was interrupted.")
+    assert found.advice.endswith("9 times, mostly after interruptions or crashes.")
