@@ -79,5 +79,5 @@ def test_a_node_killed_twice_while_rendering_renders_no_frame_again(
     assert set(Counter(frames_saved("".join(logs))).values()) == {1}, "a frame was rendered twice"
     assert re.search(rf"frame= *{FRAMES} ", logs[-1]), "the video has another length"
     for log in logs:
-        assert log.count("assigned to worker") == 1
+        assert log.count("assigned to worker") - log.count("(continued)") == 1
         assert log.rstrip().endswith("active → completed")

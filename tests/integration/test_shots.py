@@ -256,6 +256,19 @@ def test_a_file_waits_for_the_one_that_it_reads_and_is_out_of_date_with_it(
         assert causes(farm, comp)[0] == "“plate” was rendered again"
 
 
+def test_one_new_frame_does_not_bring_a_reader_up_to_date(farm: Farm, film: Film) -> None:
+    film(plate="wood", comp="comp")
+    options = ("--output", "scene", "--way", "peer", "--frames", "1-2", *NO_VIDEO)
+    plate, comp = submit(farm, *options).values()
+    jobs = [flamenco_p2p.Farm(data_dir=farm.data_dir).job(one["id"]) for one in (plate, comp)]
+    for job in jobs:
+        job.resume().wait(LIMIT_S)
+    for job in jobs:
+        farm.run("frames", job.id, "1")
+        job.wait(LIMIT_S)
+    assert "“plate” was rendered again" in causes(farm, comp)
+
+
 def test_a_file_waits_for_a_job_that_was_submitted_before(farm: Farm, film: Film) -> None:
     folder, options = film(plate="wood", comp="comp"), ("--output", "scene", "--changed")
     (early,) = farm.answer("submit", "shots/comp.blend", "--paused", *options)

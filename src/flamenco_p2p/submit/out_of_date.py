@@ -168,7 +168,10 @@ class Comparison:
             cause = f"“{read.job.get('name')}” was rendered again"
             if read.job_id in source.awaited:
                 awaited += _result_folders(read)
-                if ended_s < await self._ended_s(read) < math.inf and _waits_for_all(source):
+                is_newer = (
+                    await self._oldest_result_s(source) < await self._ended_s(read) < math.inf
+                )
+                if is_newer and _waits_for_all(source):
                     causes.append(cause)
             newer = await self.newer(read, only_completed=True)
             if newer and await self._ended_s(newer) > source.scanned_ms / 1000:
@@ -205,6 +208,14 @@ class Comparison:
     async def _ended_s(self, source: JobSource) -> float:
         job = await self._job(source.job_id)
         return datetime.fromisoformat(job.ended).timestamp() if job and job.ended else math.inf
+
+    async def _oldest_result_s(self, source: JobSource) -> float:
+        """A frame that is rendered again moves a job's end, but renews none of the others."""
+        if (ended_s := await self._ended_s(source)) == math.inf:
+            return ended_s
+        made = [as_record(one, MadeFile) async for one in self.farm.job_outputs(source.job_id)]
+        newest = {one.path: one.at / 1000 for one in sorted(made, key=lambda one: one.at)}
+        return min(newest.values(), default=ended_s)
 
     async def _other_overrides(self, source: JobSource) -> str:
         if (job := await self._job(source.job_id)) is None:

@@ -114,7 +114,7 @@ export function renderFrames(job, frames, verb = 're-rendered') {
   return runAction(
     [frames],
     () => request('POST', `/api/p2p/v1/jobs/${job.id}/frames`, { frames }),
-    () => `Frame${/[,-]/.test(frames) ? 's' : ''} ${frames} will be ${verb}${job.storage?.files ? ', from the files as they were submitted' : ''}.`,
+    () => `Frame${/[,-]/.test(frames) ? 's' : ''} ${frames} will be ${verb}${job.storage?.files && !job.conditions?.after?.length ? ', from the files as they were submitted' : ''}.`,
   );
 }
 
