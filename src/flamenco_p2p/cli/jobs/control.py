@@ -179,13 +179,12 @@ def _warn_of_changed_files(job: Job) -> None:
     if job.storage and job.storage.files:
         with suppress(FarmError):  # an older node
             if causes := call(routes.FETCH_JOB_CHANGES, job.id).causes:
-                waits = bool(job.conditions and job.conditions.after)
                 print_note(
                     f"{label(job)} renders its files as they were submitted, although "
                     f"{join_names(causes)}. To render the present ones, submit it again."
-                    + " It does read the newest results of jobs that it waits for."
-                    * waits
                 )
+                if job.conditions and job.conditions.after:
+                    print_note("It does read the newest results of jobs that it waits for.")
 
 
 @click.command()
