@@ -112,6 +112,11 @@ class FarmClient:
         answer = self._json("GET", f"{_P2P}/jobs/{job_id}/changes", timeout_s=None)
         return tuple(answer.get("causes") or ())
 
+    def waits_for_jobs(self, job_id: str) -> bool:
+        """Return whether a job was made to wait for others, even if they have ended since."""
+        conditions = self._json("GET", f"{_P2P}/jobs/{job_id}").get("conditions") or {}
+        return bool(conditions.get("after"))
+
     def why(self, job_id: str) -> str:
         """Return the first reason why a job waits, with its remedy."""
         reasons = self._json("GET", f"{_P2P}/jobs/{job_id}/why").get("reasons") or [{}]

@@ -203,13 +203,17 @@ def _change_job(operator, request, *arguments, alone=False, then=None, **body):
 def _warn_of_changed_files(job, _result):
     def changes():
         with suppress(FarmError):  # an older node
-            are_copied = current.client.files(job).get("way") == "peer"
-            return current.client.changes(job) if are_copied else ()
+            if current.client.files(job).get("way") == "peer":
+                return current.client.changes(job), current.client.waits_for_jobs(job)
+        return (), False
 
-    def warn(causes):
+    def warn(result):
+        causes, waits = result
         if causes:
             text = f"It renders its files as they were submitted, although {join_names(causes)}"
-            show_message(f"{text}. To render the present ones, submit it again", "WARNING")
+            if waits:
+                text += ". It does read the newest results of jobs that it waits for"
+            show_message(f"{text}. To render the present files, submit it again", "WARNING")
 
     current = session()
     current.run_in_background("compares a job's files", changes, warn)

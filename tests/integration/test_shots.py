@@ -256,6 +256,18 @@ def test_a_file_waits_for_the_one_that_it_reads_and_is_out_of_date_with_it(
         assert causes(farm, comp)[0] == "“plate” was rendered again"
 
 
+def test_a_reader_is_out_of_date_once_a_frame_that_it_waited_for_is_retouched(
+    farm: Farm, film: Film
+) -> None:
+    folder = film(plate="wood", comp="comp")
+    plate, comp = submit(farm, "--output", "scene", "--way", "peer", *NO_VIDEO).values()
+    for job in (plate, comp):
+        flamenco_p2p.Farm(data_dir=farm.data_dir).job(job["id"]).resume().wait(LIMIT_S)
+    assert causes(farm, comp) == []
+    paint(folder / "frames/0001.png", "red")
+    assert causes(farm, comp) == ["0001.png changed"]
+
+
 def test_one_new_frame_does_not_bring_a_reader_up_to_date(farm: Farm, film: Film) -> None:
     film(plate="wood", comp="comp")
     options = ("--output", "scene", "--way", "peer", "--frames", "1-2", *NO_VIDEO)

@@ -49,7 +49,8 @@ from flamenco_p2p.wire.shots import ShotsWanted
 from flamenco_p2p.wire.submissions import Recipe
 
 _WITHOUT_RESULT: Final = frozenset({"failed", "canceled", "deleted"})
-_DELIVERY_S: Final = 10.0  # results that a job has read may arrive here after its own end
+_SAVING_S: Final = 10.0  # how much a result's time may be later than the end of its task
+_ALWAYS_HASHED_BYTES: Final = 1024**2
 _NOT_RENDERED: Final = "not rendered from this machine yet"
 _MISSING: Final = "results are missing"
 _REPLACED: Final = "another job has replaced results"
@@ -76,6 +77,14 @@ class Verdict(NamedTuple):
     causes: list[str]  # none: the file is up to date
     current: list[JobSource]  # its jobs that are
     due: list[Labels] | None  # the combinations to render; None: all
+
+
+class _AwaitedResults(NamedTuple):
+    """What a job got from another one after its own submission."""
+
+    folders: list[str]
+    until_s: float
+    made: Mapping[str, Sequence[MadeFile]] | None  # by `path_key`; None: the farm has no list
 
 
 @dataclass(eq=False)
@@ -163,11 +172,11 @@ class Comparison:
 
     async def of_job(self, source: JobSource) -> list[str]:
         """Return what has changed since a job was submitted."""
-        causes, awaited, ended_s = [], [], await self._ended_s(source)
+        causes, awaited = [], []
         for read in await asyncio.to_thread(self._read_jobs, source):
             cause = f"“{read.job.get('name')}” was rendered again"
             if read.job_id in source.awaited:
-                awaited += _result_folders(read)
+                awaited.append(await self._awaited_results(source, read))
                 is_newer = (
                     await self._oldest_result_s(source) < await self._ended_s(read) < math.inf
                 )
@@ -176,10 +185,18 @@ class Comparison:
             newer = await self.newer(read, only_completed=True)
             if newer and await self._ended_s(newer) > source.scanned_ms / 1000:
                 causes.append(f"{cause} into a new folder" if newer.has_own_folder else cause)
-        causes += await self.sources.in_thread(
-            lambda: self._file_causes(source, awaited, ended_s + _DELIVERY_S)
-        )
+        causes += await self.sources.in_thread(lambda: self._file_causes(source, awaited))
         return [*dict.fromkeys(causes)]
+
+    async def _awaited_results(self, source: JobSource, read: JobSource) -> _AwaitedResults:
+        until_s = min(await self._ended_s(source), await self._ended_s(read)) + _SAVING_S
+        if not read.output or await self.status(read.job_id) == "deleted":
+            return _AwaitedResults(_result_folders(read), until_s, None)
+        made: dict[str, list[MadeFile]] = {}
+        async for listed in self.farm.job_outputs(read.job_id):
+            one = as_record(listed, MadeFile)
+            made.setdefault(path_key(f"{read.output}/{one.path}"), []).append(one)
+        return _AwaitedResults(_result_folders(read), await self._ended_s(source), made)
 
     async def newer(self, source: JobSource, *, only_completed: bool = False) -> JobSource | None:
         """Return the last job that renders the same as this one, if it is another one."""
@@ -281,8 +298,8 @@ class Comparison:
             if any(is_inside(read, saved) for read in folders for saved in _result_folders(one))
         ]
 
-    def _file_causes(self, source: JobSource, awaited: Sequence[str], until_s: float) -> list[str]:
-        """`awaited`: folders whose files the job got from other jobs, `until_s`. Blocks."""
+    def _file_causes(self, source: JobSource, awaited: Sequence[_AwaitedResults]) -> list[str]:
+        """Blocks."""
         changes = {os.fsdecode(one[0].path): self._change(source, *one) for one in source.files}
         folders = _result_folders(source)
         own = {*map(path_key, fixed_outputs(source.job["settings"]))}
@@ -291,19 +308,30 @@ class Comparison:
             takes_all = search.kind == "below" or search.pattern.endswith(b".*")
             is_result = takes_all and any(is_inside(path, one) for one in folders)
             if not is_result:
-                changes[path] = "is new"
+                is_awaited = any(path_key(path) in (one.made or ()) for one in awaited)
+                changes[path] = "changed" if is_awaited else "is new"
         causes = []
         for path, change in sorted(one for one in changes.items() if one[1]):
             if path_key(path) in own:  # such as a frame that is open in the scene's Image Editor
                 continue
             with suppress(OSError):
-                if (
-                    any(is_inside(path, one) for one in awaited)
-                    and Path(path).stat().st_mtime < until_s
-                ):
+                if any(self._was_received(path, one) for one in awaited):
                     continue
             causes.append(f"{os.fsencode(Path(path).name).decode(errors='replace')} {change}")
         return causes
+
+    def _was_received(self, path: str, awaited: _AwaitedResults) -> bool:
+        """Return whether a file is what an awaited job has made in time. Raises `OSError`."""
+        now = present_version(os.fsencode(path))
+        saved_s = now.mtime_ns / 1e9
+        if awaited.made is None:
+            return saved_s < awaited.until_s and any(is_inside(path, f) for f in awaited.folders)
+        return any(
+            (one.size > _ALWAYS_HASHED_BYTES and abs(saved_s - one.at / 1000) < _SAVING_S)
+            or self.sources.digest(now) == one.sha
+            for one in awaited.made.get(path_key(path), ())
+            if one.size == now.size and one.at / 1000 <= awaited.until_s
+        )
 
     def _change(self, source: JobSource, file: FileVersion, sha: str) -> str:
         try:
