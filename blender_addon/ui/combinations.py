@@ -209,6 +209,13 @@ def draw(layout, width, scene):
         for text, icon, job_type in _buttons(scene, number):
             arguments = {"job_type": job_type, "combinations": True, "missing_ok": False}
             draw_button(buttons, "flamenco_p2p.submit_job", text, icon, **arguments)
+        chosen = scene.flamenco_p2p
+        if number and chosen.output == "SCENE" and chosen.job_type != SCRIPT_JOB_TYPE:
+            draw_text(
+                layout.column(align=True),
+                width,
+                "Stills go to new folders, not to the scene's output.",
+            )
     layout.prop(scene.flamenco_p2p_set, "draft")
     _draw_ticks(layout, "Scenes", bpy.data.scenes)
     scenes = _ticked(bpy.data.scenes) or [scene]

@@ -272,6 +272,10 @@ class FLAMENCO_P2P_OT_choose_samples(bpy.types.Operator):
         return "Render the job as it is, without a deadline"
 
     def execute(self, _context):
+        jobs = (one for row in session().watch.view.jobs for one in row.members or [row])
+        if any(one.id == self.job and one.has_ended for one in jobs):  # a popup stays open
+            self.report({"WARNING"}, "The job has ended meanwhile, so nothing is changed.")
+            return {"CANCELLED"}
         if self.samples:
             return _change_job(self, FarmClient.act, "samples", alone=True, samples=self.samples)
         return _change_job(self, FarmClient.act, "conditions", alone=True, done_by="")

@@ -44,6 +44,7 @@ class Session:
         self.file_problems: list[str] = []
         self.submitted_file = ""
         self.submitted_choices: object = None  # see `job_settings.choices`
+        self.told_failures: set[tuple[str, str]] = set()  # jobs of sets, each with its end
         self.stale = True  # the panels have to be drawn again
 
     @property

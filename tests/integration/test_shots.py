@@ -187,6 +187,18 @@ def test_combinations_are_compared_and_rendered_again_one_by_one(farm: Farm, fil
     assert (causes(farm, side), causes(farm, again)) == (["wood.png changed"], [])
 
 
+def test_a_combination_is_rendered_again_after_another_camera_was_renamed(
+    farm: Farm, film: Film
+) -> None:
+    file = film(a="wood") / "a.blend"
+    kept, renamed = submit(farm, "--each", "camera=Camera,Side", *NO_VIDEO).values()
+    opened = f"bpy.ops.wm.open_mainfile(filepath={str(file)!r})"
+    save_scenes({file: f"{opened}\nbpy.data.objects['Side'].name = 'Left'"})
+    assert render_again(farm, kept).data["name"] == "a · Camera"
+    refusal = ask(farm, "POST", f"/jobs/{renamed['id']}/render-again").json()
+    assert "The file no longer has Side." in refusal["message"]
+
+
 def test_rendering_again_says_that_it_has_renamed_a_foreign_frame(farm: Farm, film: Film) -> None:
     folder = film(a="wood")
     job = submit(farm, "--output", "scene", *NO_VIDEO)["a"]

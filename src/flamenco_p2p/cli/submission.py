@@ -527,7 +527,8 @@ async def _print_confirmation(target: TargetNode, submitted: Submitted, *, wait:
         async with target.connect() as farm:
             if before := (await farm.call(routes.FETCH_MACHINE_TIME, job.id)).before:
                 took = duration(before.seconds)
-                print_note(f"The last completed job of this file took {took} of machine time.")
+                last = f"This file's last completed job, “{before.name}”,"
+                print_note(f"{last} took {took} of machine time, with its own settings.")
     if not wait:  # else the progress shows it
         for line in speed_up_lines(job):
             print_note(line)

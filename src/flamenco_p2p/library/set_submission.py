@@ -120,7 +120,9 @@ async def _plan_combinations(
     in_file = dict(contents)
     contents["scene"] = request.settings.get("scene") or contents["scene"]
     try:
-        found = variants.combinations(contents, request.each, draft=request.draft)
+        # With `only`, the other combinations need not exist any more.
+        each = variants.without_lost_names(contents, request.each) if request.only else request.each
+        found = variants.combinations(contents, each, draft=request.draft)
     except variants.BadChoice as error:
         raise Refused(error.problem, remedy=error.remedy) from None
     if request.only and not (found := [one for one in found if one.labels in request.only]):

@@ -176,6 +176,23 @@ def combinations(contents: Contents, each: Each, *, draft: bool = False) -> list
     return [replace(one, folder=folder) for one, folder in zip(found, folders, strict=True)]
 
 
+def without_lost_names(contents: Contents, each: Each) -> Each:
+    """Leave out chosen names that the file no longer has, unless it has none of an axis."""
+    scenes = contents["scenes"]
+    known: dict[str, Collection[str]] = {
+        "scene": scenes,
+        "camera": [one for scene in scenes.values() for one in scene["cameras"]],
+        "view_layer": [one for scene in scenes.values() for one in scene["view_layers"]],
+    }
+    if "variant" in each:
+        known["variant"] = [*parse_variants(contents["variants"]), DRAFT, "draft"]
+    return {**each} | {
+        axis: [one for one in each[axis] if one in known[axis]] or each[axis]
+        for axis in each.keys() & known.keys()
+        if each[axis] != ALL
+    }
+
+
 def check_count(count: int, error: Callable[..., Exception]) -> None:
     """Raise the caller's kind of `error` if these are too many combinations."""
     if count > MAX_COMBINATIONS:

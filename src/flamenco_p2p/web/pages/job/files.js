@@ -132,7 +132,7 @@ class JobFolder extends Component {
     const { data } = cachedGet(`/api/p2p/v1/jobs/${job.id}/folder`, job.tally.done); // a script may choose another one
     const folder = data?.folder || sharedFolder(job);
     if (!data && !folder) return ''; // its place stays free
-    const results = runsScript(job) ? 'Files' : 'Frames';
+    const results = runsScript(job) ? 'Files' : job.settings.video_folder ? 'Results' : 'Frames';
     if (!folder) return job.storage?.files ? html`<span class="dim">${results}</span> ${elsewhere(job)}` : '';
     return html`<span class="dim">${results}</span> <code>${folder}</code>
       <button class="quiet" @click=${() => copyText(folder, 'Path copied.')}>Copy path</button>
