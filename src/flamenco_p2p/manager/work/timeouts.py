@@ -14,6 +14,7 @@ from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.errors import FarmError, Unknown
 from flamenco_p2p.farm.ids import format_id, format_task_id
 from flamenco_p2p.farm.job_decisions import HandBackTasks
+from flamenco_p2p.farm.levels import STRAY_ATTEMPTS
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
@@ -53,12 +54,15 @@ class TaskTimeouts(ManagerPart):
     async def _end_stray_attempts(self) -> None:
         """End attempts that a merge has left open; else they run until their worker's next task."""
         state = self._live_state
-        for worker in await self._history.with_stray_attempts():
+        for worker, attempt, can_resume in await self._history.stray_attempts():
             known = state.workers.get(worker)
             if known and known.status is WorkerStatus.ERROR and worker not in state.absent:
                 continue  # it is about to ask whether it may go on
             if all(one.worker != worker or isinstance(one, Extra) for one in self._claims):
                 await self._proposer.propose(HandBackTasks(worker=worker, activity=""))
+            elif not can_resume and await self._reads.level() >= STRAY_ATTEMPTS:
+                ending = HandBackTasks(worker=worker, activity="", attempt=attempt)
+                await self._proposer.propose(ending)
 
     def _running_leases(self) -> list[Claim]:
         """Return all leases but those whose machine is in use: these tasks wait."""

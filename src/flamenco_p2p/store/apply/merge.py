@@ -251,7 +251,7 @@ class _Merge:
 
         Each worker is at its youngest one, and of several workers at the same task, the smallest
         attempt id gets it. The other attempts stay open, since ending them here would depend on the
-        order of merges; they end when their task or worker is next assigned, or both are free.
+        order of merges; the manager ends them, at the latest when their task is next assigned.
         """
         holders = self._lease_holders()
         held = {TaskKey(job, no): attempt for job, no, attempt in self._db.execute(MERGE["held"])}

@@ -22,6 +22,7 @@ from flamenco_p2p.farm.levels import (
     OUTDATED_RESULTS,
     SEVERAL_TASKS,
     SKIPPED_FRAMES,
+    STRAY_ATTEMPTS,
     UNDIVIDED_IMAGES,
 )
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState, WorkerStatus
@@ -312,6 +313,9 @@ def cancel_tasks(work: UnitOfWork, decision: jd.CancelTasks) -> None:
 
 def hand_back_tasks(work: UnitOfWork, decision: jd.HandBackTasks) -> None:
     return_tasks(work, decision.worker, decision.activity, decision.attempt)
+    if decision.attempt is not None and work.level >= STRAY_ATTEMPTS:
+        ending = (work.mod, work.now_ms, decision.worker, decision.attempt)
+        work.db.execute(TASKS["end_attempt_of_worker"], ending)
 
 
 def return_tasks(

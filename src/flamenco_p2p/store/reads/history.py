@@ -64,9 +64,9 @@ class TaskHistory(Reads):
         ]  # fmt: skip
 
     @query
-    def with_stray_attempts(self, db: sqlite3.Connection) -> list[WorkerId]:
-        """Return the workers with an open attempt at a task that nobody holds."""
-        return [WorkerId(worker) for (worker,) in db.execute(HISTORY["with_stray_attempts"])]
+    def stray_attempts(self, db: sqlite3.Connection) -> list[tuple[WorkerId, AttemptId, bool]]:
+        """Return the open attempts that hold no task, each with whether it can be resumed."""
+        return db.execute(HISTORY["stray_attempts"]).fetchall()
 
     @query
     def completion_remarks(self, db: sqlite3.Connection, job: JobId) -> list[str]:

@@ -1,7 +1,10 @@
--- name: with_stray_attempts
-SELECT DISTINCT attempts.worker_id FROM attempts INDEXED BY attempts_open CROSS JOIN tasks
+-- name: stray_attempts
+SELECT attempts.worker_id, attempts.attempt_id,
+       tasks.state = 0 AND tasks.attempt_id IS NULL AND tasks.epoch = attempts.epoch
+  FROM attempts INDEXED BY attempts_open CROSS JOIN tasks
     ON tasks.job_id = attempts.job_id AND tasks.task_no = attempts.task_no
- WHERE attempts.worker_id > x'' AND attempts.ended_ms IS NULL AND tasks.attempt_id IS NULL
+ WHERE attempts.worker_id > x'' AND attempts.ended_ms IS NULL
+   AND tasks.attempt_id IS NOT attempts.attempt_id
 -- name: attempts
 SELECT attempt_id, epoch, worker_id, started_ms, ended_ms, outcome, message, completion
   FROM attempts WHERE job_id = ? AND task_no = ? ORDER BY started_ms, attempt_id

@@ -73,6 +73,9 @@ UPDATE attempts SET mod = ?1, ended_ms = ?2, outcome = iif(attempt_id = ?6, ?3, 
 -- name: end_attempts_of_worker
 UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'handed-back'
  WHERE worker_id = ? AND ended_ms IS NULL
+-- name: end_attempt_of_worker
+UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'handed-back'
+ WHERE worker_id = ? AND ended_ms IS NULL AND attempt_id = ?
 -- name: attempt
 SELECT epoch, worker_id, started_ms FROM attempts WHERE job_id = ? AND task_no = ? AND attempt_id = ?
 -- name: resumable_attempt

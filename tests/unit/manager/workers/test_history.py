@@ -12,7 +12,8 @@ from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.decisions import MergeRows, RaiseLevel
 from flamenco_p2p.farm.events import JobRemoved, ThumbnailStored
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.farm.levels import EARLIER_END, RESUMED_ATTEMPTS
+from flamenco_p2p.farm.job_decisions import AssignTask
+from flamenco_p2p.farm.levels import EARLIER_END, RESUMED_ATTEMPTS, STRAY_ATTEMPTS
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.work.claims import Extra
 from flamenco_p2p.manager.workers.presence import WorkerHistory
@@ -102,8 +103,9 @@ async def test_all_tasks_of_a_returning_worker_go_on_and_its_absence_reaches_no_
     assert manager.live_state.claims.leases.keys() == {*tasks}
 
 
-async def test_an_attempt_that_a_merge_left_open_ends_although_its_worker_has_extra_work(
-    farm: SmallFarm, tmp_path: Path
+@pytest.mark.parametrize("work", ["extra", "task"])
+async def test_an_attempt_that_a_merge_left_open_ends_although_its_worker_has_other_work(
+    farm: SmallFarm, tmp_path: Path, work: str
 ) -> None:
     async def merge(source: SmallFarm, target: SmallFarm) -> None:
         for payload in await source.reads.ask(lambda db: [*collect_changes(db, 0)]):
@@ -115,9 +117,16 @@ async def test_an_attempt_that_a_merge_left_open_ends_although_its_worker_has_ex
         anna, manager = await farm.worker(), farm.manager
         task = await farm.gets(anna)
         await other.does_all(await other.worker("bert"))
+        if work == "task":
+            await farm.replica.propose(RaiseLevel(level=STRAY_ATTEMPTS))
+            job, attempt = await farm.job(Task()), clock.fresh_attempt_id()
+            beside = AssignTask(job=job, task=task.no, worker=anna, attempt=attempt, at_once=2)
+            await farm.replica.propose(beside)
         await merge(other, farm)
-    manager.live_state.claims.add_extra(Extra(anna, task, clock.fresh_attempt_id()))
+    if work == "extra":
+        manager.live_state.claims.add_extra(Extra(anna, task, clock.fresh_attempt_id()))
     await manager.task_timeouts.check(clock.now_ms())
+    assert len(manager.live_state.claims.leases) == (work == "task")
     attempts = await manager.job_reports.attempts(task)
     assert sorted(one.outcome for one in attempts) == ["completed", "handed-back"]
 
