@@ -229,7 +229,9 @@ def test_a_shot_whose_frame_was_only_a_placeholder_is_out_of_date(farm: Farm) ->
     placeholder.touch()
     farm.run(*submit)
     said = farm.run(*submit, "--changed", expect=1)
-    assert "The files of 9 are empty: delete them" in " ".join((said.stdout + said.stderr).split())
+    assert "The file of frame 9 is empty: delete it" in " ".join(
+        (said.stdout + said.stderr).split()
+    )
     placeholder.unlink()
     farm.run(*submit, "--changed")
     assert placeholder.stat().st_size

@@ -57,7 +57,11 @@ def skipped_text(existing: Mapping[int, Path]) -> str:
 
 def _placeholders_text(existing: Mapping[int, Path]) -> str:
     if empty := [frame for frame, path in existing.items() if not path.stat().st_size]:
-        return f"The files of {format_frames(empty)} are empty: delete them, and submit again."
+        if len(empty) == 1:
+            return f"The file of frame {empty[0]} is empty: delete it, and submit again."
+        return (
+            f"The files of frames {format_frames(empty)} are empty: delete them, and submit again."
+        )
     return ""
 
 

@@ -295,7 +295,7 @@ def error_line(lines: Iterable[str]) -> str:
 
 def quote_error(lines: Iterable[str]) -> str:
     line = error_line(lines)
-    return f"Its last message: {line.removesuffix('.')}." if line else "It printed nothing."
+    return f"From its last messages: {line.removesuffix('.')}." if line else "It printed nothing."
 
 
 def explain_connection_error(message: str) -> str:

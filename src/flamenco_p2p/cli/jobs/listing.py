@@ -64,6 +64,7 @@ from flamenco_p2p.wire.tasks import JobTasksSummary
 
 _ORDERS: Final = ("oldest", "newest", "priority")
 _COLUMNS: Final = ("job", "name", "status", "progress", "priority", "type", "changed")
+_EARLIER_OVERRIDES: Final = "Some frames were finished before the overrides were last changed."
 
 
 class JobReport(JobDetails, frozen=True, kw_only=True):
@@ -201,6 +202,7 @@ def detail_lines(job: JobReport) -> Iterator[str]:
         yield _output_line(job, job.output)
     if overrides := job.overrides:
         yield f"Overrides: {describe_overrides(overrides)}"
+    yield from [_EARLIER_OVERRIDES] if job.has_earlier_overrides else ()
     if who := job.submitter:
         yield f"Submitted by {who} {ago(job.created)}."
     yield from [job.holds.sentence] if job.holds else ()

@@ -118,6 +118,14 @@ def test_the_jobs_own_status_is_the_only_reason(the_job: Job, code: Code) -> Non
     assert task_waiting_reasons(the_job, task(), FREE) == (reason,)
 
 
+def test_a_pause_may_not_have_reached_a_silent_machine() -> None:
+    box = worker("box", node=b"n" * 16)
+    silent = {box.id: MachinePresence(MachineState.NOT_RESPONDING, "not responding")}
+    there, pausing = FarmContext(workers=(ANNA, box)), job(JobStatus.PAUSE_REQUESTED)
+    assert "box" not in why(there, pausing).sentence
+    assert "box may not know of the pause" in why(replace(there, presence=silent), pausing).sentence
+
+
 def test_a_new_manager_holds_back_older_jobs() -> None:
     assert why(replace(FREE, held_back=True)).code is Code.HELD_BACK
 

@@ -173,7 +173,7 @@ async def test_without_a_suitable_blender_the_error_gives_the_reason() -> None:
         (
             "echo No licence; echo The file is open.; "
             "echo 'Error: Not freed memory blocks: 2'; echo Blender quit; exit 3",
-            "Blender ended with an error. Its last message: No licence. "
+            "Blender ended with an error. From its last messages: No licence. "
             "(command exited abnormally with code 3)",
         ),
         (

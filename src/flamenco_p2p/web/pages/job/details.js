@@ -23,6 +23,7 @@ const TEST_FIRST = 'test_first';
 export function jobDetails(job) {
   const settings = Object.entries(job.settings).filter(([, value]) => value !== '' && value !== null);
   const time = polledGet(`/api/p2p/v1/jobs/${job.id}/machine-time`, job.tally.done, 10_000).data;
+  const isMixed = polledGet(`/api/p2p/v1/jobs/${job.id}`, job.updated, 4000).data?.has_earlier_overrides;
   return html`<div class="details">
     <section><h2>Job</h2><dl>
       ${row('Exact priority', keyed(job.id, html`<job-priority .job=${job}></job-priority>`))}
@@ -36,7 +37,7 @@ export function jobDetails(job) {
       ${job.device?.gpu ? row('Device', html`${deviceText(job.device)}${job.device.cpu_allowed ? '' : html` <button
         title="Let machines without a suitable graphics card render this job with their processor" @click=${() => allowCpu([job])}>Allow CPUs</button>`}`) : ''}
       ${job.device?.memory_over_mib ? row('Memory', `needs a machine with more than ${formatSize(job.device.memory_over_mib * 2 ** 20)}`) : ''}
-      ${row('Overrides', html`<job-overrides .job=${job}></job-overrides>`)}
+      ${row('Overrides', html`<job-overrides .job=${job}></job-overrides>${isMixed ? html`<p class="small">Some frames were finished before the overrides were last changed.</p>` : ''}`)}
       ${time ? row('Machine time', html`${costText(time.workers, time.summary)}${hasPowerSettings() ? '' : html`, <a href="/settings/costs">energy unknown</a>`}${time.advice ? html`<p>${time.advice}</p>` : ''}`) : ''}
       ${time?.before ? row('Previous job', html`${costText(time.before.workers)} for <a href=${`/jobs/${time.before.job_id}`}>${time.before.name}</a>`) : ''}
       ${row('Journal', html`<a href=${`/settings/journal?about=${job.id}`}>Changes to this job</a>`)}
