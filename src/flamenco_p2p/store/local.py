@@ -161,7 +161,7 @@ def _readable_rows(
 
 
 class FileVersion(NamedTuple):
-    """A file in its present state: any change of the file changes one of the numbers.
+    """A file in its present state: nearly any change of the file changes one of the numbers.
 
     `edits`: the digest of what a copy of the file should have changed, or empty.
     """
@@ -183,9 +183,11 @@ class DigestCache:
 
         self._database = LocalDatabase(path, "digests", durable=False, prepare=prepare)
 
-    def lookup(self, contents: Sequence[FileVersion]) -> list[Blob | None]:
+    def lookup(self, contents: Iterable[tuple[FileVersion, int]]) -> list[Blob | None]:
+        """`contents`: each with its `st_ctime` in milliseconds, which `cp -p` cannot preserve."""
+        asked = [(*file, changed_ms) for file, changed_ms in contents]
         rows = self._database.run(
-            lambda db: [db.execute(DIGESTS["known"], content).fetchone() for content in contents]
+            lambda db: [db.execute(DIGESTS["known"], one).fetchone() for one in asked]
         )
         return [None if row is None else Blob(*row) for row in rows]
 

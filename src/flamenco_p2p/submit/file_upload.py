@@ -134,7 +134,7 @@ class FileUpload:
     def _new_bytes(self, files: Sequence[NeededFile]) -> int:
         size = 0
         for chunk in _chunks(files):
-            known = self._digests.lookup([_content(file) for file in chunk])
+            known = self._digests.lookup((_content(file), file.changed_ms) for file in chunk)
             present = self._present(known)
             size += sum(
                 file.size for file, blob in zip(chunk, known, strict=True) if blob not in present
@@ -151,7 +151,7 @@ class FileUpload:
     def _store(self, files: Sequence[NeededFile]) -> list[NeededFile]:
         """Store files; return those that another program is changing."""
         contents = [_content(file) for file in files]
-        known = self._digests.lookup(contents)
+        known = self._digests.lookup(zip(contents, (one.changed_ms for one in files), strict=True))
         present = self._present(known)
         new, changing = [], []
         for file, content, blob in zip(files, contents, known, strict=True):
@@ -235,6 +235,11 @@ def present_version(path: bytes, edits: bytes = b"") -> FileVersion:
     """Raises `OSError`. Blocks."""
     status = os.stat(path)  # noqa: PTH116 -- for speed
     return FileVersion(path, edits, status.st_size, status.st_mtime_ns, status.st_ino)
+
+
+def changed_ms(file: FileVersion) -> int:
+    """See `DigestCache.lookup`. Raises `OSError`. Blocks."""
+    return os.stat(file.path).st_ctime_ns // 10**6  # noqa: PTH116 -- for speed
 
 
 def is_settled(file: FileVersion, at_ms: int) -> bool:

@@ -29,7 +29,7 @@ from flamenco_p2p.store.local import DigestCache, FileVersion
 from flamenco_p2p.submit.blend.scan_messages import ScanResult, Search
 from flamenco_p2p.submit.blend.searches import path_key
 from flamenco_p2p.submit.context import awaited_ids
-from flamenco_p2p.submit.file_upload import is_settled, present_version
+from flamenco_p2p.submit.file_upload import changed_ms, is_settled, present_version
 from flamenco_p2p.system.disk import read_json, write_quickly
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.submissions import Recipe, SubmissionWanted
@@ -163,9 +163,9 @@ class JobSources:
 
     def digest(self, file: FileVersion) -> str:
         """Return the SHA-256 of a file; "" if this version of it cannot be read."""
-        if (known := self.digests.lookup([file])[0]) is not None:
-            return known.sha
         with suppress(OSError):
+            if (known := self.digests.lookup([(file, changed_ms(file))])[0]) is not None:
+                return known.sha
             now_ms, sha = clock.now_ms(), sha256_of(os.fsdecode(file.path), self._check_stopped)
             if present_version(file.path) == file:
                 if is_settled(file, now_ms):

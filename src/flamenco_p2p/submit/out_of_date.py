@@ -39,7 +39,7 @@ from flamenco_p2p.submit import variants
 from flamenco_p2p.submit.blend.paths import files_below
 from flamenco_p2p.submit.blend.searches import new_files, path_key
 from flamenco_p2p.submit.context import awaited_ids
-from flamenco_p2p.submit.file_upload import is_settled, present_version
+from flamenco_p2p.submit.file_upload import changed_ms, is_settled, present_version
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
 from flamenco_p2p.submit.new_job import default_output_root
 from flamenco_p2p.wire.files.transferred_files import MadeFile
@@ -336,9 +336,10 @@ class Comparison:
     def _change(self, source: JobSource, file: FileVersion, sha: str) -> str:
         try:
             now = present_version(file.path)
+            is_untouched = changed_ms(file) <= source.scanned_ms
         except OSError:
             return "is gone"
-        if now == file and (not sha or is_settled(file, source.scanned_ms)):
+        if now == file and (not sha or (is_untouched and is_settled(file, source.scanned_ms))):
             return ""
         return (
             "" if sha and now.size == file.size and self.sources.digest(now) == sha else "changed"

@@ -10,7 +10,9 @@ from pathlib import Path
 from threading import Event
 
 import pytest
+from msgspec import structs
 
+from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.store import BlobStore
@@ -60,11 +62,7 @@ class Studio:
         path = self.art / name
         path.write_text(content)
         os.utime(path, ns=(LONG_AGO_NS, LONG_AGO_NS + len(content)))
-        state = path.stat()
-        return NeededFile(
-            path=os.fsencode(path), place=name, size=state.st_size, mtime_ns=state.st_mtime_ns,
-            inode=state.st_ino, edits=edits,
-        )  # fmt: skip
+        return structs.replace(NeededFile.of(path, name, path.stat()), edits=edits)
 
     async def stored(self, *files: NeededFile) -> dict[str, str]:
         """Store files; return the content that other machines get."""
@@ -96,6 +94,17 @@ async def test_only_what_has_changed_is_read_again(studio: Studio) -> None:
     wood = studio.file("wood", "red")
     assert await studio.stored(wood, iron) == {"wood": "red", "iron": "grey"}
     assert studio.store.read == ["wood"]
+
+
+@pytest.mark.skipif(os.name == "nt", reason="Windows tells no time of a file's last change")
+async def test_a_file_that_is_rewritten_with_its_old_size_and_time_is_read_again(
+    studio: Studio,
+) -> None:
+    await studio.stored(studio.file("wood", "brown"))
+    stored_ms, wood = clock.now_ms(), studio.file("wood", "green")
+    while (studio.art / "wood").stat().st_ctime_ns // 10**6 <= stored_ms:  # its clock is coarse
+        wood = studio.file("wood", "green")
+    assert await studio.stored(wood) == {"wood": "green"}
 
 
 async def test_a_file_that_the_store_has_lost_is_read_again(studio: Studio) -> None:

@@ -11,7 +11,7 @@ CREATE INDEX digests_by_age ON digests (since_ms);
 
 -- name: known
 SELECT sha, blob_size FROM digests
- WHERE path = ? AND edits = ? AND size = ? AND mtime_ns = ? AND inode = ?
+ WHERE path = ? AND edits = ? AND size = ? AND mtime_ns = ? AND inode = ? AND since_ms >= ?
 -- name: keep
 INSERT OR REPLACE INTO digests (path, edits, size, mtime_ns, inode, sha, blob_size, since_ms)
 VALUES (?, ?, ?, ?, ?, ?, ?, ?)

@@ -46,6 +46,7 @@ class NeededFile(Struct, frozen=True, kw_only=True, tag="file", gc=False, omit_d
     size: int
     mtime_ns: int
     inode: int
+    changed_ms: int = 0  # see `DigestCache.lookup`
     edits: tuple[ByteEdit, ...] = ()  # for its copy, so that it finds the other files
 
     @classmethod
@@ -54,7 +55,7 @@ class NeededFile(Struct, frozen=True, kw_only=True, tag="file", gc=False, omit_d
         status = status or Path(path).stat()
         return cls(
             path=os.fsencode(path), place=place, size=status.st_size, mtime_ns=status.st_mtime_ns,
-            inode=status.st_ino,
+            inode=status.st_ino, changed_ms=status.st_ctime_ns // 10**6,
         )  # fmt: skip
 
 
