@@ -35,6 +35,7 @@ from tests.network.lab.studio import Studio
 WORKERS = "/api/v3/worker-mgt/workers"
 TIMEOUT_S = 40
 MOVES = r"; “sleep” moves to another machine in \d+ s, if one is free by then"
+MOVES_SOON = "; “sleep” moves to another machine as soon as one is free"
 SILENT = "not responding"
 WAKES = "(; if it is asleep, the farm tries to wake it when needed)?"
 NO_NETWORK = "This machine is not connected to a network"
@@ -129,9 +130,9 @@ class Onlooker:
         assert re.search(text, workers)
         why = in_terminal(self.url, "why", "shot")
         assert re.search(rf"bert(: It)? is {text}\.", why)
-        assert f"{'The job' if MOVES in text else 'It'} runs on anna." in why
+        assert f"{'The job' if 'moves' in text else 'It'} runs on anna." in why
         assert NO_NETWORK not in status
-        if MOVES in text:
+        if "moves" in text:
             assert re.search(rf"bert is {text}\.", in_terminal(self.url, "running"))
             [while_waiting] = self._messages_while_waiting()
             assert re.fullmatch(rf"bert is {text}\.", while_waiting)
@@ -176,7 +177,10 @@ def test_all_agree_however_a_machine_goes(
         bert.resume()
         look.both_render()
 
-        for end, soon, at_last in ((bert.kill, ENDED + MOVES, ENDED), (bert.stop, "off", "off")):
+        for end, soon, at_last in (
+            (bert.kill, ENDED + MOVES_SOON, ENDED),
+            (bert.stop, "off", "off"),
+        ):
             end()
             look.reads("off", soon, at_last)
             bert.start(worker=True)

@@ -6,6 +6,7 @@ import asyncio
 import io
 import json
 import re
+import shutil
 import subprocess
 import zipfile
 from collections.abc import Iterator
@@ -56,6 +57,9 @@ bpy.data.texts.new("Farm Variants").write('{"long": {"scene.frame_end": 9}, "usu
 
 def blender(*arguments: object) -> None:
     subprocess.run(["blender", "-b", *map(str, arguments)], check=True, capture_output=True)
+
+
+RED = '--override=objects["Cube"].material_slots[0].material=materials["Red"]'
 
 
 @pytest.fixture
@@ -196,6 +200,25 @@ def test_a_missing_texture_stops_only_its_variant(studio: Studio, chair: Path) -
     options = ("--each=variant=red,plain", "--no-missing-ok", "--paused")
     assert "chair · red is not submitted" in studio.run("submit", chair, *options, expect=1)
     assert "chair · plain" in studio.by_name()
+
+
+def test_a_check_knows_what_variants_and_overrides_show(studio: Studio, chair: Path) -> None:
+    chair.with_name("red.png").unlink()
+    other = shutil.copy(chair, chair.with_name("stool.blend"))
+    assert "No action is needed" in studio.run("submit", chair, "--check")
+    for arguments in (["--each=variant=red,plain"], [RED], [other, "--each=variant=red"]):
+        said = studio.run("submit", chair, *arguments, "--check", expect=1)
+        assert "Restore the file" in " ".join(said.split())
+
+
+def test_a_missing_texture_is_named_if_a_later_override_shows_it(
+    studio: Studio, chair: Path
+) -> None:
+    chair.with_name("red.png").unlink()
+    job = submitted(studio, chair, "--frames=1", "--paused", *NO_VIDEO)["id"]
+    studio.run("override", job, RED.removeprefix("--override="))
+    flamenco_p2p.Farm(data_dir=studio.data_dir).job(job).resume().wait(120)
+    assert "red.png" in studio.run("jobs", job)
 
 
 def test_downloads_have_the_paths_of_the_output_folder(studio: Studio, tmp_path: Path) -> None:

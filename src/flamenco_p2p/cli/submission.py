@@ -55,7 +55,7 @@ from flamenco_p2p.library.lookup import TypedConditions, title
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.node_submission import run_preflight
 from flamenco_p2p.library.results import result_folder
-from flamenco_p2p.library.set_submission import plan, submit_each
+from flamenco_p2p.library.set_submission import plan, shown_in, submit_each
 from flamenco_p2p.library.shot_files import names_many
 from flamenco_p2p.library.submission import Submitted, Submitter, with_local_paths
 from flamenco_p2p.rules.files.transfer_mode import USUAL_REASON
@@ -219,8 +219,9 @@ class _OutputFolder(click.Path):
 @click.option(
     "--missing-ok/--no-missing-ok",
     default=None,
-    help="Submit the job even if files or a camera are missing; --no-missing-ok: only if nothing "
-    "is. Default: ask in a terminal; in scripts, go on without files, as Blender does.",
+    help="Submit the job even if its pictures would lack files or a camera; --no-missing-ok: "
+    "refuse then. A missing sound or a gap in a sequence is only reported. Default: ask in a "
+    "terminal; in scripts, go on without files, as Blender does.",
 )
 @click.option(
     "--with-folder",
@@ -378,8 +379,7 @@ class Terminal(Submitter):
         if (scene := await asyncio.to_thread(job_builder.check_request, request)) is None:
             raise Refused("There is nothing to check.", remedy="Give a .blend file.")
         self.can_ask = False
-        if request.each:
-            await plan(self, request)
+        requests = [one.request for one in await plan(self, request)] if request.each else [request]
         after = await self.awaited_jobs(request)
         programs = await job_builder.own_blenders(self.target)
         try:
@@ -399,6 +399,7 @@ class Terminal(Submitter):
             after=after,
             renders=request.job_type != SCRIPT_JOB_TYPE,
             overridden=tuple(request.overrides),
+            shown=shown_in(requests),
         )
         with closing(self.status), single_error():
             async with background(self._show_search()):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 from uuid import uuid4
@@ -19,7 +19,7 @@ from flamenco_p2p.library.job_builder import JobRequest
 from flamenco_p2p.library.node_submission import run_preflight
 from flamenco_p2p.library.scene_output import AllFramesExist
 from flamenco_p2p.library.submission import Planned, Submitted, Submitter
-from flamenco_p2p.rules.frames.overrides import check_overrides
+from flamenco_p2p.rules.frames.overrides import check_overrides, shown_names
 from flamenco_p2p.submit import variants
 from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.job_settings import OpenScene
@@ -94,6 +94,11 @@ async def plan(submitter: Submitter, request: JobRequest) -> list[Planned]:
         )
     profile = await submitter.with_consent(profile, wanted=request.with_addons)
     return [replace(one, blendfile=scene.path, profile=profile) for one in planned]
+
+
+def shown_in(requests: Iterable[JobRequest]) -> tuple[str, ...]:
+    """Return `PreflightWanted.shown` for the jobs of one file."""
+    return tuple(sorted({name for one in requests for name in shown_names(one.overrides)}))
 
 
 def _refuse_fixed_axes(request: JobRequest) -> None:

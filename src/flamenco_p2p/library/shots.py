@@ -12,7 +12,6 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
-from functools import partial
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -35,6 +34,7 @@ from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.store.local import DigestCache
 from flamenco_p2p.submit.blend.searches import folders_read, path_key, read_names
 from flamenco_p2p.submit.context import awaited_ids
+from flamenco_p2p.submit.job_scan import lacks_unseen
 from flamenco_p2p.submit.job_settings import KeptBlenders
 from flamenco_p2p.submit.job_sources import FOLDER, JobSource, JobSources
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, default_output_root
@@ -97,6 +97,7 @@ class Shots:
         self.summary = ""  # of what is out of date
         self._is_many = len(files) > 1
         self._blenders = KeptBlenders()
+        self._after: tuple[str, ...] = ()  # the ids of the jobs that all wait for
         self._unfinished: set[str] = set()  # ids, among the jobs that are up to date
         for shot in self.shots if self._is_many else ():
             shot.request = replace(shot.request, name=shot.name, blenders=self._blenders)
@@ -112,15 +113,15 @@ class Shots:
         if changed:
             job_type = as_record(found, AvailableJobType)
             await submitter.call(lambda farm: self._compare(farm, job_type))
-        scan = partial(self._scan, after=await submitter.awaited_jobs(request))
+        self._after = await submitter.awaited_jobs(request)
         libraries = self._remove_libraries()  # known from the records, so not even scanned
-        await self._for_each("Checking", scan)
+        await self._for_each("Checking", self._scan)
         if libraries := [*libraries, *self._remove_libraries()]:
             submitter.show_count(f"Left out, as other files link them: {join_names(libraries)}.")
         async with self._blenders:
             await self._for_each("Reading", self._plan)
             while await asyncio.to_thread(self._add_readers):
-                await self._for_each("Checking", scan)
+                await self._for_each("Checking", self._scan)
                 await self._for_each("Reading", self._plan)
         if changed:
             self.summary = _summary(self.shots)
@@ -246,15 +247,16 @@ class Shots:
                 for _ in range(_AT_ONCE):
                     group.create_task(work())
 
-    async def _scan(self, shot: Shot, after: tuple[str, ...]) -> None:
+    async def _scan(self, shot: Shot, shown: tuple[str, ...] = ()) -> None:
         request = shot.request
         await asyncio.to_thread(job_builder.check_request, request)
         output = "" if request.scene_output else request.settings.get(OUTPUT_ROOT_SETTING)
         wanted = PreflightWanted(
             blendfile=str(shot.path), way=request.way, scene=request.settings.get("scene", ""),
             output=default_output_root(shot.path) if output is None else request.output,
-            whole_folders=request.whole_folders, after=after, in_set=self._is_many,
-            renders=request.job_type != SCRIPT_JOB_TYPE,
+            whole_folders=request.whole_folders, after=self._after, in_set=self._is_many,
+            renders=request.job_type != SCRIPT_JOB_TYPE, overridden=tuple(request.overrides),
+            shown=shown,
         )  # fmt: skip
         found = await run_preflight(await self._submitter.node(), wanted)
         if found.libraries is None:
@@ -267,6 +269,9 @@ class Shots:
 
     async def _plan(self, shot: Shot) -> None:
         shot.planned = await set_submission.plan(self._submitter, shot.request)
+        shown = set_submission.shown_in(one.request for one in shot.planned)
+        if shown and lacks_unseen(shot.problems):
+            await self._scan(shot, shown)
 
     def _refuse_same_outputs(self) -> None:
         """Copies of a scene often keep its output path."""

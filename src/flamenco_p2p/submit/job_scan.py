@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Coroutine, Mapping
+from collections.abc import Collection, Coroutine, Iterable, Mapping
 from functools import partial
 from typing import Any, Final
 
@@ -45,10 +45,14 @@ async def scan_for_job(job: Mapping[str, Any], run: Scan, early: ScanResult | No
     """
     overrides = overrides_of(job)
     scan = await _once_for_set(job, run, early)
-    lacks_unseen = any(one.kind == "missing" and not one.blocks for one in scan.problems)
-    if lacks_unseen and (names := shown_names(overrides)):
+    if lacks_unseen(scan.problems) and (names := shown_names(overrides)):
         scan = await _once_for_set(job, partial(run, shown=names), None)
     return structs.replace(scan, files=[*scan.files], problems=unsolved_problems(scan, overrides))
+
+
+def lacks_unseen(found: Iterable[Problem]) -> bool:
+    """Return whether files are missing that overrides may bring into the picture."""
+    return any(one.kind == "missing" and not one.blocks for one in found)
 
 
 def unsolved_problems(scan: ScanResult, overridden: Collection[str]) -> list[Problem]:

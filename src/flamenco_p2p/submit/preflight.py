@@ -25,7 +25,7 @@ from flamenco_p2p.submit.blend.scan_messages import ScanResult
 from flamenco_p2p.submit.blend.searches import read_names
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.file_upload import Progress
-from flamenco_p2p.submit.job_scan import keep_for_set, unsolved_problems
+from flamenco_p2p.submit.job_scan import keep_for_set, lacks_unseen, unsolved_problems
 from flamenco_p2p.submit.job_settings import is_path_of_other_system
 from flamenco_p2p.submit.profile_files import brings_addons, profile_files, profile_problems
 from flamenco_p2p.system.disk import flush_open
@@ -53,6 +53,8 @@ async def preflight(request: wire.PreflightWanted, context: SubmissionContext) -
     if request.in_set:
         keep_for_set(run, scan)
         reads = await asyncio.to_thread(read_names, (one.path for one in scan.files), scan.searches)
+    if request.shown and lacks_unseen(scan.problems):
+        scan = await run(shown=request.shown)
     copies_files = choice.mode == "peer"
     async with temporary_folder(context.folder) as folder:
         await complete_scan(

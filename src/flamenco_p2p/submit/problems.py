@@ -13,6 +13,7 @@ from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.wire.submissions import Problem
 
 _RESTORE = "Restore the file or choose another one in Blender, or submit the job without it."
+_UNSEEN = "No action is needed, unless a variant or an override makes it visible."
 _BAKE = "Bake it in Blender, then save the .blend; or use the job type Bake, Then Render."
 _LASTING: Final = (
     "unbaked", "earlier", "unshared", "engine", "addon", "folder", "fixed", "passes", "preview",
@@ -25,7 +26,7 @@ MISSING_FILES: Final = frozenset({"missing", "unreadable", "unsaved"})
 
 def is_lasting(problem: Problem) -> bool:
     """Return whether frames may be wrong if the job is submitted nevertheless."""
-    return problem.blocks or problem.kind in _LASTING
+    return problem.blocks or problem.kind in _LASTING or problem.remedy == _RESTORE
 
 
 def missing(
@@ -33,7 +34,7 @@ def missing(
 ) -> Problem:
     """`seen`: its absence would be noticed in the result. `there`: where it seems to be now."""
     sentence = f"“{path}” is missing; the {used_by} uses it."
-    remedy = _RESTORE if seen else "No action is needed: no frame shows it."
+    remedy = _RESTORE if seen else _UNSEEN
     there = there.encode(errors="replace").decode()
     if there:
         remedy = (
@@ -42,6 +43,11 @@ def missing(
         )
     problem = _problem("missing", path, used_by, sentence, remedy, blocks=blocks)
     return structs.replace(problem, found_at=there)
+
+
+def sequence_gap(path: str, used_by: str) -> Problem:
+    sentence = f"“{path}” is missing from the sequence of the {used_by}."
+    return _problem("gap", path, used_by, sentence, "Restore it, if a frame shows it.")
 
 
 def with_users(problem: Problem, users: Sequence[str]) -> Problem:

@@ -55,7 +55,8 @@ class PreflightWanted(Struct, frozen=True, kw_only=True):
     with everything in them, as scripts or nodes build paths to their files. `after`: the ids
     of the jobs that its job will wait for, and whose results it may read. `renders`: false for
     a script, which needs no camera. `in_set`: it is about to be submitted with other files.
-    `overridden`: the names of its overrides.
+    `overridden`: the names of its overrides. `shown`: of the data-blocks that these, or those of
+    its combinations, assign or unhide.
     """
 
     blendfile: str
@@ -68,6 +69,7 @@ class PreflightWanted(Struct, frozen=True, kw_only=True):
     renders: bool = True
     in_set: bool = False
     overridden: tuple[str, ...] = ()
+    shown: tuple[str, ...] = ()
 
 
 class Problem(Struct, frozen=True, kw_only=True):

@@ -208,8 +208,8 @@ class JobReports(ManagerPart):
         """Return a job's time, that of its file's previous job, and its own share of rendering."""
         job = await self._job(job_id)
         this, before = await self._history.machine_time(job, clock.now_ms())
-        renders = job.spec.type != RUNS_SCRIPT
-        return this, before, rendering_report(this, self._worker_name) if renders else None
+        report = rendering_report(this, self._worker_name, is_running=job.tally.active > 0)
+        return this, before, None if job.spec.type == RUNS_SCRIPT else report
 
     def _worker_name(self, worker: WorkerId) -> str:
         known = self._live_state.named_worker(worker)

@@ -223,8 +223,9 @@ def split_phases(
 
 
 def rendering_report(
-    time: MachineTime, worker_name: Callable[[WorkerId], str]
+    time: MachineTime, worker_name: Callable[[WorkerId], str], *, is_running: bool = False
 ) -> RenderingReport | None:
+    """`is_running`: some attempts count in the machine time, but have no uses yet."""
     total, rendering = sum(time.uses.values()), time.uses.get(TimeUse.RENDERING, 0.0)
     if not rendering or time.uses.get(TimeUse.UNKNOWN, 0.0) > _NEGLIGIBLE * total:
         return None  # no task renders, or Flamenco's own workers did
@@ -234,7 +235,8 @@ def rendering_report(
     advice, least_s = "", max(_WORTH_ADVICE_S, _WORTH_ADVICE * total)
     if share < _HIGH_SHARE and use is not None and others[use] >= least_s:
         advice = f"{_percentage(others[use] / total)} went into {_sentence(use, time, worker_name)}"
-    return RenderingReport(share, f"{_percentage(share)} of it rendering", advice)
+    whole = "its finished part" if is_running else "it"
+    return RenderingReport(share, f"{_percentage(share)} of {whole} rendering", advice)
 
 
 def _percentage(share: float) -> str:

@@ -116,7 +116,10 @@ def _absent(
         tasks = [name for name in tasks if name not in repeated]
     if tasks and (left_s := absence.requeue_in_s) is not None:
         when = f"{left_s} s" if left_s < 120 else f"{round(left_s / 60)} min"
-        text += f"; {_tasks_do(tasks, 'move')} {others.value.format(when)}"
+        where = others.value.format(when)
+        if state is MachineState.OFF and others is Others.BUSY:  # nobody waits for its return
+            where = "to another machine as soon as one is free"
+        text += f"; {_tasks_do(tasks, 'move')} {where}"
     elif tasks:
         text += f"; {_tasks_do(tasks, 'wait')} for it"
     elif use.is_asleep and state is not MachineState.OFF and not repeated:

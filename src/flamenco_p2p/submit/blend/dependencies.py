@@ -277,7 +277,8 @@ class DependencyTracer:
         named, target, _ = reference
         found = named.kind is ReferenceKind.NO_FILE
         without_content = ""
-        for path in self._finder.matching_files(named, target, used_by, shown=shown):
+        matching = [*self._finder.matching_files(named, target, used_by, shown=shown)]
+        for path in matching:
             if not self._add_file(path, used_by):
                 continue
             found = True
@@ -295,6 +296,8 @@ class DependencyTracer:
             self.references[blendfile].append(reference)
         if named.sure:
             self._missing.check(named, target, used_by, shown=shown, found=found)
+            if shown and named.seen and named.kind is ReferenceKind.FRAMES:
+                self._missing.check_sequence(matching, used_by)
 
     def _follow_links(self, path: str, *, shown: bool) -> None:
         """Add the files that other files than a .blend name, and those that these name."""

@@ -7,7 +7,7 @@ import re
 import unicodedata
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from contextlib import suppress
-from itertools import islice
+from itertools import islice, pairwise
 from pathlib import Path
 from typing import Final
 
@@ -231,6 +231,16 @@ class MissingFiles:
         paths = (f"{folder}/{file_names.tile_name(name, number)}" for number in named.tiles)
         if path := next((path for path in paths if not os.path.exists(path)), ""):  # noqa: PTH110
             self.add(named, path, used_by, shown=True)
+
+    def check_sequence(self, paths: Sequence[str], used_by: str) -> None:
+        """Report the first gap between a sequence's files; with many, it may have a step."""
+        names = [file_names.split_number(path.rpartition("/")[2]) for path in paths]
+        numbers = sorted({int(one.number) for one in names if one.number.isdecimal()})
+        gaps = [one + 1 for one, following in pairwise(numbers) if following > one + 1]
+        if gaps and 2 * len(gaps) < len(numbers):
+            head, number, tail = min(names, key=lambda one: len(one.number))
+            path = f"{paths[0].rpartition('/')[0]}/{head}{gaps[0]:0{len(number)}}{tail}"
+            self.problems.setdefault(path, problems.sequence_gap(path, used_by))
 
     def add_linked(self, path: str, used_by: str) -> None:
         """Report a file that is named by a file other than a .blend."""

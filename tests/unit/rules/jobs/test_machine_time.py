@@ -12,7 +12,7 @@ DESKS = {WorkerId(f"{number}".encode()): f"desk-{number}" for number in (1, 2, 3
 
 
 def report(
-    seconds: dict[TimeUse, float], starts: int = 3, **failures: int
+    seconds: dict[TimeUse, float], starts: int = 3, *, is_running: bool = False, **failures: int
 ) -> RenderingReport | None:
     """Return the report on a job on three machines. `failures`: such as `desk_2=3`."""
     time = MachineTime(
@@ -27,7 +27,7 @@ def report(
             if name.replace("-", "_") in failures
         },
     )
-    return rendering_report(time, lambda worker: DESKS[worker])
+    return rendering_report(time, lambda worker: DESKS[worker], is_running=is_running)
 
 
 def advice(use: TimeUse, starts: int = 3, **failures: int) -> str:
@@ -36,6 +36,11 @@ def advice(use: TimeUse, starts: int = 3, **failures: int) -> str:
     assert found is not None
     assert found.summary == "67 % of it rendering"
     return found.advice
+
+
+def test_the_share_leaves_out_running_attempts_and_says_so() -> None:
+    found = report({TimeUse.RENDERING: 80, TimeUse.STARTING: 20}, is_running=True)
+    assert found.summary == "80 % of its finished part rendering"
 
 
 def test_a_job_that_mostly_renders_needs_no_advice() -> None:

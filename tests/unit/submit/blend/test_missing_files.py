@@ -44,6 +44,16 @@ def test_a_file_that_was_moved_within_its_project_is_found_if_only_one_has_its_n
     assert remedy_for(former, tmp_path / "shots").startswith("Restore the file")
 
 
+@pytest.mark.parametrize(
+    ("numbers", "gap"), [("1 2 4 5", "s_003.png"), ("1 2 3", None), ("1 3 5 7", None), ("7", None)]
+)
+def test_a_gap_in_a_sequence_is_named_unless_it_has_a_step(numbers: str, gap: str | None) -> None:
+    files = [f"/seq/s_00{number}.png" for number in numbers.split()]
+    missing = MissingFiles(files, "/")
+    missing.check_sequence(files, "image “smoke”")
+    assert [*missing.problems] == ([f"/seq/{gap}"] if gap else [])
+
+
 def remedy_for(path: str, folder: Path) -> str:
     """Return what to do about a missing file of a .blend in a folder."""
     missing = MissingFiles(set(), folder.as_posix())

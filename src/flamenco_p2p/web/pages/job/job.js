@@ -174,7 +174,7 @@ function jobSummary(job) {
   }
   if (job.status === 'canceled') return html`${progress} <span class="dim"><time-ago at=${lastActive(job)}></time-ago></span>`;
   if (job.status === 'failed') return html`${progress} <span class="failure"><span class="cause" title=${reason || failureText(job)}>${failureText(job)}</span> ${REPAIR.fits(job) ? fixButton(job) : ''}</span>`;
-  const eta = state === 'waiting' ? estimateOf(job) : undefined;
+  const eta = state === 'waiting' && !summaryOf(job).is_held_up ? estimateOf(job) : undefined;
   const expected = finishTime(eta) || finishRange(eta);
   return html`${progress} ${waitingReason(job, true) || job.activity}${expected ? html` <span class="dim">Done ${expected}.</span>` : ''}`;
 }

@@ -389,9 +389,23 @@ def reporting_sequence_gaps(scene: Any) -> Iterator[None]:
             else:
                 _say(f"A sequence lacks the picture {path}")
 
+    if bpy.app.driver_namespace.get("farm overrides"):
+        _report_missing_textures(scene)
     has_sequences = any(_sequence_nodes(scene)) or _image_strips(scene)
     with _handling(bpy.app.handlers.render_pre, look) if has_sequences else nullcontext():
         yield
+
+
+def _report_missing_textures(scene: Any) -> None:
+    """An override may show what was hidden when the file was checked. Older Cycles is silent."""
+    paths = {
+        one: os.path.normpath(bpy.path.abspath(one.filepath, library=one.library))
+        for one in bpy.data.images
+        if one.source == "FILE" and one.filepath and not (one.packed_file or one.use_multiview)
+    }
+    missing = {image for image, path in paths.items() if not os.path.exists(path)}
+    for path in {paths[node.image] for node in _image_nodes(scene, missing)}:
+        _say(f"Image file {path} does not exist")
 
 
 def _image_strips(scene: Any) -> list[Any]:
@@ -409,7 +423,13 @@ def _image_strips(scene: Any) -> list[Any]:
 
 def _sequence_nodes(scene: Any) -> Iterator[Any]:
     """Yield the nodes that show a sequence, except where keyframes or drivers may choose in it."""
-    if not any(image.source == "SEQUENCE" for image in bpy.data.images):
+    sequences = {image for image in bpy.data.images if image.source == "SEQUENCE"}
+    return (one for one in _image_nodes(scene, sequences) if one.id_data.animation_data is None)
+
+
+def _image_nodes(scene: Any, images: set[Any]) -> Iterator[Any]:
+    """Yield the connected nodes that show one of these images."""
+    if not images:
         return
     if hasattr(scene, "compositing_node_group"):  # since Blender 5
         first = scene.compositing_node_group
@@ -421,8 +441,8 @@ def _sequence_nodes(scene: Any) -> Iterator[Any]:
         for node in tree.nodes:
             if node.mute or not any(socket.is_linked for socket in node.outputs):
                 continue
-            if node.bl_idname in _IMAGE_NODES and tree.animation_data is None:
-                if node.image is not None and node.image.source == "SEQUENCE":
+            if node.bl_idname in _IMAGE_NODES:
+                if node.image in images:
                     yield node
             elif (group := getattr(node, "node_tree", None)) is not None and group not in trees:
                 trees.append(group)
