@@ -155,7 +155,7 @@ def _announce_ended_jobs(current):
             continue
         failures = {(one.id, one.ended) for one in job.members if one.status == "failed"}
         is_told = bool(failures) and failures <= current.told_failures
-        current.told_failures |= failures
+        current.told_failures |= failures if job.status == "failed" else set()
         if (job.status == "failed" and not is_told) or job.is_stuck or job.deadline.is_in_danger:
             click(bpy.ops.flamenco_p2p.job_failed, job=job.id)
         else:

@@ -196,7 +196,7 @@ def test_a_combination_is_rendered_again_after_another_camera_was_renamed(
     save_scenes({file: f"{opened}\nbpy.data.objects['Side'].name = 'Left'"})
     assert render_again(farm, kept).data["name"] == "a · Camera"
     refusal = ask(farm, "POST", f"/jobs/{renamed['id']}/render-again").json()
-    assert "The file no longer has Side." in refusal["message"]
+    assert "There is no camera “Side”." in refusal["message"]
 
 
 def test_rendering_again_says_that_it_has_renamed_a_foreign_frame(farm: Farm, film: Film) -> None:
@@ -302,6 +302,19 @@ def test_a_file_waits_for_a_job_that_was_submitted_before(farm: Farm, film: Film
     (folder / "frames").mkdir(exist_ok=True)
     paint(folder / "frames/0001.png", "red")  # beside its own results
     assert causes(farm, early) == ["0001.png is new"]
+
+
+def test_a_job_that_has_skipped_frames_of_an_older_texture_is_out_of_date(
+    farm: Farm, film: Film
+) -> None:
+    file = film(a="wood") / "a.blend"
+    opened = f"bpy.ops.wm.open_mainfile(filepath={str(file)!r})"
+    save_scenes({file: f"{opened}\nbpy.context.scene.render.use_overwrite = False"})
+    command = ("submit", "shots/a.blend", "--output", "scene", "--wait", *NO_VIDEO)
+    farm.run(*command)
+    paint(file.with_name("wood.png"), "red")
+    job = farm.answer(*command, "--frames", "1-2")
+    assert causes(farm, job) == ["it has skipped older frames (wood.png changed)"]
 
 
 def test_an_undone_change_may_have_left_its_frames(farm: Farm, film: Film) -> None:

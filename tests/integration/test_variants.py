@@ -206,7 +206,7 @@ def test_a_check_knows_what_variants_and_overrides_show(studio: Studio, chair: P
     chair.with_name("red.png").unlink()
     other = shutil.copy(chair, chair.with_name("stool.blend"))
     assert "No action is needed" in studio.run("submit", chair, "--check")
-    for arguments in (["--each=variant=red,plain"], [RED], [other, "--each=variant=red"]):
+    for arguments in (["--each=variant=red,plain"], [RED], [other, RED]):
         said = studio.run("submit", chair, *arguments, "--check", expect=1)
         assert "Restore the file" in " ".join(said.split())
 

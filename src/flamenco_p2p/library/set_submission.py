@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
 from uuid import uuid4
@@ -118,18 +119,24 @@ async def _plan_one(
     return [Planned(request, await submitter.build_job(request, scene))]
 
 
+def _combinations(contents: variants.Contents, request: JobRequest) -> list[variants.Combination]:
+    """Return all if possible, as their folders must differ; else those that are wanted."""
+    with suppress(variants.BadChoice):
+        return variants.combinations(contents, request.each, draft=request.draft)
+    each = variants.narrowed(request.each, request.only) if request.only else request.each
+    try:
+        return variants.combinations(contents, each, draft=request.draft)
+    except variants.BadChoice as error:
+        raise Refused(error.problem, remedy=error.remedy) from None
+
+
 async def _plan_combinations(
     submitter: Submitter, request: JobRequest, scene: OpenScene
 ) -> list[Planned]:
     contents = await scene.contents(request.idle_s, submitter.show_reading)
     in_file = dict(contents)
     contents["scene"] = request.settings.get("scene") or contents["scene"]
-    try:
-        # With `only`, the other combinations need not exist any more.
-        each = variants.without_lost_names(contents, request.each) if request.only else request.each
-        found = variants.combinations(contents, each, draft=request.draft)
-    except variants.BadChoice as error:
-        raise Refused(error.problem, remedy=error.remedy) from None
+    found = _combinations(contents, request)
     if request.only and not (found := [one for one in found if one.labels in request.only]):
         raise Refused(
             f"The file no longer has {', '.join(request.only[0].values())}.",

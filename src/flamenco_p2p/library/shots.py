@@ -34,7 +34,6 @@ from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.store.local import DigestCache
 from flamenco_p2p.submit.blend.searches import folders_read, path_key, read_names
 from flamenco_p2p.submit.context import awaited_ids
-from flamenco_p2p.submit.job_scan import lacks_unseen
 from flamenco_p2p.submit.job_settings import KeptBlenders
 from flamenco_p2p.submit.job_sources import FOLDER, JobSource, JobSources
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, default_output_root
@@ -211,7 +210,8 @@ class Shots:
             ]
             shot.problems = [
                 awaited(problem.path, problem.used_by, one.name)
-                if problem.kind == "missing" and path_key(Path(problem.path).parent) in one.folders
+                if problem.kind in ("missing", "gap")
+                and path_key(Path(problem.path).parent) in one.folders
                 else problem
                 for problem in shot.problems
             ]
@@ -247,7 +247,7 @@ class Shots:
                 for _ in range(_AT_ONCE):
                     group.create_task(work())
 
-    async def _scan(self, shot: Shot, shown: tuple[str, ...] = ()) -> None:
+    async def _scan(self, shot: Shot) -> None:
         request = shot.request
         await asyncio.to_thread(job_builder.check_request, request)
         output = "" if request.scene_output else request.settings.get(OUTPUT_ROOT_SETTING)
@@ -256,7 +256,7 @@ class Shots:
             output=default_output_root(shot.path) if output is None else request.output,
             whole_folders=request.whole_folders, after=self._after, in_set=self._is_many,
             renders=request.job_type != SCRIPT_JOB_TYPE, overridden=tuple(request.overrides),
-            shown=shown,
+            shown=set_submission.shown_in([request]),  # a variant's problem refuses only its job
         )  # fmt: skip
         found = await run_preflight(await self._submitter.node(), wanted)
         if found.libraries is None:
@@ -269,9 +269,6 @@ class Shots:
 
     async def _plan(self, shot: Shot) -> None:
         shot.planned = await set_submission.plan(self._submitter, shot.request)
-        shown = set_submission.shown_in(one.request for one in shot.planned)
-        if shown and lacks_unseen(shot.problems):
-            await self._scan(shot, shown)
 
     def _refuse_same_outputs(self) -> None:
         """Copies of a scene often keep its output path."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Collection, Coroutine, Iterable, Mapping
 from functools import partial
 from typing import Any, Final
@@ -12,7 +13,6 @@ from msgspec import structs
 from flamenco_p2p.rules.frames.overrides import shown_names
 from flamenco_p2p.submit.blend.scan_messages import NeededFile, ScanResult
 from flamenco_p2p.submit.blend.searches import new_files
-from flamenco_p2p.submit.file_upload import present_version
 from flamenco_p2p.wire.submissions import Problem
 
 Scan = partial[Coroutine[Any, Any, ScanResult]]
@@ -93,7 +93,7 @@ def _is_current(scan: ScanResult) -> bool:
 
 def is_unchanged(file: NeededFile) -> bool:
     try:
-        now = present_version(file.path)
+        now = NeededFile.of(os.fsdecode(file.path), file.place)
     except OSError:
         return False
-    return (now.size, now.mtime_ns, now.inode) == (file.size, file.mtime_ns, file.inode)
+    return structs.replace(now, edits=file.edits) == file

@@ -49,7 +49,7 @@ from flamenco_p2p.wire.shots import ShotsWanted
 from flamenco_p2p.wire.submissions import Recipe
 
 _WITHOUT_RESULT: Final = frozenset({"failed", "canceled", "deleted"})
-_SAVING_S: Final = 10.0  # how much a result's time may be later than the end of its task
+_SAVING_S: Final = 10.0  # results may arrive here after the end of their task or reader
 _ALWAYS_HASHED_BYTES: Final = 1024**2
 _NOT_RENDERED: Final = "not rendered from this machine yet"
 _MISSING: Final = "results are missing"
@@ -84,7 +84,7 @@ class _AwaitedResults(NamedTuple):
 
     folders: list[str]
     until_s: float
-    made: Mapping[str, Sequence[MadeFile]] | None  # by `path_key`; None: the farm has no list
+    made: Mapping[str, Sequence[MadeFile]]  # by `path_key`, as far as the farm lists them
 
 
 @dataclass(eq=False)
@@ -189,13 +189,11 @@ class Comparison:
         return [*dict.fromkeys(causes)]
 
     async def _awaited_results(self, source: JobSource, read: JobSource) -> _AwaitedResults:
-        until_s = min(await self._ended_s(source), await self._ended_s(read)) + _SAVING_S
-        if not read.output or await self.status(read.job_id) == "deleted":
-            return _AwaitedResults(_result_folders(read), until_s, None)
         made: dict[str, list[MadeFile]] = {}
-        async for listed in self.farm.job_outputs(read.job_id):
-            one = as_record(listed, MadeFile)
-            made.setdefault(path_key(f"{read.output}/{one.path}"), []).append(one)
+        if read.output and await self.status(read.job_id) != "deleted":
+            async for listed in self.farm.job_outputs(read.job_id):
+                one = as_record(listed, MadeFile)
+                made.setdefault(path_key(f"{read.output}/{one.path}"), []).append(one)
         return _AwaitedResults(_result_folders(read), await self._ended_s(source), made)
 
     async def newer(self, source: JobSource, *, only_completed: bool = False) -> JobSource | None:
@@ -264,7 +262,17 @@ class Comparison:
         is_completed = await self.status(source.job_id) == "completed"
         if is_completed and (lost := await self._lost_results(source)):
             return [lost]
-        older = earlier[at + 1 :]
+        return await self._skipped_frames(source, earlier[at + 1 :])
+
+    async def of_skipped_frames(self, source: JobSource) -> list[str]:
+        """Return why frames that a job has left as they were do not fit its files."""
+        earlier = await asyncio.to_thread(self.sources.find, paths=[source.wanted.blendfile])
+        older = [one for one in earlier if one.scanned_ms < source.scanned_ms]
+        causes = await self._skipped_frames(source, older)
+        return [f"it has skipped older frames ({join_names(causes, 3)})"] if causes else []
+
+    async def _skipped_frames(self, source: JobSource, older: Sequence[JobSource]) -> list[str]:
+        is_completed = await self.status(source.job_id) == "completed"
         for one in older if source.job["settings"].get("skipped_frames") else ():
             if path_key(one.output_path) == path_key(source.output_path):  # it has rendered those
                 found = await self.of_job(one) or await self._other_frames(one, older)
@@ -308,7 +316,7 @@ class Comparison:
             takes_all = search.kind == "below" or search.pattern.endswith(b".*")
             is_result = takes_all and any(is_inside(path, one) for one in folders)
             if not is_result:
-                is_awaited = any(path_key(path) in (one.made or ()) for one in awaited)
+                is_awaited = any(path_key(path) in one.made for one in awaited)
                 changes[path] = "changed" if is_awaited else "is new"
         causes = []
         for path, change in sorted(one for one in changes.items() if one[1]):
@@ -324,12 +332,13 @@ class Comparison:
         """Return whether a file is what an awaited job has made in time. Raises `OSError`."""
         now = present_version(os.fsencode(path))
         saved_s = now.mtime_ns / 1e9
-        if awaited.made is None:
-            return saved_s < awaited.until_s and any(is_inside(path, f) for f in awaited.folders)
+        if (versions := awaited.made.get(path_key(path))) is None:
+            is_in_time = saved_s < awaited.until_s + _SAVING_S
+            return is_in_time and any(is_inside(path, one) for one in awaited.folders)
         return any(
             (one.size > _ALWAYS_HASHED_BYTES and abs(saved_s - one.at / 1000) < _SAVING_S)
             or self.sources.digest(now) == one.sha
-            for one in awaited.made.get(path_key(path), ())
+            for one in versions
             if one.size == now.size and one.at / 1000 <= awaited.until_s
         )
 

@@ -176,21 +176,16 @@ def combinations(contents: Contents, each: Each, *, draft: bool = False) -> list
     return [replace(one, folder=folder) for one, folder in zip(found, folders, strict=True)]
 
 
-def without_lost_names(contents: Contents, each: Each) -> Each:
-    """Leave out chosen names that the file no longer has, unless it has none of an axis."""
-    scenes = contents["scenes"]
-    known: dict[str, Collection[str]] = {
-        "scene": scenes,
-        "camera": [one for scene in scenes.values() for one in scene["cameras"]],
-        "view_layer": [one for scene in scenes.values() for one in scene["view_layers"]],
-    }
-    if "variant" in each:
-        known["variant"] = [*parse_variants(contents["variants"]), DRAFT, "draft"]
-    return {**each} | {
-        axis: [one for one in each[axis] if one in known[axis]] or each[axis]
-        for axis in each.keys() & known.keys()
-        if each[axis] != ALL
-    }
+def narrowed(each: Each, wanted: Sequence[Mapping[str, str]]) -> Each:
+    """Return the choices without the names that none of these labels needs."""
+    needed = {**each}
+    for axis in each.keys() & AXES:
+        labels = [one[axis] for one in wanted if axis in one]
+        if axis != "variant":
+            needed[axis] = labels
+        elif each[axis] != ALL:  # its label may name values and the draft, too
+            needed[axis] = [one for one in each[axis] if one.lower() in " ".join(labels).lower()]
+    return needed
 
 
 def check_count(count: int, error: Callable[..., Exception]) -> None:

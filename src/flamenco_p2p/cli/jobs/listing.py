@@ -64,7 +64,7 @@ from flamenco_p2p.wire.tasks import JobTasksSummary
 
 _ORDERS: Final = ("oldest", "newest", "priority")
 _COLUMNS: Final = ("job", "name", "status", "progress", "priority", "type", "changed")
-_EARLIER_OVERRIDES: Final = "Some frames were finished before the overrides were last changed."
+_EARLIER_OVERRIDES: Final = "Some of its results are from before the last change of overrides."
 
 
 class JobReport(JobDetails, frozen=True, kw_only=True):

@@ -178,13 +178,13 @@ def _status_reason(job: Job) -> Reason | None:
 def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
     if (reason := _status_reason(job)) is not None:
         is_paused = reason.code in (Code.PAUSED, Code.PAUSING) and job.cause is Cause.OTHER
-        return _with_silent_machines(reason, context) if is_paused else reason
+        return _with_silent_machines(reason, job, context) if is_paused else reason
     if context.is_held:
         return context.condition
     if context.farm_is_paused:
         sentence = "The whole farm is paused: running frames or chunks finish; no new ones start."
         remedy = "Resume the farm on its page, or with `flamenco-p2p resume --farm`."
-        return _with_silent_machines(Reason(Code.FARM_PAUSED, sentence, remedy), context)
+        return _with_silent_machines(Reason(Code.FARM_PAUSED, sentence, remedy), job, context)
     if context.held_back:
         return Reason(
             Code.HELD_BACK,
@@ -197,11 +197,11 @@ def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
     return None
 
 
-def _with_silent_machines(pause: Reason, context: FarmContext) -> Reason:
+def _with_silent_machines(pause: Reason, job: Job, context: FarmContext) -> Reason:
     """A node that is cut off manages a farm of its own."""
     nodes = (one for one in context.workers if one.node is not None)
     silent = [n.name for n in nodes if context.presence_of(n).state is MachineState.NOT_RESPONDING]
-    if not silent:
+    if not (silent and (job.tally.done or job.tally.active)):
         return pause
     more = f"{join_names(silent, 3)} may not know of the pause, and render on until reconnected."
     return structs.replace(pause, sentence=f"{pause.sentence} {more}")

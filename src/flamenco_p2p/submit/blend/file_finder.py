@@ -233,11 +233,11 @@ class MissingFiles:
             self.add(named, path, used_by, shown=True)
 
     def check_sequence(self, paths: Sequence[str], used_by: str) -> None:
-        """Report the first gap between a sequence's files; with many, it may have a step."""
+        """Report the first gap between a sequence's files; much may be missing on purpose."""
         names = [file_names.split_number(path.rpartition("/")[2]) for path in paths]
         numbers = sorted({int(one.number) for one in names if one.number.isdecimal()})
         gaps = [one + 1 for one, following in pairwise(numbers) if following > one + 1]
-        if gaps and 2 * len(gaps) < len(numbers):
+        if gaps and numbers[-1] - numbers[0] < 1.5 * len(numbers) - 1:
             head, number, tail = min(names, key=lambda one: len(one.number))
             path = f"{paths[0].rpartition('/')[0]}/{head}{gaps[0]:0{len(number)}}{tail}"
             self.problems.setdefault(path, problems.sequence_gap(path, used_by))

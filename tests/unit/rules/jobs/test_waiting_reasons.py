@@ -121,7 +121,9 @@ def test_the_jobs_own_status_is_the_only_reason(the_job: Job, code: Code) -> Non
 def test_a_pause_may_not_have_reached_a_silent_machine() -> None:
     box = worker("box", node=b"n" * 16)
     silent = {box.id: MachinePresence(MachineState.NOT_RESPONDING, "not responding")}
-    there, pausing = FarmContext(workers=(ANNA, box)), job(JobStatus.PAUSE_REQUESTED)
+    there = FarmContext(workers=(ANNA, box))
+    pausing = job(JobStatus.PAUSE_REQUESTED, tally=Tally(total=5, active=1))
+    assert "box" not in why(replace(there, presence=silent), job(JobStatus.PAUSED)).sentence
     assert "box" not in why(there, pausing).sentence
     assert "box may not know of the pause" in why(replace(there, presence=silent), pausing).sentence
 

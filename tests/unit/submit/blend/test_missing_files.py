@@ -45,7 +45,8 @@ def test_a_file_that_was_moved_within_its_project_is_found_if_only_one_has_its_n
 
 
 @pytest.mark.parametrize(
-    ("numbers", "gap"), [("1 2 4 5", "s_003.png"), ("1 2 3", None), ("1 3 5 7", None), ("7", None)]
+    ("numbers", "gap"),
+    [("1 2 4 5", "s_003.png"), ("1 2 3", None), ("1 3 5 7", None), ("1 2 8 9", None)],
 )
 def test_a_gap_in_a_sequence_is_named_unless_it_has_a_step(numbers: str, gap: str | None) -> None:
     files = [f"/seq/s_00{number}.png" for number in numbers.split()]

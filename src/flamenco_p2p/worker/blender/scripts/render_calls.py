@@ -442,10 +442,20 @@ def _image_nodes(scene: Any, images: set[Any]) -> Iterator[Any]:
             if node.mute or not any(socket.is_linked for socket in node.outputs):
                 continue
             if node.bl_idname in _IMAGE_NODES:
-                if node.image in images:
+                if node.image in images and _leads_to_output(node):
                     yield node
             elif (group := getattr(node, "node_tree", None)) is not None and group not in trees:
                 trees.append(group)
+
+
+def _leads_to_output(node: Any) -> bool:
+    reached = [node]
+    for one in reached:  # grows meanwhile
+        following = {link.to_node for socket in one.outputs for link in socket.links}
+        if any("Output" in each.bl_idname or not each.outputs for each in following):
+            return True
+        reached += following.difference(reached)
+    return False
 
 
 def _shader_trees(scene: Any) -> set[Any]:
