@@ -250,10 +250,15 @@ class Task(Struct, frozen=True, kw_only=True):
 
 
 class FrameProgress(Struct, frozen=True):
-    """How far a worker is with a frame: `done` of 1, and how long the rest takes, if known."""
+    """How far a worker is with a frame: `done` of 1, and how long the rest takes, if known.
+
+    `is_evaluating`: whether Blender evaluates the frames on which it depends. It is only set when
+    that begins or ends, and then `done` is unknown.
+    """
 
     done: float
     left_s: int | None = None
+    is_evaluating: bool | UnsetType = UNSET
 
 
 class Attempt(Struct, frozen=True, kw_only=True):

@@ -151,7 +151,7 @@ def running() -> None:
             duration(one.ran_s),
             duration(one.usual_s) if one.usual_s else "",
             duration(one.silent_s),
-            one.stuck,
+            one.stuck or ("evaluates earlier frames first" if one.is_evaluating else ""),
         )
         for one in call_for_result(routes.FETCH_RUNNING).tasks
     ]

@@ -108,6 +108,7 @@ class TaskTimeouts(ManagerPart):
             ran_s=ran_ms / 1000,
             silent_s=silent_ms / 1000,
             usual_s=usual_ms / 1000,
+            is_evaluating=bool(lease.frame and lease.frame.is_evaluating),
             stuck=estimates.suspicious_reason(
                 steps_done=lease.steps_done,
                 ran_ms=lease.seen_run_ms(now_ms),

@@ -19,6 +19,7 @@ import msgspec
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, with_frame
 from flamenco_p2p.farm.holds import HoldReport
+from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.images import name_artists_file
 from flamenco_p2p.rules.errors import LIKELY_MEMORY
@@ -238,7 +239,7 @@ class BlenderRun:
         self._time_opening(line)
         self._needs_frames_before |= line == _NEEDS_FRAMES_BEFORE
         if line.startswith(_EVALUATES) or line == _FRAME_BEGINS:
-            self._has_earlier_frames, self._is_evaluating = True, line != _FRAME_BEGINS
+            self._note_evaluating(is_evaluating=line != _FRAME_BEGINS)
         if line.startswith(_FILE_OPENS_AGAIN):
             self._is_rendering = False
             self._context.resident_blender.warnings_of_file.clear()
@@ -253,6 +254,11 @@ class BlenderRun:
             await self._parse_line(line)
         finally:
             await self._context.log(f"pid={self._context.resident_blender.pid} > {line}")
+
+    def _note_evaluating(self, *, is_evaluating: bool) -> None:
+        if is_evaluating != self._is_evaluating:
+            self._context.frame_progress(FrameProgress(0.0, is_evaluating=is_evaluating))
+        self._has_earlier_frames, self._is_evaluating = True, is_evaluating
 
     def _time_opening(self, line: str) -> None:
         stopwatch = self._context.stopwatch

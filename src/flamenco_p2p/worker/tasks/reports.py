@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import Any, Final, Self, TypeVar
 
 import msgspec
+from msgspec import UNSET
 
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.clock import now_ms, steady_s, wait_for
@@ -183,7 +184,7 @@ class TaskReports:
 
     def frame_progress(self, progress: FrameProgress) -> None:
         self._frame = progress
-        if steady_s() >= self._frame_due:
+        if steady_s() >= self._frame_due or progress.is_evaluating is not UNSET:  # no other follows
             self._changed.set()
 
     def close(self) -> None:
@@ -216,13 +217,18 @@ class TaskReports:
         due = [self._lines_due] if self._lines else []
         if self._steps > self._steps_sent:
             due.append(self._steps_due)
+        if self._frame is not None:
+            due.append(self._frame_due)
         await wait_for(self._changed, min(due) - now if due else None)
         self._changed.clear()
 
     async def _report_frame(self, frame: FrameProgress) -> None:
         self._frame, self._frame_due = None, steady_s() + _FRAME_DELAY_S
         left = "" if frame.left_s is None else f", {describe_duration(1000 * frame.left_s)} left"
-        body = {"activity": f"{frame.done:.0%} of a frame{left}", "frame": frame}
+        activity = f"{frame.done:.0%} of a frame{left}"
+        if frame.is_evaluating is not UNSET:
+            activity = "Evaluating earlier frames" if frame.is_evaluating else "Rendering a frame"
+        body = {"activity": activity, "frame": frame}
         await self._send_or_drop(self._update(body, final=False))
 
     def _full(self) -> bool:

@@ -146,6 +146,8 @@ async def test_an_open_blender_renders_and_warns_as_a_new_one_does(
     assert not any("The file is opened again" in line for line in context.lines)
     needs_earlier = any("Evaluating" in line for line in context.lines)
     assert needs_earlier == (name == "fragile_handler")
+    told = [one.is_evaluating for one in context.progress if isinstance(one.is_evaluating, bool)]
+    assert told == [True, False] * needs_earlier
     assert pixels(tmp_path / "open" / "0007.png") == frame_7_alone(forked, file)
 
 

@@ -86,7 +86,7 @@ export function activityText({ worker, node }) {
   const pendingText = pending ? [pending.is_lazy && work ? 'finishes this frame, then' : 'now', PENDING_TEXT[pending.status] ?? pending.status].join(' ') : '';
   if (worker.status === 'offline') return worker.last_seen ? `off since ${formatTime(Date.parse(worker.last_seen))}` : 'off';
   if (isGone(worker) || work?.held) return presenceText(worker);
-  if (work && worker.status === 'awake') return [pendingText, `${job?.name ?? ''} · ${taskNames(work)}`].filter(Boolean).join(': ') + (work.frame ? `, ${(work.steps_total ?? 0) > 1 ? 'this frame ' : ''}${frameText(work)}` : '');
+  if (work && worker.status === 'awake') return [pendingText, `${job?.name ?? ''} · ${taskNames(work)}`].filter(Boolean).join(': ') + (frameText(work) ? `, ${(work.steps_total ?? 0) > 1 && !isEvaluating(work) ? 'this frame ' : ''}${frameText(work)}` : '');
   if (pendingText) return pendingText;
   if (!['awake', 'failing'].includes(statusOf(worker))) return presenceText(worker);
   return (!worker.availability?.is_asleep && worker.availability?.reason) || (worker.trouble ?? '');
@@ -156,15 +156,19 @@ export function interruption(work) {
  * @param {import('../farm/farm.js').Work | undefined} work
  */
 export function frameProgress(work) {
-  if (!work?.frame || interruption(work)) return null;
+  if (!work?.frame || 'is_evaluating' in work.frame || interruption(work)) return null;
   const { done, left_s, at = now() } = work.frame;
   if (!left_s) return { done, left: null };
   const left = Math.max(0, left_s - (now() - at) / 1000);
   return { done: 1 - ((1 - done) * left) / left_s, left };
 }
 
+/** Whether Blender evaluates the frames on which that of a task depends. @param {import('../farm/farm.js').Work} work */
+export const isEvaluating = (work) => !!work.frame?.is_evaluating && !interruption(work);
+
 /** Return how far the frame of a task is, such as "43 %, 2 min left"; "" if unknown. @param {import('../farm/farm.js').Work | undefined} work */
 export function frameText(work) {
+  if (work && isEvaluating(work)) return 'evaluating earlier frames first';
   const progress = frameProgress(work);
   if (!progress) return '';
   return `${Math.floor(100 * progress.done)} %${progress.left ? `, ${formatDuration(Math.ceil(progress.left))} left` : ''}`;

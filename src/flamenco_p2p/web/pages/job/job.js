@@ -36,6 +36,7 @@ import { framesLabel, queryForOtherJob, selectFrames, selectedFrames, showFrame,
 import { FRAMES, rangesText, spansOf } from '../../lib/jobs/tasks.js';
 import { counted, durationText, formatNumber } from '../../lib/format.js';
 import { onNextFrame } from '../../lib/farm/topics.js';
+import { isEvaluating, runningWork } from '../../lib/machines/machines.js';
 import { settingValue } from '../../lib/farm/settings.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
@@ -165,7 +166,7 @@ function jobSummary(job) {
     const eta = contradictsDeadline(job, data?.eta) ? undefined : data?.eta;
     const when = finishTime(eta);
     const range = finishRange(eta);
-    return html`${progress} <span>${when ? html`done <strong>${when}</strong>` : range ? `done ${range}` : (data?.at_work?.length && eta?.why) || ''}</span> <span class="dim">${when && range}</span> ${job.tally.ready || hasStrandedWork(job.id) ? waitingReason(job, true) : ''}`;
+    return html`${progress} <span>${when ? html`done <strong>${when}</strong>` : range ? `done ${range}` : (data?.at_work?.length && eta?.why) || ''}</span> <span class="dim">${when && range}</span> ${job.tally.ready || hasStrandedWork(job.id) ? waitingReason(job, true) : ''}${evaluating(job)}`;
   }
   if (job.status === 'completed') {
     const { data } = cachedGet(`/api/p2p/v1/jobs/${job.id}`, job.updated);
@@ -177,6 +178,12 @@ function jobSummary(job) {
   const eta = state === 'waiting' && !summaryOf(job).is_held_up ? estimateOf(job) : undefined;
   const expected = finishTime(eta) || finishRange(eta);
   return html`${progress} ${waitingReason(job, true) || job.activity}${expected ? html` <span class="dim">Done ${expected}.</span>` : ''}`;
+}
+
+/** Say why no frame arrives for a while. @param {Job} job */
+function evaluating(job) {
+  const count = runningWork().filter((work) => work.job_id === job.id && isEvaluating(work)).length;
+  return count ? html` <span class="dim">Blender first evaluates the earlier frames on which ${count === 1 ? 'a frame depends' : `${count} frames depend`}.</span>` : '';
 }
 
 function missingJob() {
