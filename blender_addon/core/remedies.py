@@ -9,6 +9,7 @@ from pathlib import PurePath
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, NewJob
 
 from .answers import Job
+from .frames import frames_of
 from .growing_image import IMAGE_JOB_TYPE
 
 REQUEUE, ALLOW_CPU, DISMISS = "requeueing", "allow-cpu", "dismiss"
@@ -66,6 +67,23 @@ def replaced_tests(jobs: Sequence[Job], new: NewJob) -> list[Job]:
     if new.job_type in (IMAGE_JOB_TYPE, "single-image-render", SCRIPT_JOB_TYPE):
         return []
     return [job for job in jobs if job.awaits_approval and _scene_of(job) == _scene_of(new)]
+
+
+def superseded_job(jobs: Sequence[Job]) -> Job | None:
+    """Return an unfinished job whose files the newest one saves, too."""
+    if not jobs or (new := jobs[0]).status in ("failed", "canceled") or new.members:
+        return None
+    for old in jobs[1:]:
+        is_wanted = old.status in ("active", "queued") and not old.members
+        if is_wanted and new.folder and _destination_of(old) == _destination_of(new):
+            own, later = (frames_of(str(one.settings.get("frames"))) for one in (old, new))
+            if own and {*own} <= {*later}:
+                return old
+    return None
+
+
+def _destination_of(job: Job) -> tuple[object, ...]:
+    return job.folder, job.settings.get("render_output_path"), job.settings.get("format")
 
 
 def _scene_of(job: Job | NewJob) -> tuple[object, ...]:

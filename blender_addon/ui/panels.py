@@ -11,13 +11,13 @@ from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 from ..core.formatting import counted, current_job, share_strip, submission_text
 from ..core.frames import count_frames
 from ..core.growing_image import IMAGE_JOB_TYPE
-from ..core.remedies import earlier_versions, job_to_speed_up, jobs_to_help
+from ..core.remedies import earlier_versions, job_to_speed_up, jobs_to_help, superseded_job
 from ..core.submission import FilesMoved, FramesExist, NeedsConsent
 from ..core.watch import MAX_JOBS
 from . import combinations, farm, job_settings, many_files, widgets
 from .checks import Finding, checks, uses_gpu
 from .job_settings import FRAMES, VIDEO_FOLDER, has_scene_output
-from .jobs import draw_age, draw_newest, draw_row
+from .jobs import CANCEL, CHANGE, draw_age, draw_newest, draw_row
 from .saved_file import moved_files, saved_file
 from .scene_properties import OUTPUTS, draw_conditions
 from .session import session
@@ -65,6 +65,7 @@ class FLAMENCO_P2P_PT_farm(OutputProperties, bpy.types.Panel):
                 _draw_render_button(layout, width, scene)
             _draw_findings(layout, width, current)
             _draw_speed_up(layout, width, scene, view.jobs)
+            _draw_superseded(layout, width, view.jobs)
             if not self.is_popover and (job := _job_below_button()) is not None:
                 draw_newest(layout, width, job)
             _draw_output(layout, width, scene, in_popover=self.is_popover)
@@ -116,6 +117,14 @@ def _draw_speed_up(layout, width, scene, jobs):
         gain = f"about {job.speed_up:g} times as fast"
         sentence = f"With Persistent Data, frames would be {gain}, except each machine's first"
         finding = Finding(sentence, "Use It", "flamenco_p2p.use_persistent_data", {"job": job.id})
+        _draw_finding(layout.column(), width, finding, "INFO")
+
+
+def _draw_superseded(layout, width, jobs):
+    """Its late frames would lie among those of the newest job."""
+    if (old := superseded_job(jobs)) is not None:
+        sentence = f"{old.title} still renders to the same files as {jobs[0].title}"
+        finding = Finding(sentence, f"Cancel {old.title}", CHANGE, {"job": old.id, "wish": CANCEL})
         _draw_finding(layout.column(), width, finding, "INFO")
 
 

@@ -13,6 +13,7 @@ from blender_addon.core.remedies import (
     jobs_to_help,
     remedy_for,
     replaced_tests,
+    superseded_job,
 )
 from blender_addon.core.watch import has_stopped
 from flamenco_p2p.submit.new_job import NewJob
@@ -41,6 +42,18 @@ def test_a_job_that_was_submitted_again_needs_no_help() -> None:
     before, other = job(comment="the first try"), job(name="other")
     assert jobs_to_help([job("active", failure=""), before, other]) == [other]
     assert jobs_to_help([other, before]) == [other, before]
+
+
+def test_an_unfinished_job_is_superseded_by_one_that_saves_all_its_files() -> None:
+    def saving(frames: str, status: str = "active", folder: str = "/out") -> Job:
+        settings = {"frames": frames, "render_output_path": "{outputs}/####"}
+        return replace(job(status), settings=settings, folder=folder)
+
+    old = saving("1-10")
+    assert superseded_job([saving("1-12"), old]) is old
+    assert superseded_job([saving("1-12"), saving("1-10", "completed")]) is None
+    for new in (saving("5-12"), saving("1-10", "canceled"), saving("1-10", folder="/other")):
+        assert superseded_job([new, old]) is None
 
 
 def test_a_dismissed_failure_needs_no_help() -> None:
