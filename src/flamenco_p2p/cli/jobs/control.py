@@ -114,6 +114,7 @@ def cancel(*, jobs: tuple[str, ...], tasks: tuple[str, ...]) -> None:
         _change_tasks(tasks, lambda farm, one: farm.set_task_status(one, "canceled", _REASON))
     if jobs or not tasks:
         _set_status(jobs, JobStatus.CANCEL_REQUESTED)
+        _note_silent_machines("A machine that is cut off may render on, and finish the job.")
 
 
 @click.command()
@@ -248,12 +249,16 @@ def override(*, job: Job, assignments: tuple[str, ...], remove_all: bool) -> Non
     else:
         print_line(f"{label(job)} is rendered as its file says.")
     if (assignments or remove_all) and job.status == "active":
-        workers = call(routes.FETCH_WORKERS, query={"search": ""}).workers
-        if silent := [one.name for one in workers if state_of(one) == MachineState.NOT_RESPONDING]:
-            print_note(
-                f"Not responding: {join_names(silent)}. Frames that were finished there by now "
-                "are kept, too; `frames` renders them again."
-            )
+        _note_silent_machines(
+            "What is rendered there lacks this change. On its return, frames are rendered again "
+            "if they were finished there from now on, or both there and here."
+        )
+
+
+def _note_silent_machines(consequence: str) -> None:
+    workers = call(routes.FETCH_WORKERS, query={"search": ""}).workers
+    if silent := [one.name for one in workers if state_of(one) == MachineState.NOT_RESPONDING]:
+        print_note(f"Not responding: {join_names(silent)}. {consequence}")
 
 
 @click.command()

@@ -47,6 +47,9 @@ _TIDY_EVERY_BYTES: Final = BUDGET_BYTES // 64
 _MAX_INDEXES: Final = 64  # jobs whose indexes stay in memory
 _THUMBNAIL_HEAD: Final = struct.Struct(">IIQI")  # frame, task, milliseconds since 1970, size
 
+_RANGE_MARK: Final = b'{"image":'  # how the comment of a `ShownRange` begins
+_RANGE_MARK_WITHIN: Final = 64  # bytes of a JPEG
+
 _LOOK_HEAD: Final = struct.Struct(">5sIIf")  # mark, width, height, share of invalid pixels
 _LOOK_MARK: Final = b"look1"
 _LOOK_CELLS: Final = WIDTH * HEIGHT * 3
@@ -187,9 +190,9 @@ def make_thumbnail(picture: bytes) -> bytes | None:
 
     try:
         with _open(picture) as opened:
-            image = opened.convert("RGB")
+            image, shown = opened.convert("RGB"), read_range(opened)
         image.thumbnail(THUMBNAIL_SIZE)
-        return _jpeg(image)
+        return _jpeg(image, shown)
     except Exception as error:  # a broken picture can raise anything
         log.warning("cannot make a thumbnail: %s", error)
         return None
@@ -296,9 +299,13 @@ class _Location(NamedTuple):
 
 
 class _Index(Struct):
-    """Where a job's thumbnails are. `read`: up to which offset each file is indexed."""
+    """Where a job's thumbnails are. `read`: up to which offset each file is indexed.
+
+    `whole`: the newest ones that show more than ranges of an image.
+    """
 
     locations: dict[int, _Location] = field(default_factory=dict)
+    whole: dict[int, _Location] = field(default_factory=dict)
     read: dict[Path, int] = field(default_factory=dict)
 
 
@@ -359,6 +366,23 @@ class Thumbnails(PartWriter):
                 )
                 self._bus.publish([ThumbnailsCopied(job=job), *stored])
 
+    async def hidden_images(self, job: JobId) -> list[tuple[TaskKey, int, bytes]]:
+        """Return the finished images after which another manager has stored ranges of them."""
+
+        def read() -> list[tuple[int, _Location, bytes]]:
+            index = self._update_index(job)
+            return [
+                (newest.thumbnail.at_ms, one, one.read(one.size))
+                for frame, one in index.whole.items()
+                if (newest := index.locations[frame]).path != one.path
+            ]
+
+        found = await self._thread.run(read)
+        self._last_ms = max([self._last_ms, *(one[0] for one in found)])  # its clock may be ahead
+        return [
+            (TaskKey(job, at.thumbnail.task), at.thumbnail.frame, jpeg) for _, at, jpeg in found
+        ]
+
     async def of_job(self, job: JobId) -> list[Thumbnail]:
         """Return the thumbnails of a job, sorted by frame."""
         locations = await self._thread.run(lambda: self._update_index(job).locations.values())
@@ -418,10 +442,11 @@ class Thumbnails(PartWriter):
                 start = offset + _THUMBNAIL_HEAD.size
                 if start + length > size:
                     break  # not complete yet
-                thumbnail = Thumbnail(frame, task, at_ms)
-                existing = index.locations.get(frame)
-                if existing is None or existing.thumbnail.at_ms <= at_ms:
-                    index.locations[frame] = _Location(thumbnail, path, start, length)
+                location = _Location(Thumbnail(frame, task, at_ms), path, start, length)
+                is_range = _RANGE_MARK in file.read(min(length, _RANGE_MARK_WITHIN))
+                for known in (index.locations,) if is_range else (index.locations, index.whole):
+                    if frame not in known or known[frame].thumbnail.at_ms <= at_ms:
+                        known[frame] = location
                 offset = start + length
             index.read[path] = offset
 

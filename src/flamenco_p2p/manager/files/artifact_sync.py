@@ -21,7 +21,7 @@ from flamenco_p2p.client.peer_files import PeerFiles
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id, format_task_id
-from flamenco_p2p.files.artifacts.previews import Previews, Thumbnails
+from flamenco_p2p.files.artifacts.previews import Previews, QueueFull, Thumbnails
 from flamenco_p2p.files.artifacts.store import ArtifactStore
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.system.background import repeat
@@ -98,6 +98,11 @@ class ArtifactSync:
             await self.previews.add_replicated(part)
             if is_managing:
                 self.replicator.enqueue(part)
+        for job in jobs:  # the other part of a split farm may have been still at an image
+            with suppress(OSError, QueueFull):
+                if images := await self.thumbnails.hidden_images(job):
+                    await self.thumbnails.add_each(images)
+                    await self.previews.add(job, images[-1][2])
 
     # --- collecting
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import io
 import os
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -10,10 +11,12 @@ from pathlib import Path
 import aiohttp
 import msgspec
 import pytest
+from PIL import Image
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.farm.events import ThumbnailsCopied
 from flamenco_p2p.farm.ids import NodeId, TaskKey, format_id
+from flamenco_p2p.files.artifacts.previews import ShownRange, make_thumbnail, range_picture
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
 from flamenco_p2p.wire.files.artifacts import (
@@ -261,6 +264,24 @@ async def test_the_manager_announces_thumbnails_of_another_part_of_the_farm_once
     await anna.replication.replicator.replicate()
     copied, stored = events
     assert (copied, stored.key, stored.frame) == (ThumbnailsCopied(job=JOB), TASK, 7)
+
+
+async def test_a_range_from_another_part_of_the_farm_does_not_hide_a_whole_image(farm, farm_state):
+    anna, berta, _ = farm
+    rows = ShownRange("image", "rows", 0, 5, 20)
+    part = await asyncio.to_thread(range_picture, Image.new("RGB", (20, 5)), rows, (99, 99))
+    Image.new("RGB", (20, 20), "white").save(whole := io.BytesIO(), "JPEG")
+    farm_state.elect(berta)
+    await berta.thumbnails.add(TASK, 1, whole.getvalue())
+    anna.thumbnails._last_ms = anna.previews._last_assigned = clock.now_ms() + 5000  # it is ahead
+    await anna.previews.add(JOB, part)
+    await anna.thumbnails.add(TaskKey(JOB, 9), 1, await asyncio.to_thread(make_thumbnail, part))
+
+    await berta.replication.collect_from_members()
+    assert [one.task for one in await berta.thumbnails.of_job(JOB)] == [TASK.no]
+    assert await berta.thumbnails.read(JOB, 1) == whole.getvalue()
+    with Image.open(io.BytesIO(await berta.previews.newest_as_bytes(JOB))) as shown:
+        assert shown.getpixel((0, 0)) == (255, 255, 255)
 
 
 async def test_a_longer_copy_replaces_the_managers_own(
