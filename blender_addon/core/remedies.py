@@ -77,13 +77,14 @@ def superseded_job(jobs: Sequence[Job]) -> Job | None:
         is_wanted = old.status in ("active", "queued") and not old.members
         if is_wanted and new.folder and _destination_of(old) == _destination_of(new):
             own, later = (frames_of(str(one.settings.get("frames"))) for one in (old, new))
-            if own and {*own} <= {*later}:
+            if len(own) == old.total and {*own} <= {*later}:  # else frames were added
                 return old
     return None
 
 
 def _destination_of(job: Job) -> tuple[object, ...]:
-    return job.folder, job.settings.get("render_output_path"), job.settings.get("format")
+    keys = ("render_output_path", "format", "node_folders", "other_files")
+    return job.folder, *map(job.settings.get, keys)
 
 
 def _scene_of(job: Job | NewJob) -> tuple[object, ...]:

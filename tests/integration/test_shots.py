@@ -314,7 +314,8 @@ def test_a_job_that_has_skipped_frames_of_an_older_texture_is_out_of_date(
     farm.run(*command)
     paint(file.with_name("wood.png"), "red")
     job = farm.answer(*command, "--frames", "1-2")
-    assert causes(farm, job) == ["it has skipped older frames (wood.png changed)"]
+    changes = ask(farm, "GET", f"/jobs/{job['id']}/changes").json()
+    assert (changes["causes"], changes["since_skipped"]) == ([], ["wood.png changed"])
 
 
 def test_an_undone_change_may_have_left_its_frames(farm: Farm, film: Film) -> None:

@@ -85,6 +85,7 @@ class _AwaitedResults(NamedTuple):
     folders: list[str]
     until_s: float
     made: Mapping[str, Sequence[MadeFile]]  # by `path_key`, as far as the farm lists them
+    is_whole: bool  # that list
 
 
 @dataclass(eq=False)
@@ -194,7 +195,8 @@ class Comparison:
             async for listed in self.farm.job_outputs(read.job_id):
                 one = as_record(listed, MadeFile)
                 made.setdefault(path_key(f"{read.output}/{one.path}"), []).append(one)
-        return _AwaitedResults(_result_folders(read), await self._ended_s(source), made)
+        is_whole = bool(made) and await self.status(read.job_id) == "completed"
+        return _AwaitedResults(_result_folders(read), await self._ended_s(source), made, is_whole)
 
     async def newer(self, source: JobSource, *, only_completed: bool = False) -> JobSource | None:
         """Return the last job that renders the same as this one, if it is another one."""
@@ -268,8 +270,7 @@ class Comparison:
         """Return why frames that a job has left as they were do not fit its files."""
         earlier = await asyncio.to_thread(self.sources.find, paths=[source.wanted.blendfile])
         older = [one for one in earlier if one.scanned_ms < source.scanned_ms]
-        causes = await self._skipped_frames(source, older)
-        return [f"it has skipped older frames ({join_names(causes, 3)})"] if causes else []
+        return await self._skipped_frames(source, older)
 
     async def _skipped_frames(self, source: JobSource, older: Sequence[JobSource]) -> list[str]:
         is_completed = await self.status(source.job_id) == "completed"
@@ -333,7 +334,7 @@ class Comparison:
         now = present_version(os.fsencode(path))
         saved_s = now.mtime_ns / 1e9
         if (versions := awaited.made.get(path_key(path))) is None:
-            is_in_time = saved_s < awaited.until_s + _SAVING_S
+            is_in_time = not awaited.is_whole and saved_s < awaited.until_s + _SAVING_S
             return is_in_time and any(is_inside(path, one) for one in awaited.folders)
         return any(
             (one.size > _ALWAYS_HASHED_BYTES and abs(saved_s - one.at / 1000) < _SAVING_S)

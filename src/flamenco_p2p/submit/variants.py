@@ -184,7 +184,8 @@ def narrowed(each: Each, wanted: Sequence[Mapping[str, str]]) -> Each:
         if axis != "variant":
             needed[axis] = labels
         elif each[axis] != ALL:  # its label may name values and the draft, too
-            needed[axis] = [one for one in each[axis] if one.lower() in " ".join(labels).lower()]
+            names = f", {', '.join(labels)}, ".lower()
+            needed[axis] = [one for one in each[axis] if f", {one.lower()}, " in names]
     return needed
 
 

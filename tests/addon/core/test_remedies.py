@@ -47,11 +47,12 @@ def test_a_job_that_was_submitted_again_needs_no_help() -> None:
 def test_an_unfinished_job_is_superseded_by_one_that_saves_all_its_files() -> None:
     def saving(frames: str, status: str = "active", folder: str = "/out") -> Job:
         settings = {"frames": frames, "render_output_path": "{outputs}/####"}
-        return replace(job(status), settings=settings, folder=folder)
+        return replace(job(status), settings=settings, folder=folder, total=10)
 
     old = saving("1-10")
     assert superseded_job([saving("1-12"), old]) is old
     assert superseded_job([saving("1-12"), saving("1-10", "completed")]) is None
+    assert superseded_job([saving("1-12"), replace(old, total=200)]) is None
     for new in (saving("5-12"), saving("1-10", "canceled"), saving("1-10", folder="/other")):
         assert superseded_job([new, old]) is None
 

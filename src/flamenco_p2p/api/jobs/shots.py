@@ -57,10 +57,10 @@ async def fetch_job_changes(request: web.Request, farm: Farm, job_id: JobId) -> 
         if source is None:
             return wire.JobChanges()
         newer = await comparison.newer(source)
-        causes = await comparison.of_job(source) or await comparison.of_skipped_frames(source)
         return wire.JobChanges(
             blendfile=source.wanted.blendfile,
-            causes=tuple(causes[:_MAX_CAUSES]),
+            causes=tuple((await comparison.of_job(source))[:_MAX_CAUSES]),
+            since_skipped=tuple((await comparison.of_skipped_frames(source))[:_MAX_CAUSES]),
             newer_job=newer.job_id if newer else "",
         )
 

@@ -114,7 +114,7 @@ def cancel(*, jobs: tuple[str, ...], tasks: tuple[str, ...]) -> None:
         _change_tasks(tasks, lambda farm, one: farm.set_task_status(one, "canceled", _REASON))
     if jobs or not tasks:
         _set_status(jobs, JobStatus.CANCEL_REQUESTED)
-        _note_silent_machines("A machine that is cut off may render on, and finish the job.")
+        _note_silent_machines("A machine that was cut off with the job may still finish it.")
 
 
 @click.command()
@@ -256,9 +256,10 @@ def override(*, job: Job, assignments: tuple[str, ...], remove_all: bool) -> Non
 
 
 def _note_silent_machines(consequence: str) -> None:
-    workers = call(routes.FETCH_WORKERS, query={"search": ""}).workers
-    if silent := [one.name for one in workers if state_of(one) == MachineState.NOT_RESPONDING]:
-        print_note(f"Not responding: {join_names(silent)}. {consequence}")
+    with suppress(FarmError):  # this is only a note
+        workers = call(routes.FETCH_WORKERS, query={"search": ""}).workers
+        if silent := [one.name for one in workers if state_of(one) == MachineState.NOT_RESPONDING]:
+            print_note(f"Not responding: {join_names(silent)}. {consequence}")
 
 
 @click.command()

@@ -36,11 +36,13 @@ class JobChanges extends Component {
     if (!job || !(job.status in ENDED_KINDS)) return '';
     const { data } = polledGet(changesPath(job.id), job.updated);
     if (!data?.blendfile) return '';
-    const { causes, newer_job: newer } = data;
+    const { newer_job: newer } = data;
+    const isOfSkipped = !data.causes.length && data.since_skipped?.length;
+    const causes = isOfSkipped ? data.since_skipped : data.causes;
     const shown = `${causes.slice(0, SHOWN_CAUSES).join(', ')}${causes.length > SHOWN_CAUSES ? ' and more' : ''}.`;
     return html`<button title=${`Submit ${data.blendfile} as it is now, in the same way`} ?disabled=${submitting.has(job.id)}
         @click=${() => this.#renderAgain(job.id)}>${submitting.has(job.id) ? 'Submitting…' : 'Render again'}</button>
-      ${causes.length ? html`<span title=${causes.slice(0, 30).join('\n')}><strong>Out of date:</strong> ${shown}</span>` : html`<span class="dim">Its scene has not changed.</span>`}
+      ${causes.length ? html`<span title=${causes.slice(0, 30).join('\n')}><strong>${isOfSkipped ? 'Frames that it has skipped are out of date:' : 'Out of date:'}</strong> ${shown}</span>` : html`<span class="dim">Its scene has not changed.</span>`}
       ${newer ? html`<a href=${`/jobs/${newer}`}>Newer job</a>` : ''}`;
   }
 
