@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 from collections.abc import Callable
 from functools import partial
@@ -316,6 +317,25 @@ def test_a_job_that_has_skipped_frames_of_an_older_texture_is_out_of_date(
     job = farm.answer(*command, "--frames", "1-2")
     changes = ask(farm, "GET", f"/jobs/{job['id']}/changes").json()
     assert (changes["causes"], changes["since_skipped"]) == ([], ["wood.png changed"])
+
+
+def test_a_job_is_not_listed_with_the_other_name_of_another_jobs_frame(
+    farm: Farm, film: Film
+) -> None:
+    file = film(a="wood") / "a.blend"
+    command = ("submit", "shots/a.blend", "--output", "scene", *NO_VIDEO)
+    late = farm.answer(*command, "--paused")["id"]
+    paint(file.with_name("wood.png"), "red")
+    job = farm.answer(*command, "--wait")["id"]
+    flamenco_p2p.Farm(data_dir=farm.data_dir).job(late).resume().wait(LIMIT_S)
+    assert "0001 (farm).png" in farm.run("files", late).stdout
+    (file.parent / "frames/0001 (farm).png").unlink()
+    paint(file.with_name("wood.png"), "blue")
+    farm.run(*command, "--wait")
+    opened = f"bpy.ops.wm.open_mainfile(filepath={str(file)!r})"
+    save_scenes({file: f"{opened}\nbpy.context.scene.render.use_overwrite = False"})
+    farm.run(*command, "--frames", "1-2", "--paused")
+    assert re.search(r"0001\.png .* replaced since", farm.run("files", job).stdout)
 
 
 def test_an_undone_change_may_have_left_its_frames(farm: Farm, film: Film) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import suppress
+from operator import itemgetter
 
 from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import AnyJson, BaseClient
@@ -87,16 +88,17 @@ class FileMethods(BaseClient):
     async def job_outputs(self, job: str) -> AsyncGenerator[AnyJson, None]:
         """Yield the results of a job whose files the farm copies."""
         query: dict[str, str] = {}
+        identity = itemgetter("task_id", "epoch", "path")  # two nodes may have other versions of it
         async for page in self.pages(routes.FETCH_JOB_OUTPUTS, job, fresh=True):
             # The manager has answered, but only the submitting node sees what is in its folder.
             here = {}
             if any(output.get("home") for output in page.json["outputs"]):
                 with suppress(FarmSaid):  # the job is too new for it
                     own = await self._json(routes.FETCH_JOB_OUTPUTS, job, query=query)
-                    here = {(one["path"], one["sha"]): one for one in own["outputs"]}
+                    here = {identity(one): one for one in own["outputs"]}
             for output in page.json["outputs"]:
-                seen = here.get((output["path"], output["sha"]), {})
-                yield seen | output | ({"holders": seen["holders"]} if seen.get("home") else {})
+                seen = here.get(identity(output), {})
+                yield seen if seen.get("home") else seen | output
             query = {"after": page.json.get("next", "")}
 
     async def node_files(self) -> AnyJson:

@@ -10,7 +10,7 @@ import json
 import time
 import zipfile
 from collections.abc import AsyncIterator, Mapping, Sequence
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 from typing import Final
 from urllib.parse import quote
 
@@ -69,7 +69,11 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
         outputs=[_render_output(farm, *one) for one in zip(shown, usable, strict=True)]
     )
     if checkout is not None and checkout.submitting_node == farm.node_id:
-        other = await asyncio.to_thread(_add_places, farm, job_id, checkout.folder_id, page.outputs)
+        folder = await asyncio.to_thread(farm.output_folders.folder, checkout.folder_id)
+        other = {}
+        if folder is not None:
+            renamed = await _other_names(farm, folder, job_id, shown)
+            other = await asyncio.to_thread(_add_places, farm, folder, renamed, page.outputs)
         for one, output in zip(shown, page.outputs, strict=True):
             # Both parts of a split farm may have rendered a frame; either result is the job's own.
             there = other.get((output.path, output.sha))
@@ -95,26 +99,39 @@ def _correct_own_copies(farm: Farm, outputs: Sequence[MadeFile]) -> None:
             one.holders = [node for node in one.holders if node != here]
 
 
+async def _other_names(
+    farm: Farm, folder: Path, job: JobId, results: Sequence[ResultDetails]
+) -> dict[str, dict[str, str]]:
+    """Return the other names that versions of results have got, by path and hash."""
+    recorded = await asyncio.to_thread(
+        farm.output_folders.deliveries_of(job).with_other_names, folder
+    )
+    names: dict[str, dict[Blob, str]] = {}
+    for path, blob in recorded:  # also those of other jobs, once any job may replace them
+        names.setdefault(intended_path(path), {})[blob] = path
+    found: dict[str, dict[str, str]] = {}
+    for task, file in map(_task_and_file, results):
+        if given := names.get(delivered_path(file.path, os_name())):
+            own = given.keys() & await farm.manager.files.versions(task, file.path)
+            found.setdefault(file.path, {}).update({blob.sha: given[blob] for blob in own})
+    return found
+
+
 def _add_places(
-    farm: Farm, job: JobId, folder_id: str, outputs: Sequence[MadeFile]
+    farm: Farm, folder: Path, renamed: Mapping[str, Mapping[str, str]], outputs: Sequence[MadeFile]
 ) -> dict[tuple[str, str], frozenset[Blob]]:
     """Mark delivered results that were renamed, changed or deleted in the folder here. Blocks.
 
     Return what is there instead of results, by their path and hash.
     """
-    if (folder := farm.output_folders.folder(folder_id)) is None:
-        return {}
     instead = {}
-    renamed = farm.output_folders.deliveries_of(job).with_other_names(folder)
-    paths = {(intended_path(path), blob.sha): path for path, blob in renamed}
-    any_version = {usual: path for (usual, _), path in paths.items()}
     present = farm.output_folders.deliveries_in(folder)
     for output in (one for one in outputs if one.home):
         usual = delivered_path(output.path, os_name())
         has_own_name = Blob(output.sha, output.size) in present.get(usual, ())
         # After a merge, the result that counts may not be the one that was delivered.
-        other = usual if has_own_name else any_version.get(usual, usual)
-        if (path := paths.get((usual, output.sha), other)) != output.path:
+        names = {} if has_own_name else renamed.get(output.path, {})
+        if (path := names.get(output.sha) or min(names.values(), default=usual)) != output.path:
             output.saved_as = path
         try:
             size = (folder / path).stat().st_size

@@ -72,8 +72,8 @@ def _status_text(result: MadeFile) -> str:
         "no longer there": result.missing,
         "replaced since": result.replaced,
         "changed since": result.changed,
-        "delivered (rendered twice)": result.other_version,
         "in the video": result.in_video,
+        "delivered (rendered twice)": result.other_version,
         "delivered": result.home,
     }
     return next((text for text, holds in facts.items() if holds), "pending")

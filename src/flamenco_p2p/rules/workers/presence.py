@@ -26,6 +26,7 @@ from flamenco_p2p.farm.workers import (
 MIN_WORKER_SILENCE_MS: Final = 25_000  # Flamenco's worker reports every ten seconds during a task
 _MAX_NAMED: Final = 3
 _FRAMES: Final = re.compile(r"render-(\d[\d,-]*)")
+_INTERNAL: Final = re.compile(r"-slice-|^test-\d+-samples-")  # tasks that people did not ask for
 _SIGNED_OFF: Final = (WorkerStatus.OFFLINE, WorkerStatus.NEW)
 
 
@@ -133,5 +134,5 @@ def _tasks_do(names: Sequence[str], verb: str) -> str:
     if len(frames) == len(names) <= _MAX_NAMED:
         text = ",".join(frames).replace(",", ", ")
         return f"frame {text} {verb}s" if text.isdigit() else f"frames {text} {verb}"
-    is_named = len(names) == 1 and "-slice-" not in names[0]  # people know no slices of an image
+    is_named = len(names) == 1 and not _INTERNAL.search(names[0])
     return f"“{names[0]}” {verb}s" if is_named else f"its work {verb}s"
