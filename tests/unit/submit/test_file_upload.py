@@ -96,7 +96,7 @@ async def test_only_what_has_changed_is_read_again(studio: Studio) -> None:
     assert studio.store.read == ["wood"]
 
 
-@pytest.mark.skipif(os.name == "nt", reason="Windows tells no time of a file's last change")
+@pytest.mark.posix
 async def test_a_file_that_is_rewritten_with_its_old_size_and_time_is_read_again(
     studio: Studio,
 ) -> None:
