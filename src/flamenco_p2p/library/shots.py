@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
+from functools import partial
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -96,7 +97,6 @@ class Shots:
         self.summary = ""  # of what is out of date
         self._is_many = len(files) > 1
         self._blenders = KeptBlenders()
-        self._after: tuple[str, ...] = ()  # the ids of the jobs that all wait for
         self._unfinished: set[str] = set()  # ids, among the jobs that are up to date
         for shot in self.shots if self._is_many else ():
             shot.request = replace(shot.request, name=shot.name, blenders=self._blenders)
@@ -112,15 +112,15 @@ class Shots:
         if changed:
             job_type = as_record(found, AvailableJobType)
             await submitter.call(lambda farm: self._compare(farm, job_type))
-        self._after = await submitter.awaited_jobs(request)
+        scan = partial(self._scan, after=await submitter.awaited_jobs(request))
         libraries = self._remove_libraries()  # known from the records, so not even scanned
-        await self._for_each("Checking", self._scan)
+        await self._for_each("Checking", scan)
         if libraries := [*libraries, *self._remove_libraries()]:
             submitter.show_count(f"Left out, as other files link them: {join_names(libraries)}.")
         async with self._blenders:
             await self._for_each("Reading", self._plan)
             while await asyncio.to_thread(self._add_readers):
-                await self._for_each("Checking", self._scan)
+                await self._for_each("Checking", scan)
                 await self._for_each("Reading", self._plan)
         if changed:
             self.summary = _summary(self.shots)
@@ -247,14 +247,14 @@ class Shots:
                 for _ in range(_AT_ONCE):
                     group.create_task(work())
 
-    async def _scan(self, shot: Shot) -> None:
+    async def _scan(self, shot: Shot, after: tuple[str, ...]) -> None:
         request = shot.request
         await asyncio.to_thread(job_builder.check_request, request)
         output = "" if request.scene_output else request.settings.get(OUTPUT_ROOT_SETTING)
         wanted = PreflightWanted(
             blendfile=str(shot.path), way=request.way, scene=request.settings.get("scene", ""),
             output=default_output_root(shot.path) if output is None else request.output,
-            whole_folders=request.whole_folders, after=self._after, in_set=self._is_many,
+            whole_folders=request.whole_folders, after=after, in_set=self._is_many,
             renders=request.job_type != SCRIPT_JOB_TYPE, overridden=tuple(request.overrides),
             shown=set_submission.shown_in([request]),  # a variant's problem refuses only its job
         )  # fmt: skip
