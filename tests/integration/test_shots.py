@@ -324,14 +324,12 @@ def test_a_job_is_not_listed_with_the_other_name_of_another_jobs_frame(
 ) -> None:
     file = film(a="wood") / "a.blend"
     command = ("submit", "shots/a.blend", "--output", "scene", *NO_VIDEO)
-    late = farm.answer(*command, "--paused")["id"]
-    paint(file.with_name("wood.png"), "red")
+    late = farm.answer(*command, "--override=size=200%", "--paused")["id"]  # equal files are shared
     job = farm.answer(*command, "--wait")["id"]
     flamenco_p2p.Farm(data_dir=farm.data_dir).job(late).resume().wait(LIMIT_S)
     assert "0001 (farm).png" in farm.run("files", late).stdout
     (file.parent / "frames/0001 (farm).png").unlink()
-    paint(file.with_name("wood.png"), "blue")
-    farm.run(*command, "--wait")
+    farm.run(*command, "--override=size=300%", "--wait")
     opened = f"bpy.ops.wm.open_mainfile(filepath={str(file)!r})"
     save_scenes({file: f"{opened}\nbpy.context.scene.render.use_overwrite = False"})
     farm.run(*command, "--frames", "1-2", "--paused")
