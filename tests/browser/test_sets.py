@@ -76,6 +76,18 @@ def test_a_set_is_one_tile_and_a_live_sheet_that_is_controlled_as_a_whole(
     assert view.evaluate("view => view.scrollWidth <= view.clientWidth")
 
 
+def test_a_set_names_its_jobs_that_have_warnings(page: Page, node: NodeInAThread):
+    farm, whole = Farm(node.url), {"id": str(uuid.uuid4()), "name": "chair", "size": 2}
+    for variant, warnings in (("oak", ["“oak.png” is missing."]), ("ash", [])):
+        member = whole | {"labels": {"variant": variant}}
+        farm.made_to_measure(*frames(1), name=f"chair · {variant}", set=member, warnings=warnings)
+    page.goto(f"{node.url}/jobs/{whole['id']}")
+    remark = page.locator("set-view .warns")
+    expect(remark).to_have_text("1 job was submitted with warnings: oak.")
+    remark.get_by_role("link").click()
+    expect(page.locator("job-problems")).to_contain_text("“oak.png” is missing.")
+
+
 def test_old_sets_with_one_or_three_axes_are_shown_deleted_and_restored(
     open_tab, desk, node, monkeypatch
 ):

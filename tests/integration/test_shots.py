@@ -210,6 +210,14 @@ def test_rendering_again_says_that_it_has_renamed_a_foreign_frame(farm: Farm, fi
     assert (folder / "frames/0001.png.old").exists()
 
 
+def test_rendering_again_names_added_frames_that_it_leaves_out(farm: Farm, film: Film) -> None:
+    film(a="wood")
+    job = submit(farm, "--frames", "1-2", "--set=chunk_size=2", *NO_VIDEO)["a"]
+    farm.run("frames", job["id"], "2-4,9")
+    answer = ask(farm, "POST", f"/jobs/{job['id']}/render-again").json()
+    assert answer["warning"] == "It lacks the frames that were added later: 3,4,9."
+
+
 def test_a_combination_with_a_vector_is_rendered_again(farm: Farm, film: Film) -> None:
     film(a="wood")
     red, _ = submit(farm, "--each", "render.stamp_foreground=(1,0,0,1),(0,0.5,0,1)").values()
@@ -317,6 +325,21 @@ def test_a_job_that_has_skipped_frames_of_an_older_texture_is_out_of_date(
     job = farm.answer(*command, "--frames", "1-2")
     changes = ask(farm, "GET", f"/jobs/{job['id']}/changes").json()
     assert (changes["causes"], changes["since_skipped"]) == ([], ["wood.png changed"])
+
+
+def test_a_frame_that_a_job_has_rendered_is_no_change_of_the_frames_it_skipped(
+    farm: Farm, film: Film
+) -> None:
+    file = film(a="wood") / "a.blend"
+    opened = f"bpy.ops.wm.open_mainfile(filepath={str(file)!r})"
+    save_scenes({file: f"{opened}\nbpy.context.scene.render.use_overwrite = False"})
+    command = ("submit", "shots/a.blend", "--output", "scene", "--wait", "--frames", "1-2")
+    file.with_name("frames").mkdir(exist_ok=True)
+    paint(own := file.with_name("frames") / "0001.png", "red")
+    farm.run(*command)  # its video needs frame 1
+    own.unlink()
+    changes = ask(farm, "GET", f"/jobs/{farm.answer(*command)['id']}/changes").json()
+    assert (changes["causes"], changes["since_skipped"]) == ([], [])
 
 
 def test_a_job_is_not_listed_with_the_other_name_of_another_jobs_frame(

@@ -81,7 +81,7 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     time, in a sentence; `is_held_up`: these will not end by themselves. `holds_up`: the jobs that
     wait for this one in vain, in a sentence. `version`: its number among the jobs of its name and
     project, if there are several; `scene`: its scene, if they render several. `is_test`: its test
-    frames are being rendered.
+    frames are being rendered. `warnings`: how many it had at its submission.
     """
 
     state: JobState
@@ -103,6 +103,7 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     scene: str = ""
     is_test: bool = False
     deadline: Deadline | None = None
+    warnings: int = 0
 
 
 class Code(StrEnum):

@@ -33,6 +33,7 @@ from flamenco_p2p.rules.jobs.job_summary import job_summary, progress_text
 from flamenco_p2p.rules.journal import JOB_END_ACTIONS, NOTIFIED_ACTIONS, REQUESTS_STOPPED
 from flamenco_p2p.rules.notifications import JobNews, is_quiet_time
 from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.hooks import completions_by_merge
 from flamenco_p2p.store.reads.journal import Journal, JournalQuery
 from flamenco_p2p.store.reads.lists import Lists
 
@@ -251,6 +252,7 @@ class Notifier(Runner):
             for entry in reversed(entries)
             if entry.deed in NOTIFIED_ACTIONS or entry.what.startswith(REQUESTS_STOPPED)
         ]
+        notable += await self._reads.ask(lambda db: completions_by_merge(db, since_ms))
         sets = await Lists(self._reads).sets_changed_since(since_ms - job_sets.ARRIVAL_MS)
         return job_sets.with_set_entries(notable, sets, since_ms, clock.now_ms())
 

@@ -17,6 +17,7 @@ from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import events
+from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.errors import NotAllowed, NotManager
 from flamenco_p2p.farm.ids import JobId, NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState, JobSummary
@@ -248,8 +249,9 @@ class LiveState:
         failed = sum(ended_ms > since_ms for ended_ms in self._failed.values())
         is_checking = any(self.repeated_tasks())
         text = headline(
-            states, machines, failed, is_paused=self._is_paused(), is_checking=is_checking
-        )
+            states, machines, failed, is_paused=self._is_paused(), is_checking=is_checking,
+            has_silent_machine=any(one.contact is Contact.SILENT for one in self.absent.values()),
+        )  # fmt: skip
         return text, dict(+states)
 
     # --- ephemeral state

@@ -365,12 +365,16 @@ class JobDeliveries:
         rows = self._database.rows(FOLDERS["other_names"], self._text(folder), self.owner)
         return [(path, Blob(sha, size)) for path, sha, size in rows]
 
+    def other_jobs_at(self, folder: Path, path: str) -> list[JobId]:
+        """Return the other jobs whose files this node may have left at a path."""
+        rows = self._database.rows(FOLDERS["other_jobs_at"], self._text(folder), path, self.owner)
+        return [JobId(bytes.fromhex(other)) for (other,) in rows]
+
     def take_over(self, folder: Path, path: str, is_earlier: Callable[[JobId], bool]) -> None:
         """Let this job replace what earlier ones have delivered to a path, if it is unchanged."""
         own = (self._text(folder), path, self.owner)
-        for (other,) in self._database.rows(FOLDERS["other_jobs_at"], *own):
-            if is_earlier(JobId(bytes.fromhex(other))):
-                self._database.rows(FOLDERS["take_over"], *own, other)
+        for other in filter(is_earlier, self.other_jobs_at(folder, path)):
+            self._database.rows(FOLDERS["take_over"], *own, other.hex())
 
     def begin_delivery(self, folder: Path, path: str, blob: Blob) -> None:
         row = (self._text(folder), path, self.owner, *blob)

@@ -171,8 +171,8 @@ class Comparison:
             blender_path=wanted.blender_path,
         )  # fmt: skip
 
-    async def of_job(self, source: JobSource) -> list[str]:
-        """Return what has changed since a job was submitted."""
+    async def of_job(self, source: JobSource, later: JobSource | None = None) -> list[str]:
+        """Return what has changed since a job was submitted, but for a later job's results."""
         causes, awaited = [], []
         for read in await asyncio.to_thread(self._read_jobs, source):
             cause = f"“{read.job.get('name')}” was rendered again"
@@ -186,7 +186,7 @@ class Comparison:
             newer = await self.newer(read, only_completed=True)
             if newer and await self._ended_s(newer) > source.scanned_ms / 1000:
                 causes.append(f"{cause} into a new folder" if newer.has_own_folder else cause)
-        causes += await self.sources.in_thread(lambda: self._file_causes(source, awaited))
+        causes += await self.sources.in_thread(lambda: self._file_causes(source, awaited, later))
         return [*dict.fromkeys(causes)]
 
     async def _awaited_results(self, source: JobSource, read: JobSource) -> _AwaitedResults:
@@ -276,7 +276,7 @@ class Comparison:
         is_completed = await self.status(source.job_id) == "completed"
         for one in older if source.job["settings"].get("skipped_frames") else ():
             if path_key(one.output_path) == path_key(source.output_path):  # it has rendered those
-                found = await self.of_job(one) or await self._other_frames(one, older)
+                found = await self.of_job(one, source) or await self._other_frames(one, older)
                 filled = {_REPLACED} if is_completed else {_REPLACED, _MISSING}  # by this job
                 return [cause for cause in found if cause not in filled]
         return []
@@ -307,11 +307,14 @@ class Comparison:
             if any(is_inside(read, saved) for read in folders for saved in _result_folders(one))
         ]
 
-    def _file_causes(self, source: JobSource, awaited: Sequence[_AwaitedResults]) -> list[str]:
+    def _file_causes(
+        self, source: JobSource, awaited: Sequence[_AwaitedResults], later: JobSource | None
+    ) -> list[str]:
         """Blocks."""
         changes = {os.fsdecode(one[0].path): self._change(source, *one) for one in source.files}
         folders = _result_folders(source)
-        own = {*map(path_key, fixed_outputs(source.job["settings"]))}
+        makers = (one.job["settings"] for one in (source, later) if one)
+        own = {path_key(path) for settings in makers for path in fixed_outputs(settings)}
         for path, search in new_files((file.path for file, _ in source.files), source.searches):
             # A sequence in the job's output folder may be another job's, unlike "all files".
             takes_all = search.kind == "below" or search.pattern.endswith(b".*")

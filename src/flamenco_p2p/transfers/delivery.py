@@ -100,7 +100,7 @@ class Delivery(TransferPart):
             f"{_how_to_get(one)}."
             for one, path in [*self._renamed.items()]
             if (known := self._jobs.get(one))
-            if job == one or (job is None and not known.is_canceled)
+            if job == one or (job is None and not known.is_withdrawn)
             if job or known.has_work or known.created_ms >= newest_ms
         )
 
@@ -326,12 +326,23 @@ class Delivery(TransferPart):
         delivered = [
             self._deliver_file(job, folder, disk, file, earlier.get(file.path, frozenset()))
             for file in files
-            if not is_range_file(file.path)
+            if not (is_range_file(file.path) or self._is_too_late(job, folder, file))
         ]
         output_folder.flush_folders(folder, delivered)
         for path in (one.path for one in delivered):
             if is_video(path.name) or (not is_image(path.name) and has_video_frames(path)):
                 self._videos[job] = folder, path.parent
+
+    def _is_too_late(self, job: JobId, folder: Path, file: OutputFile) -> bool:
+        """Return whether a job is withdrawn, and a later one would have replaced its file."""
+        if (own := self._jobs.get(job)) is None or not own.is_withdrawn:
+            return False
+        records = self._output_folders.deliveries_of(job)
+        return any(
+            later is not None and later.overwrites and self._is_superseded(job, later, file)
+            for path in output_folder.name_candidates(folder, file.path, self._platform)
+            for later in map(self._jobs.get, records.other_jobs_at(folder, path))
+        )
 
     def _deliver_file(
         self, job: JobId, folder: Path, disk: Path | None, file: OutputFile, earlier: Set[Blob]

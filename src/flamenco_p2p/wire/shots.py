@@ -46,7 +46,7 @@ class ShotsSubmission(Struct, frozen=True, kw_only=True):
     """The progress of a submission of saved files.
 
     `notice`: the present step; at the end, what was out of date. `job_ids`: the jobs so far.
-    `warning`: that files in the place of their results were renamed.
+    `warning`: such as that files in the place of their results were renamed.
     """
 
     id: str

@@ -78,6 +78,25 @@ async def test_each_job_is_reported_once_after_a_change_of_manager(tmp_path: Pat
             assert "7" not in message.partition("http")[0]
 
 
+async def test_a_job_that_only_a_merge_completes_is_reported_once(tmp_path: Path) -> None:
+    room, app = Room(), web.Application()
+    app.router.add_post("/hook", room.receive)
+    async with small_farm(tmp_path) as farm, served(app) as url, managing(farm) as notifier:
+        await farm.set(**{"chat.webhook": f"{url}/hook"})
+        assert await room.messages.get() == WELCOME_MESSAGE
+        await farm.job(Task(name="first"), Task(name="second"), name="7")
+        async with small_farm(tmp_path / "other") as other:
+            await other.merge(farm)
+            await farm.completes(anna := await farm.worker(), await farm.gets(anna))
+            await other.gets(await other.worker("bert"))
+            await other.completes(carl := await other.worker("carl"), await other.gets(carl))
+            await farm.merge(other)
+        assert (await room.messages.get()).startswith("The farm finished “7”")
+        await until(lambda: reported_jobs(farm) == 1)
+        await notifier._check()
+        assert room.messages.empty()
+
+
 async def test_a_job_that_waits_for_approval_is_reported(tmp_path: Path) -> None:
     room, app = Room(), web.Application()
     app.router.add_post("/hook", room.receive)

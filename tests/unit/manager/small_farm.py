@@ -36,6 +36,7 @@ from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.store.payloads import collect_changes
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.cluster.replicas import alone
@@ -168,6 +169,11 @@ class SmallFarm:
     async def set(self, **values: object) -> None:
         """Change settings of the farm."""
         await self.manager.settings.change(values, clock.fresh_request_id())
+
+    async def merge(self, other: SmallFarm) -> None:
+        """Merge all rows of another farm into this one."""
+        for payload in await other.reads.ask(lambda db: [*collect_changes(db, 0)]):
+            await self.replica.propose(d.MergeRows(payload=payload))
 
     async def shown(self, job: JobId) -> Job:
         """Return a job."""

@@ -54,6 +54,7 @@ SCANS_ALLOWED = {
     "history.ended_unfinished": "once, when a node starts",
     "jobs.waiting_for": "only jobs that have not ended, by a partial index",
     "hooks.changed_jobs": "jobs, not tasks; only with a hook, and for a tenth of the time at most",
+    "hooks.completed_since": "jobs, not tasks; only with mail or chat, when a job has ended",
     "hooks.of_jobs": "as above; the journal has a limit",
     "farm.forget_oldest": "runs rarely, and only reads the entries that are kept",
 }

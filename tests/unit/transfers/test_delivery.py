@@ -10,9 +10,10 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
+from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.store import local
 from flamenco_p2p.transfers import delivery
 from flamenco_p2p.wire.tasks import TaskUpdate
@@ -359,6 +360,25 @@ async def test_a_slower_earlier_job_replaces_no_frame_of_a_later_one(trio: list[
         await bert.render(one=content)
         await anna.run_background_tasks()
     assert anna.output_files() == {"one.png": b"new", "one (farm).png": b"old"}
+
+
+@pytest.mark.parametrize("way", ["canceled", "deleted"])
+async def test_late_frames_of_a_withdrawn_job_are_not_saved_beside_those_of_a_later_one(
+    trio: list[Member], way: str
+) -> None:
+    anna, bert, _ = trio
+    job = await anna.submit(Task(name="first"), Task(name="second"), settings=OVERWRITE)
+    first_ms = clock.now_ms()
+    await until(lambda: clock.now_ms() > first_ms)
+    await anna.submit(settings=OVERWRITE, priority=99)
+    await bert.render(one=b"new")
+    await anna.run_background_tasks()
+    await bert.render(one=b"old", two=b"only")
+    canceled = jd.SetDesiredState(job=job, desired=DesiredState.CANCELED, activity="")
+    deleted = jd.SetDeleted(job=job, deleted=True)
+    await anna.farm.replica.propose(canceled if way == "canceled" else deleted)
+    await anna.run_background_tasks()
+    assert anna.output_files() == {"one.png": b"new", "two.png": b"only"}
 
 
 async def test_the_later_job_gets_the_names_of_frames_that_arrive_together(

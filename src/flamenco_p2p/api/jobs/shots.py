@@ -8,19 +8,24 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Final
 
+import msgspec
 from aiohttp import web
+from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.api import access
 from flamenco_p2p.api.request_context import Farm, requested_wait_s
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import NotAllowed, Refused, Unknown
-from flamenco_p2p.farm.ids import JobId, RequestId, format_id
+from flamenco_p2p.farm.ids import JobId, RequestId, format_id, parse_id
+from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
+from flamenco_p2p.rules.queue.waiting import task_frames
+from flamenco_p2p.store.reads.lists import Lists
 from flamenco_p2p.submit.job_sources import FOLDER, JobSource, JobSources
 from flamenco_p2p.submit.out_of_date import Comparison
 from flamenco_p2p.submit.shot_submissions import ShotsOrder
@@ -88,7 +93,18 @@ async def render_job_again(
     await asyncio.wait([run.task])  # it continues if the page is closed
     for failure in run.view.failures:
         raise Refused(failure.message, remedy=failure.remedy)
-    return run.view
+    warnings = (run.view.warning, await _left_out_frames(farm, job_id, run.view.job_ids))
+    return structs.replace(run.view, warning=" ".join(filter(None, warnings)))
+
+
+async def _left_out_frames(farm: Farm, old: JobId, new: Sequence[str]) -> str:
+    """Name the frames that were added to a job, and that its new version lacks."""
+    names = (await Lists(farm.reads).added_tasks(old)).values()
+    added = {f for name in names if name.startswith("render-") for f in task_frames(name, b"[]")}
+    for job_id in (old, *map(parse_id, new)) if added else ():
+        job = await farm.manager.job_control.job(JobId(job_id or b""))
+        added -= {*parse_frames(str(msgspec.json.decode(job.spec.settings).get("frames", "0")))}
+    return f"It lacks the frames that were added later: {format_frames(added)}." if added else ""
 
 
 async def _is_artist(request: web.Request) -> bool:

@@ -37,6 +37,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, short_id
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
+from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.library.lookup import (
     ListedSet,
     find_job_or_set,
@@ -139,6 +140,9 @@ def _print_set(whole: ListedSet) -> None:
     exit_if_json({"jobs": call_farm(FarmClient.jobs, {"set": whole.id})})
     print_line(f"The {summary.label(whole)} has {summary.set_progress_text(whole)}.")
     print_table(_COLUMNS, [_row(job) for job in whole.jobs], "")
+    if warned := [job for job in whole.jobs if job.summary.warnings]:
+        print_line(f"Submitted with warnings: {join_names([title(job) for job in warned])}.")
+        print_note(f"To read them: flamenco-p2p jobs {short_id(warned[0].id)}")
 
 
 async def _collect_report(farm: FarmClient, job_id: str, token: str) -> AnyJson:

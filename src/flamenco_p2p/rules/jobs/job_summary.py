@@ -104,7 +104,7 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
         failures=_failures(job, total - done if noun == "frame" else None, frames.test),
         reason=_stop_reason(job.activity) if is_stopped else "",
         can_retry=(is_stopped or job.tally.failed > 0) and not is_final,
-        failure=failure, repair=repair,
+        failure=failure, repair=repair, warnings=len(job.spec.warnings),
         is_test=job.status in SCHEDULABLE and (is_first_test or job.cause is Cause.TEST_REPEATED),
         needs_attention=obstacle is not None
         or (job.status is JobStatus.FAILED and not job.dismissed),
@@ -222,7 +222,7 @@ def _with_added(frames: _Frames, settings: bytes, steps: int) -> _Frames:
 
 def headline(
     jobs: Mapping[JobState, int], machines: Collection[WorkerId], failed: int, *,
-    is_paused: bool, is_checking: bool,
+    is_paused: bool, is_checking: bool, has_silent_machine: bool,
 ) -> str:  # fmt: skip
     """Say what the farm does. `machines`: those at work; `failed`: jobs that need attention.
 
@@ -235,9 +235,10 @@ def headline(
         return "The farm is paused."
     if rendering := jobs.get(JobState.RENDERING, 0):
         return f"Rendering {_count(rendering, 'job')} on {_count(len(machines), 'machine')}."
+    machine = "machine within reach" if has_silent_machine else "machine"  # that one may render on
     for count, singular, plural, rest in (
         (jobs.get(JobState.PAUSING, 0), "is", "are", "pausing: no new frames start"),
-        (jobs.get(JobState.WAITING, 0), "is", "are", "waiting, and no machine is rendering"),
+        (jobs.get(JobState.WAITING, 0), "is", "are", f"waiting, and no {machine} is rendering"),
         (jobs.get(JobState.APPROVAL, 0), "waits", "wait", "for approval"),
         (jobs.get(JobState.PAUSED, 0), "is", "are", "paused, and nothing else is to be rendered"),
     ):

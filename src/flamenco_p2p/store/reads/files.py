@@ -71,7 +71,8 @@ class JobWithFiles(Struct, frozen=True):
     """A job with transferred files. `ended`: no longer needed, since all results are delivered.
 
     `overwrites`: it saves where its scene says, with Blender's *Overwrite*. `has_work`: some of
-    its tasks are still to run.
+    its tasks are still to run. `is_withdrawn`: somebody has canceled or deleted it, even if a
+    separated machine has finished it.
     """
 
     job: JobId
@@ -83,7 +84,7 @@ class JobWithFiles(Struct, frozen=True):
     name: str
     overwrites: bool
     has_work: bool
-    is_canceled: bool
+    is_withdrawn: bool
 
 
 class JobResult(Struct, frozen=True):

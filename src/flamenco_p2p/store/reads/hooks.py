@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from flamenco_p2p.farm.journal import JournalEntry, Requester
 from flamenco_p2p.features.hooks.records import (
     PROGRESS_PREFIX,
     HookEvent,
@@ -17,7 +18,7 @@ from flamenco_p2p.features.hooks.records import (
     StoredEvent,
 )
 from flamenco_p2p.features.hooks.rules import Lineage, after_index
-from flamenco_p2p.rules.journal import job_end_id
+from flamenco_p2p.rules.journal import describe_action, describe_requester, job_end_id
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.farm_state import load_metadata, meta_value
 
@@ -109,6 +110,20 @@ def next_events(
             if end is not None and end.at_ms >= progress.since_ms and end > delivered[job]:
                 found[job].append(StoredEvent(end, HookEvent.JOB_COMPLETED, job, 0))
     return {job: sorted(of_job)[:limit] for job, of_job in found.items()}
+
+
+def completions_by_merge(db: sqlite3.Connection, since_ms: int) -> list[JournalEntry]:
+    """Return the entries that the journal lacks about jobs completed since then."""
+    entries, farm = [], Requester("", "")
+    for job, name in db.execute(HOOKS["completed_since"], (since_ms,)).fetchall():
+        if (end := _completion_by_merge(db, job)) is not None and end.at_ms >= since_ms:
+            topic, what = describe_action("completed", name, "")
+            entry = JournalEntry(
+                id=bytes.fromhex(end.id), at_ms=end.at_ms, asker=farm, who=describe_requester(farm),
+                what=what, topic=topic, deed="completed", about=job, name=name,
+            )  # fmt: skip
+            entries.append(entry)
+    return entries
 
 
 def _completion_by_merge(db: sqlite3.Connection, job: bytes) -> Position | None:

@@ -121,6 +121,6 @@ SELECT job_id, checkout,
        name,
        CASE WHEN json_valid(CAST(settings AS TEXT))
             THEN json_type(CAST(settings AS TEXT), '$.overwrite') = 'true' END,
-       status NOT IN ('completed', 'failed', 'canceled'), status = 'canceled'
+       status NOT IN ('completed', 'failed', 'canceled'), 'canceled' IN (status, desired) OR binned
   FROM jobs
  WHERE checkout <> '' AND complete = 1 ORDER BY job_id

@@ -2,6 +2,8 @@
 SELECT value FROM settings WHERE key = ?
 -- name: changed_jobs
 SELECT job_id FROM jobs WHERE mod > ?
+-- name: completed_since
+SELECT job_id, name FROM jobs WHERE status = 'completed' AND binned = 0 AND updated_ms >= ?
 -- name: is_arriving
 SELECT 1 FROM jobs WHERE job_id = ? AND complete = 0
 -- name: of_tasks

@@ -98,7 +98,7 @@ class FarmOverview extends Component {
           ${attention.length ? html`<section class="attention"><h2>Needs attention</h2><ul>${repeat(attention, ({ key }) => key, ({ text }) => text)}</ul></section>` : ''}
           <farm-update></farm-update>
           ${withoutTile || reasons.length ? html`<section><h2>Waiting</h2><ul class="waiting">${repeat(reasons, ({ job }) => job.id, ({ job, text }) => html`<li>
-              <a href=${`/jobs/${job.id}`}>${titleOf(job)}</a><p class="small dim">${text}</p></li>`)}</ul>
+              <a href=${`/jobs/${job.id}`}>${titleOf(job)}</a><p class="small dim">${kindOf(job) === 'works' ? 'It is rendering, and the rest of it waits. ' : ''}${text}</p></li>`)}</ul>
             <a class="small" ?hidden=${withoutTile <= reasons.length} href="/jobs?show=waits">${counted(withoutTile - reasons.length, 'more', 'more')}${
               inLine.length ? ' in the queue' : ''}</a></section>` : ''}
           <section><h2><a href="/machines">Machines</a></h2><ul class="machine-list">${repeat(listMachines(), ({ id }) => id, machineRow)}</ul></section>

@@ -9,7 +9,7 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import Contact, NodeView
-from flamenco_p2p.farm.decisions import MergeRows, RaiseLevel
+from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.events import JobRemoved, ThumbnailStored
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.job_decisions import AssignTask
@@ -17,7 +17,6 @@ from flamenco_p2p.farm.levels import EARLIER_END, RESUMED_ATTEMPTS, STRAY_ATTEMP
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.work.claims import Extra
 from flamenco_p2p.manager.workers.presence import WorkerHistory
-from flamenco_p2p.store.payloads import collect_changes
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
 HOUR = 3_600_000
@@ -107,13 +106,9 @@ async def test_all_tasks_of_a_returning_worker_go_on_and_its_absence_reaches_no_
 async def test_an_attempt_that_a_merge_left_open_ends_although_its_worker_has_other_work(
     farm: SmallFarm, tmp_path: Path, work: str
 ) -> None:
-    async def merge(source: SmallFarm, target: SmallFarm) -> None:
-        for payload in await source.reads.ask(lambda db: [*collect_changes(db, 0)]):
-            await target.replica.propose(MergeRows(payload=payload))
-
     await farm.job(Task())
     async with small_farm(tmp_path / "other") as other:
-        await merge(farm, other)
+        await other.merge(farm)
         anna, manager = await farm.worker(), farm.manager
         task = await farm.gets(anna)
         await other.does_all(await other.worker("bert"))
@@ -122,7 +117,7 @@ async def test_an_attempt_that_a_merge_left_open_ends_although_its_worker_has_ot
             job, attempt = await farm.job(Task()), clock.fresh_attempt_id()
             beside = AssignTask(job=job, task=task.no, worker=anna, attempt=attempt, at_once=2)
             await farm.replica.propose(beside)
-        await merge(other, farm)
+        await farm.merge(other)
     if work == "extra":
         manager.live_state.claims.add_extra(Extra(anna, task, clock.fresh_attempt_id()))
     await manager.task_timeouts.check(clock.now_ms())

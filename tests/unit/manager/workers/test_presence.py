@@ -43,7 +43,7 @@ async def test_a_frame_waits_for_a_silent_machine_but_not_for_an_ended_program(
         said(farm, box, Contact.SILENT)
         == "not responding; frame 3 moves to another machine in 55 s at the latest"
     )
-    assert "no machine is rendering" in farm.manager.live_state.overview()[0]
+    assert "no machine within reach is rendering" in farm.manager.live_state.overview()[0]
     await farm.manager.housekeeping.run_once(clock.now_ms())
     assert await farm.gets(other) is None
     said(farm, box, Contact.ENDED)

@@ -21,6 +21,7 @@ import { bulkMenus } from './actions.js';
 
 const AXES = ['file', 'scene', 'view_layer', 'camera', 'variant']; // the last two that vary are rows and columns
 const MAX_COLUMNS = 8;
+const MAX_WARNED = 6;
 
 class SetView extends Component {
   get topics() {
@@ -34,6 +35,7 @@ class SetView extends Component {
     const { state, total, failure } = summaryOf(set);
     const hasEnded = set.status in ENDED_KINDS;
     const when = hasEnded ? '' : finishTime(estimateOf(set));
+    const warned = jobs.filter((job) => summaryOf(job).warnings);
     const actions = actionsFor([set]).filter(({ name, fits }) => name !== 'Re-render all' && (!hasEnded || jobs.some(fits)));
     return keyed(set.id, html`<header>
         <a class="back" href=${`/jobs${queryForOtherJob()}`} aria-label="Back to all jobs">←</a>
@@ -48,6 +50,8 @@ class SetView extends Component {
       </div>
       <p class="remark">${failure ? html`<span class="fails">${failure}</span> ${fixButton(set)}` : state === 'waiting' ? waitingSentence(set)
         : state === 'to approve' ? 'The test frames wait for your approval. Resume renders the rest.' : ''}</p>
+      ${warned.length ? html`<p class="remark warns">${counted(warned.length, 'job was', 'jobs were')} submitted with warnings:
+        ${warned.slice(0, MAX_WARNED).map((job, at) => html`${at ? ', ' : ''}<a href=${`/jobs/${job.id}?tab=problems`}>${labelOf(job)}</a>`)}${warned.length > MAX_WARNED ? ' and more' : ''}.</p>` : ''}
       <div @keydown=${moveFocus}>${sheets(jobs)}</div>
       ${total > jobs.length ? html`<p class="dim">${counted(total - jobs.length, 'job is', 'jobs are')} missing: not submitted so far, or deleted.</p>` : ''}`);
   }
