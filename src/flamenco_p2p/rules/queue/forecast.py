@@ -215,6 +215,7 @@ def _demand(queue: Queue, job: Remaining, step_s: float) -> Demand:
     entry, seconds = job.entry, step_s * job.steps
     most_s = _RUNNING_DONE * seconds / max(1, job.tasks)
     left_s = max(0.0, seconds - sum(min(most_s, ran_s) for ran_s in job.running_s))
+    is_full = 0 < entry.max_machines <= len(job.stranded)  # absent machines keep their seats
     return Demand(
         entry.created_ms,
         entry.id,
@@ -223,7 +224,7 @@ def _demand(queue: Queue, job: Remaining, step_s: float) -> Demand:
         seconds=left_s / job.at_once,
         machines=min(max(1, job.tasks) / job.at_once, entry.max_machines or inf),
         resources=(*{0, job.pool}, *entry.limits),
-        start_s=job.start_s,
+        start_s=max(job.start_s, min(job.stranded)[0] if is_full else 0.0),
         after=tuple(awaited.job for awaited in job.after if not awaited.by_frame),
     )
 

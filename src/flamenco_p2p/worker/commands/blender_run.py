@@ -43,7 +43,7 @@ REPORT_OPEN_FILE: Final = ("--python-expr", f"print({_FILE_IS_OPEN!r}, flush=Tru
 """Without this, the time of the file's handlers would count as Blender's start."""
 _FILE_OPENS_AGAIN: Final = "The file is opened again"  # begins a line of scripts/frame_server
 _NEEDS_FRAMES_BEFORE: Final = "This frame depends on the ones before."  # the same
-_EVALUATES: Final = "Evaluating "  # begins a line of scripts/frame_server
+_EVALUATES: Final = " frames, as this one needs them."  # ends a line of scripts/frame_server
 _FRAME_BEGINS: Final = "The frame itself begins."  # the same
 _PREVIEW: Final = "Preview: "  # begins a line of scripts/render_calls
 _RANGE: Final = "Picture of a range: "  # scripts/range_rendering; its file and range follow as JSON
@@ -238,7 +238,7 @@ class BlenderRun:
         self._is_rendering = self._is_rendering or line == _FILE_IS_OPEN
         self._time_opening(line)
         self._needs_frames_before |= line == _NEEDS_FRAMES_BEFORE
-        if line.startswith(_EVALUATES) or line == _FRAME_BEGINS:
+        if line.endswith(_EVALUATES) or line == _FRAME_BEGINS:
             self._note_evaluating(is_evaluating=line != _FRAME_BEGINS)
         if line.startswith(_FILE_OPENS_AGAIN):
             self._is_rendering = False
@@ -264,7 +264,7 @@ class BlenderRun:
         stopwatch = self._context.stopwatch
         if line in (_FILE_IS_OPEN, _FRAME_BEGINS):
             stopwatch.end_opening()
-        elif line.startswith(_EVALUATES):
+        elif line.endswith(_EVALUATES):
             stopwatch.continue_opening()
         elif line.startswith(_FILE_OPENS_AGAIN):
             stopwatch.begin_opening("reopening")

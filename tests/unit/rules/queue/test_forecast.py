@@ -49,6 +49,11 @@ def test_people_share_the_machines_and_their_own_jobs_follow_each_other() -> Non
     assert minutes(*jobs[:2], job(3, 20, "ben", priority=70)) == [15, 25, 5]
 
 
+def test_a_job_whose_only_seat_is_on_an_absent_machine_waits_until_its_frame_moves() -> None:
+    assert minutes(job(1, 10, max_machines=1, stranded=[(120, 1)])) == [12]
+    assert minutes(job(1, 10, max_machines=2, stranded=[(120, 1)])) == [5]
+
+
 def test_a_debt_is_paid_back_first() -> None:
     assert minutes(job(1, 40), job(2, 40, "ben"), standings={"ana": 7200}) == [20, 10]
 
