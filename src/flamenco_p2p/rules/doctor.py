@@ -234,7 +234,7 @@ def _check_presence(facts: DoctorFacts) -> Iterator[Finding]:
             REMEDIES.get(presence.unknown, ""),
         )  # fmt: skip
     elif presence.idle_s == math.inf:
-        yield Finding("use", "ok", "Nobody is logged in at a screen of this machine.")
+        yield Finding("use", "ok", "No login was found at a screen of this machine.")
     else:
         now = f" At present: {presence.occupied_by}." if presence.occupied_by else ""
         yield Finding("use", "ok", f"It is known when somebody uses this machine.{now}")

@@ -100,7 +100,7 @@ class Delivery(TransferPart):
             f"{_how_to_get(one)}."
             for one, path in [*self._renamed.items()]
             if (known := self._jobs.get(one))
-            if job == one or (job is None and not known.is_withdrawn)
+            if job == one or (job is None and not known.is_canceled)
             if job or known.has_work or known.created_ms >= newest_ms
         )
 
@@ -286,7 +286,14 @@ class Delivery(TransferPart):
                     missing - needed, idle_timeout_s=IDLE_TIMEOUT_S
                 )
             earlier = {path: await self._files.results_at(job, path) for path in unrecorded}
-            await asyncio.to_thread(self._deliver_files, job, folder, disk, page, earlier)
+            is_withdrawn = bool(unrecorded) and await self._files.is_withdrawn(job)
+            wanted = [
+                file
+                for file in page
+                if not (is_withdrawn and file.path in earlier)
+                or not await asyncio.to_thread(self._is_replaced, job, folder, file)
+            ]
+            await asyncio.to_thread(self._deliver_files, job, folder, disk, wanted, earlier)
 
     def _missing_and_unrecorded(
         self, job: JobId, folder: Path, files: Sequence[OutputFile]
@@ -326,22 +333,20 @@ class Delivery(TransferPart):
         delivered = [
             self._deliver_file(job, folder, disk, file, earlier.get(file.path, frozenset()))
             for file in files
-            if not (is_range_file(file.path) or self._is_too_late(job, folder, file))
+            if not is_range_file(file.path)
         ]
         output_folder.flush_folders(folder, delivered)
         for path in (one.path for one in delivered):
             if is_video(path.name) or (not is_image(path.name) and has_video_frames(path)):
                 self._videos[job] = folder, path.parent
 
-    def _is_too_late(self, job: JobId, folder: Path, file: OutputFile) -> bool:
-        """Return whether a job is withdrawn, and a later one would have replaced its file."""
-        if (own := self._jobs.get(job)) is None or not own.is_withdrawn:
-            return False
+    def _is_replaced(self, job: JobId, folder: Path, file: OutputFile) -> bool:
+        """Return whether the file in a result's place is of a job that would have replaced it."""
         records = self._output_folders.deliveries_of(job)
+        others = records.other_jobs_at(folder, delivered_path(file.path, self._platform))
         return any(
             later is not None and later.overwrites and self._is_superseded(job, later, file)
-            for path in output_folder.name_candidates(folder, file.path, self._platform)
-            for later in map(self._jobs.get, records.other_jobs_at(folder, path))
+            for later in map(self._jobs.get, others)
         )
 
     def _deliver_file(

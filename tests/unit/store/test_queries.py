@@ -54,7 +54,7 @@ SCANS_ALLOWED = {
     "history.ended_unfinished": "once, when a node starts",
     "jobs.waiting_for": "only jobs that have not ended, by a partial index",
     "hooks.changed_jobs": "jobs, not tasks; only with a hook, and for a tenth of the time at most",
-    "hooks.completed_since": "jobs, not tasks; only with mail or chat, when a job has ended",
+    "hooks.completed_since": "jobs, not tasks; only with mail or chat, about once a minute",
     "hooks.of_jobs": "as above; the journal has a limit",
     "farm.forget_oldest": "runs rarely, and only reads the entries that are kept",
 }
@@ -65,6 +65,7 @@ WHOLE_JOBS_ALLOWED = {
     "tasks.end_repeated_test": "as above",
     "history.recent_jobs": "stops at the first range of an image; else reads its few results",
     "history.names": "only the job's own row",
+    "files.is_withdrawn": "as above",
     "farm.name_of": "as above",
     "merge.is_in_jobs": "as above",
     "history.timeline": "any attempt may belong to that time",

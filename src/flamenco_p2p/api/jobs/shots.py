@@ -102,7 +102,8 @@ async def _left_out_frames(farm: Farm, old: JobId, new: Sequence[str]) -> str:
     names = (await Lists(farm.reads).added_tasks(old)).values()
     added = {f for name in names if name.startswith("render-") for f in task_frames(name, b"[]")}
     for job_id in (old, *map(parse_id, new)) if added else ():
-        job = await farm.manager.job_control.job(JobId(job_id or b""))
+        if (job := await farm.reads.job(JobId(job_id or b""))) is None:
+            return ""  # it has not reached this node yet
         added -= {*parse_frames(str(msgspec.json.decode(job.spec.settings).get("frames", "0")))}
     return f"It lacks the frames that were added later: {format_frames(added)}." if added else ""
 

@@ -215,7 +215,8 @@ def _demand(queue: Queue, job: Remaining, step_s: float) -> Demand:
     entry, seconds = job.entry, step_s * job.steps
     most_s = _RUNNING_DONE * seconds / max(1, job.tasks)
     left_s = max(0.0, seconds - sum(min(most_s, ran_s) for ran_s in job.running_s))
-    is_full = 0 < entry.max_machines <= len(job.stranded)  # absent machines keep their seats
+    # Absent machines keep their seats.
+    is_full = 0 < entry.max_machines <= len(job.stranded) and not job.running_s
     return Demand(
         entry.created_ms,
         entry.id,

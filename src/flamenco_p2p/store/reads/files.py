@@ -71,8 +71,7 @@ class JobWithFiles(Struct, frozen=True):
     """A job with transferred files. `ended`: no longer needed, since all results are delivered.
 
     `overwrites`: it saves where its scene says, with Blender's *Overwrite*. `has_work`: some of
-    its tasks are still to run. `is_withdrawn`: somebody has canceled or deleted it, even if a
-    separated machine has finished it.
+    its tasks are still to run.
     """
 
     job: JobId
@@ -84,7 +83,7 @@ class JobWithFiles(Struct, frozen=True):
     name: str
     overwrites: bool
     has_work: bool
-    is_withdrawn: bool
+    is_canceled: bool
 
 
 class JobResult(Struct, frozen=True):
@@ -385,6 +384,11 @@ class FileReads(Reads):
                 JobWithFiles(job, checkout, bool(ended), ms, scene, path, name, *map(bool, flags))
             )
         return jobs
+
+    @query
+    def is_withdrawn(self, db: sqlite3.Connection, job: JobId) -> bool:
+        """Return whether somebody has canceled or deleted a job, even if it was finished anyway."""
+        return db.execute(FILES["is_withdrawn"], (job,)).fetchone() is not None
 
     @query
     def delivery_node(self, db: sqlite3.Connection, checkout: Checkout) -> NodeId | None:

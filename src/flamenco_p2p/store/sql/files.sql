@@ -107,6 +107,8 @@ SELECT tasks.job_id, tasks.task_no, attempts.attempt_id, attempts.epoch
  WHERE lost > 0 AND tasks.state = 0 AND tasks.attempt_id IS NULL
    AND attempts.outcome = 'completed' AND attempts.epoch = lost
  ORDER BY tasks.job_id, tasks.task_no, ended_ms, attempts.attempt_id LIMIT ?
+-- name: is_withdrawn
+SELECT 1 FROM jobs WHERE job_id = ? AND (desired = 'canceled' OR binned)
 -- name: travelling
 -- Undelivered results may have to be rendered again, which needs the job's files.
 SELECT job_id, checkout,
@@ -121,6 +123,6 @@ SELECT job_id, checkout,
        name,
        CASE WHEN json_valid(CAST(settings AS TEXT))
             THEN json_type(CAST(settings AS TEXT), '$.overwrite') = 'true' END,
-       status NOT IN ('completed', 'failed', 'canceled'), 'canceled' IN (status, desired) OR binned
+       status NOT IN ('completed', 'failed', 'canceled'), status = 'canceled'
   FROM jobs
  WHERE checkout <> '' AND complete = 1 ORDER BY job_id

@@ -3,7 +3,9 @@ SELECT value FROM settings WHERE key = ?
 -- name: changed_jobs
 SELECT job_id FROM jobs WHERE mod > ?
 -- name: completed_since
+-- Jobs whose completion no branch has written down, in any round.
 SELECT job_id, name FROM jobs WHERE status = 'completed' AND binned = 0 AND updated_ms >= ?
+   AND job_id NOT IN (SELECT about FROM journal WHERE deed = 'completed')
 -- name: is_arriving
 SELECT 1 FROM jobs WHERE job_id = ? AND complete = 0
 -- name: of_tasks

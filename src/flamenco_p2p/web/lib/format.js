@@ -39,8 +39,8 @@ export function formatDuration(seconds) {
 export function timeAgo(at) {
   const age = now() - at;
   if (age < 5000) return 'just now';
-  if (age < MINUTE) return `${Math.round(age / 1000)} s ago`;
-  if (age < HOUR) return `${Math.round(age / MINUTE)} min ago`;
+  if (age < MINUTE) return `${Math.floor(age / 1000)} s ago`;
+  if (age < HOUR) return `${Math.floor(age / MINUTE)} min ago`;
   return formatTime(at);
 }
 

@@ -83,7 +83,7 @@ function outputSummary({ outputs, home, folder, trouble }, isVideo) {
     ${delivered && home ? html`<span class="dim">Later jobs may have replaced files there.</span>` : ''}
     ${files && !home ? html`<span class="dim">In a terminal: <code>flamenco-p2p fetch</code>.</span>` : ''}
     ${undelivered && home && !home.online ? html`<span>${home.name} cannot be reached. The remaining files are delivered when it is back.</span>` : ''}</p>
-    <p class="dim small" ?hidden=${!files || safe >= files}>Of ${counted(files - safe, 'file')}, the farm knows only one copy so far.</p>
+    <p class="dim small" ?hidden=${!files || safe >= files}>${counted(files - safe, 'undelivered file has', 'undelivered files have')} only one known copy so far.</p>
     <p class="fails" ?hidden=${!trouble}>${withCode(trouble)}</p>`;
 }
 
