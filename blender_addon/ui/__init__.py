@@ -82,10 +82,7 @@ def _properties():
 
 def _register_callbacks():
     on = bpy.app.handlers
-    changes = (on.depsgraph_update_post, on.load_post, on.save_post, on.undo_post, on.redo_post)
     for place, function in (
-        # Not in a Blender that renders for the farm: beside such handlers, no hold can be proved.
-        *((change, checks.check_again) for change in changes if not bpy.app.background),
         (on.load_post, checks.forget_findings),
         (on.load_post, saved_file.mark_changed),
         (on.save_post, saved_file.mark_changed),

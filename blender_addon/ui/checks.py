@@ -18,7 +18,7 @@ from ..core.scene_output import compositor_of
 from .session import session
 
 SLICE_S = 0.002
-PAUSE_S = 1.0  # between two checks of the same scene
+PAUSE_S = 1.0  # between two checks; no handler tells of a bake, or of a painted or saved image
 CHUNK = 200  # objects between two checks of the time
 
 ENGINES = {"CYCLES", "BLENDER_EEVEE", "BLENDER_EEVEE_NEXT", "BLENDER_WORKBENCH"}
@@ -222,7 +222,6 @@ class Checks:
         self._check = None
         self._finished_s = float("-inf")
         self._scene = ""
-        self.stale = True
 
     @property
     def is_done(self):
@@ -231,15 +230,15 @@ class Checks:
     def run_slice(self, scene):
         """Continue the check for a moment; return whether the findings have changed."""
         if scene.name != self._scene:
-            self._scene, self._check, self.stale = scene.name, None, True
+            self._scene, self._check = scene.name, None
         if self._check is None:
-            if not self.stale or time.perf_counter() - self._finished_s < PAUSE_S:
+            if time.perf_counter() - self._finished_s < PAUSE_S:
                 return False
-            self._check, self.stale = SceneCheck(scene), False
+            self._check = SceneCheck(scene)
         try:
             found = self._check.run_slice()
         except (ReferenceError, RuntimeError):  # the checked data was just removed
-            self._check, self.stale = None, True
+            self._check = None
             return False
         if found is None:
             return False
@@ -291,13 +290,7 @@ class FLAMENCO_P2P_OT_mend(bpy.types.Operator):
             for one in context.view_layer.objects:
                 one.select_set(one in found)
             context.view_layer.objects.active = found[0] if found else None
-        checks.stale = True
         return {"FINISHED"}
-
-
-@bpy.app.handlers.persistent
-def check_again(*_):
-    checks.stale = True
 
 
 @bpy.app.handlers.persistent

@@ -14,7 +14,6 @@ from flamenco_p2p.worker.blender.scripts.earlier_frames import WHOLE_SHOT_FIRST
 
 from ..core.submission import job_conditions
 from . import job_settings
-from .checks import checks
 from .job_settings import OUTPUT_ROOT
 from .session import preferences, session
 
@@ -72,7 +71,6 @@ def _jobs(view):
 
 def _job_type_changed(self, _context):
     job_settings.apply_job_type(self.id_data)
-    checks.stale = True
 
 
 def _name(self):
@@ -119,7 +117,6 @@ def _set_output(self, number):
 
 def _set_whole_shot_first(self, value):
     self.id_data[WHOLE_SHOT_FIRST] = value
-    checks.stale = True
 
 
 class FlamencoP2PScene(bpy.types.PropertyGroup):

@@ -12,6 +12,7 @@ from PIL import Image, ImageChops
 
 from tests.integration.studio import copy_known_blenders
 from tests.integration.terminal import LIMIT_S, Farm
+from tests.unit.worker.commands.test_ffmpeg import colours
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_nodes")]
 
@@ -178,3 +179,20 @@ def test_frames_are_those_of_the_artists_blender(
         plain = ("--factory-startup", str(scene), "-o", f"{tmp_path}/elsewhere", "-f", str(FRAME))
         Artist(tmp_path, {"HOME": str(tmp_path / "nobody")}).blender(*plain)
         assert not looks_as(next(tmp_path.glob("elsewhere*.png")), expected)
+
+
+def test_the_video_of_exr_frames_has_the_artists_colours(farm: Farm, tmp_path: Path) -> None:
+    (tmp_path / "tables").mkdir()
+    (tmp_path / "tables/my curve.spi1d").write_text(CURVE)
+    (tmp_path / "config.ocio").write_text(COLOURS.replace("Standard", "Show"))
+    empty = 'bpy.data.objects["Cube"].hide_render = True'
+    (tmp_path / "make.py").write_text(SCENE.format(empty).replace("Standard", "Show"))
+    artist, scene = Artist(tmp_path, {"OCIO": str(tmp_path / "config.ocio")}), "scene.blend"
+    del artist.variables["HOME"], artist.variables["XDG_CACHE_HOME"]
+    artist.blender("--factory-startup", "-P", "make.py", "-o", f"{tmp_path}/expected", "-f", "1")
+    with artist.logged_in():
+        job = farm.answer("submit", scene, "--frames=1", "--set=format=OPEN_EXR", "--wait")
+    with Image.open(tmp_path / "expected0001.png") as expected:
+        grey = pytest.approx(expected.getpixel((48, 27))[:3], abs=4)
+    assert colours(next(tmp_path.rglob("*.mp4"))) == [grey]
+    assert '"view_transform": "Show"' in job["settings"]["view_settings"]

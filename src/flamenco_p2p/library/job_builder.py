@@ -178,9 +178,9 @@ async def scene_in_blender(
     blender = require_blender(request, scene, programs)
     ask_node = None
     if node is not None and not request.paused:
-        # Settings of other job types may read this program's environment.
+        # Settings of other job types may read this program's environment, as Blender does for OCIO.
         is_shipped = request.job_type in (DEFAULT_JOB_TYPE, IMAGE_JOB_TYPE)
-        reader = blender.argv if is_shipped else ()
+        reader = blender.argv if is_shipped and not os.environ.get("OCIO") else ()
         ask_node = await announce_submission(  # the node keeps the early scan of only one file
             node, scene.path, request.way, reader, only_blender=bool(request.blenders)
         )

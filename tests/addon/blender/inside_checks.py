@@ -1,7 +1,7 @@
 """Tests of the checks before submitting that run inside Blender; see `inside`."""
 
 import bpy
-from artist import choose, findings, fix, module, saved_scene
+from artist import choose, findings, fix, module, saved_scene, until
 
 
 def test_the_default_scene_only_has_to_be_saved():
@@ -36,6 +36,15 @@ def test_the_buttons_fix_the_problems():
     assert painted.packed_file is not None
     assert [one.name for one in bpy.context.selected_objects] == ["Cube"]
     assert [*findings()] == ["A simulation is not baked"]
+
+
+def test_a_warning_goes_after_a_bake_of_which_no_handler_tells():
+    saved_scene()
+    scene, checks = bpy.context.scene, module("checks").Checks()
+    bpy.data.objects["Cube"].modifiers.new("Cloth", "CLOTH").point_cache.frame_end = 2
+    until(lambda: checks.run_slice(scene) and checks.findings)
+    bpy.ops.ptcache.bake_all(bake=True)
+    until(lambda: checks.run_slice(scene) and not checks.findings, within_s=20)
 
 
 def test_warnings_are_whole_sentences_at_any_width():

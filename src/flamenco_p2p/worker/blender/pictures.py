@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import struct
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -27,8 +26,6 @@ from flamenco_p2p.worker.tasks.task_files import make_thumbnail_and_preview
 _SCRIPT: Final = SCRIPTS / "picture_conversion.py"
 _CONVERSION_LIMIT_S: Final = 120.0
 _LINEAR: Final = (".exr", ".hdr", ".dpx", ".cin")  # other files contain the view transform
-_EXR_WINDOW: Final = b"dataWindow\0box2i\0\x10\0\0\0"
-_EXR_HEADER_BYTES: Final = 8 << 20  # Cryptomatte lists all objects there
 
 RENDER_LIMIT_S: Final = 120.0
 TEST_FRAME: Final = 5
@@ -68,23 +65,12 @@ async def convert(blender: BlenderProgram, wanted: Conversion) -> tuple[bytes, s
 def _write_request(folder: Path, wanted: Conversion) -> None:
     request = {
         "path": str(wanted.path),
-        "size": _exr_size(wanted.path),
         "pass": wanted.render_pass,
         "exposure": wanted.exposure,
         "view": wanted.view,
         "is_linear": wanted.name.lower().endswith(_LINEAR),
     }
     (folder / "request.json").write_bytes(json.encode(request))
-
-
-def _exr_size(path: Path) -> tuple[int, int] | None:
-    """Return the size of an EXR: Blender does not tell that of one with layers."""
-    with path.open("rb") as file:
-        window = file.read(_EXR_HEADER_BYTES).partition(_EXR_WINDOW)[2][:16]
-    if len(window) < 16:
-        return None
-    left, top, right, bottom = struct.unpack("<4i", window)
-    return right - left + 1, bottom - top + 1
 
 
 class TestFrame(NamedTuple):

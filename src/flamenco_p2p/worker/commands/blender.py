@@ -124,7 +124,7 @@ async def _render(
     blendfile = parameters.text_or_empty("blendfile")
     args = parameters.text_list("args")
     own_args = parameters.arguments("exeArgs")
-    profile, variables = await asyncio.to_thread(_artist_profile, context.folders)
+    profile, variables = await asyncio.to_thread(artist_profile, context.folders)
     shown_file = parameters.optional_text("shownFile")
     node_folders, rules = map(parameters.optional_text, ("nodeFolders", "outputRules"))
     if not blendfile:
@@ -242,7 +242,7 @@ def _command_line(program: Sequence[str], arguments: Sequence[str]) -> list[str]
     return [*program, *end, *arguments]
 
 
-def _artist_profile(folders: TaskFolders | None) -> tuple[Sequence[str], Mapping[str, str]]:
+def artist_profile(folders: TaskFolders | None) -> tuple[Sequence[str], Mapping[str, str]]:
     """Return arguments and environment variables for the artist's add-ons and colours. Blocks."""
     if folders is None:
         return (), {}

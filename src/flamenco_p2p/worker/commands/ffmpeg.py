@@ -29,6 +29,7 @@ from flamenco_p2p.system import disk
 from flamenco_p2p.worker import ffmpeg_arguments
 from flamenco_p2p.worker.blender.frame_files import file_identity, mark_as_farms
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput
+from flamenco_p2p.worker.commands.blender import artist_profile
 from flamenco_p2p.worker.commands.context import (
     CommandContext,
     CommandFailed,
@@ -465,6 +466,10 @@ async def run_in_blender(
     request_file = temp / "request.json"
     await asyncio.to_thread(request_file.write_bytes, msgspec.json.encode(request))
     need = DeviceNeed(features=(VIDEOS,) if request.video else ())
+    # Other frames have the artist's colours already, and Blender's own configuration keeps them.
+    _, colours = await asyncio.to_thread(
+        artist_profile, context.folders if request.pictures else None
+    )
 
     async def run(program: Sequence[str]) -> list[str]:
         argv = [
@@ -482,7 +487,7 @@ async def run_in_blender(
             elif line.startswith(_REMARK_PREFIX):
                 await context.remark(line.removeprefix(_REMARK_PREFIX))
 
-        status = await run_logged(argv, context, on_output=parse_output)
+        status = await run_logged(argv, context, on_output=parse_output, variables=colours)
         if status != 0:
             why = output.explanation()
             raise CommandFailed(f"Blender ended with an error. {why} ({exit_status_text(status)})")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import io
 import math
 import shutil
 import subprocess
@@ -11,8 +12,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from PIL import Image
 
 from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
+from flamenco_p2p.worker.blender.pictures import Conversion, convert
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.context import CommandFailed
 from flamenco_p2p.worker.commands.ffmpeg import sound_runs
@@ -124,6 +127,21 @@ async def test_a_video_whose_codec_or_container_does_not_work_gets_another_one(
         assert streams_of(video)[0]["codec_name"] == "h264"
         (remark,) = context.remarks
         assert "cannot make videos with the scene's codec" in remark
+
+
+async def test_video_and_full_size_show_the_composite_of_layers_and_of_one_eye(
+    program: BlenderProgram, tmp_path: Path
+) -> None:
+    await asyncio.to_thread(make, program, tmp_path, "make_layers")
+    context = RecordingContext(programs=Programs((program,), installed()))
+    await run_command("frames-to-video", values(tmp_path / "layers", "exr", "1,2"), context)
+    video, red = tmp_path / "layers/preview.mp4", pytest.approx((255, 0, 0), abs=5)
+    assert (colours(video), streams_of(video)[0]["width"]) == ([red, red], 32)
+    view = {"view_transform": "Standard", "OCIO_configuration": True}
+    eye = Conversion(tmp_path / "stereo/000001_L.exr", "000001_L.exr", "", 0, view)
+    png, answer = await convert(program, eye)
+    assert Image.open(io.BytesIO(png)).getpixel((16, 8)) == red
+    assert "Not taken from the scene: OCIO configuration." in answer
 
 
 async def test_videos_have_the_colours_and_tags_of_blenders_own(

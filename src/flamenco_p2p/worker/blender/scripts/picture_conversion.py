@@ -6,7 +6,9 @@ The last argument is a folder with `request.json`; see `worker/blender/pictures`
 from __future__ import annotations
 
 import json
+import os
 import re
+import struct
 import sys
 from array import array
 from pathlib import Path
@@ -17,6 +19,18 @@ import bpy
 _FIRST = ("Composite.Combined", "Composite.Image", "Combined", "Image")
 _UNLIMITED = ("Depth", "IndexOB", "IndexMA", "Object Index", "Material Index")
 _BACKGROUND = 10_000  # Normalize ignores what is beyond
+_EXR_WINDOW = b"dataWindow\0box2i\0\x10\0\0\0"
+_EXR_HEADER_BYTES = 8 << 20  # Cryptomatte lists all objects there
+
+
+def _size(image: Any, path: str) -> tuple[int, int]:
+    """Blender does not tell the size of an EXR with layers."""
+    if image.type != "MULTILAYER":
+        return image.size[0], image.size[1]
+    with Path(path).open("rb") as file:
+        window = file.read(_EXR_HEADER_BYTES).partition(_EXR_WINDOW)[2][:16]
+    left, top, right, bottom = struct.unpack("<4i", window)
+    return right - left + 1, bottom - top + 1
 
 
 def _compositor(scene: Any) -> tuple[Any, Any]:
@@ -49,7 +63,7 @@ def _choose_pass(node: Any, wanted: str, scene_layers: list[str]) -> tuple[list[
     """Return all passes, and name and output of the wanted one, or else of that in the preview."""
     ranks = {name: rank for rank, name in enumerate(scene_layers)}
     layers = sorted(_choices(node, "layer"), key=lambda one: ranks.get(one, len(ranks)))
-    if not layers and not node.image.size[0]:
+    if node.image.type != "MULTILAYER" and not node.image.size[0]:  # also one view of several
         raise ValueError("it is damaged, or its format is unknown")
     eyes = [one for one in _choices(node, "view") if one != "ALL"]
     passes = {
@@ -89,6 +103,8 @@ def _set_view(view: Any, wanted: dict[str, Any]) -> str:
             if name == "curves":
                 if view.use_curve_mapping:
                     _set_curves(view.curve_mapping, value)
+            elif name == "OCIO_configuration":
+                missing += [] if os.environ.get("OCIO") else [name]
             else:
                 setattr(view, name, value)
         except (AttributeError, LookupError, TypeError, ValueError):  # as in an older Blender
@@ -99,9 +115,10 @@ def _set_view(view: Any, wanted: dict[str, Any]) -> str:
 
 
 def _save(render: Any, path: Path, file_format: str, depth: str) -> str:
+    render.engine = "CYCLES"  # the others need a graphics card, even with nothing to render
     render.image_settings.file_format, render.image_settings.color_depth = file_format, depth
     render.filepath = str(path)
-    bpy.ops.render.render(write_still=True)
+    bpy.ops.render.render(write_still=True, scene=render.id_data.name)
     return str(path)
 
 
@@ -114,6 +131,22 @@ def _range(render: Any, folder: Path) -> str:
     return f"{min(values):.4g} (dark) to {max(values):.4g} (bright)" if values else "empty"
 
 
+def flatten(path: str, target: Path, scene_layers: list[str]) -> str:
+    """Return an EXR with only the layer that previews show: this one, or `target`."""
+    scene = bpy.data.scenes.new("")
+    tree, result = _compositor(scene)
+    node = tree.nodes.new("CompositorNodeImage")
+    image = node.image = bpy.data.images.load(path)
+    if len(_choices(node, "layer")) > 1:
+        tree.links.new(_choose_pass(node, "", scene_layers)[2], result)
+        render = scene.render
+        render.resolution_x, render.resolution_y = _size(image, path)
+        render.resolution_percentage, render.image_settings.exr_codec = 100, "NONE"
+        path = _save(render, target, "OPEN_EXR", "32")
+    bpy.data.batch_remove([scene, image])
+    return path
+
+
 def convert(folder: Path) -> None:
     """Write `picture.png` and `answer.json`."""
     request = json.loads((folder / "request.json").read_bytes())
@@ -124,8 +157,7 @@ def convert(folder: Path) -> None:
     node.image = bpy.data.images.load(request["path"])
     passes, name, output = _choose_pass(node, request["pass"], request["view"].pop("layers", []))
     tree.links.new(output, result)
-    render.resolution_x, render.resolution_y = request["size"] or node.image.size
-    render.engine = "CYCLES"  # the others need a graphics card, even with nothing to render
+    render.resolution_x, render.resolution_y = _size(node.image, request["path"])
     render.dither_intensity, note = 0, ""
     if request["is_linear"]:
         render.image_settings.color_mode = "RGB"  # a PNG with alpha loses light that covers nothing

@@ -13,7 +13,7 @@ import runpy
 import sys
 import wave
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from itertools import groupby
 from pathlib import Path
 from typing import Any
@@ -47,6 +47,7 @@ WAVE_FORMAT_PCM, WAVE_FORMAT_EXTENSIBLE = b"\x01\x00", b"\xfe\xff"
 
 
 escape_braces = runpy.run_path(str(Path(__file__).with_name("scene_settings.py")))["escape_braces"]
+flatten = runpy.run_path(str(Path(__file__).with_name("picture_conversion.py")))["flatten"]
 
 
 def run_video_request(request_path: str) -> None:
@@ -88,6 +89,18 @@ def remove_handlers(*, keeps_movement: bool) -> None:
     for name in dir(bpy.app.handlers):
         if name.startswith("render_") or (name.startswith("frame_change") and not keeps_movement):
             getattr(bpy.app.handlers, name).clear()
+
+
+@contextmanager
+def without_handlers() -> Iterator[None]:
+    """Keep the file's scripts from taking a conversion for a frame."""
+    places = (getattr(bpy.app.handlers, name) for name in dir(bpy.app.handlers))
+    handlers = [(place, [*place]) for place in places if isinstance(place, list)]
+    for place, _ in handlers:
+        place.clear()
+    yield
+    for place, functions in handlers:
+        place.extend(functions)
 
 
 def frames_of_views(scene: Any, frames: Sequence[str]) -> dict[str, Sequence[str]]:
@@ -135,9 +148,14 @@ def save_pictures(scene: Any, frames: Sequence[str], folder: str) -> list[str]:
     use_png(copy.render.image_settings)
     if not frames[0].lower().endswith(SCENE_LINEAR_EXTENSIONS):
         disable_view_transform(copy)
-    saved = []
+    saved, has_layers = [], frames[0].lower().endswith(".exr")
     for number, path in enumerate(frames, start=1):
-        image = bpy.data.images.load(path)
+        flat = path
+        if has_layers:  # Blender would save the first one by name
+            with without_handlers():
+                flat = flatten(path, Path(folder, "layer.exr"), scene.view_layers.keys())
+            has_layers = flat != path
+        image = bpy.data.images.load(flat)
         saved.append(f"{folder}/{number:08}.png")
         save_picture(image, Path(saved[-1]), copy)
         bpy.data.images.remove(image)
