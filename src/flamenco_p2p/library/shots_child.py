@@ -121,6 +121,8 @@ async def _run(order: ShotsOrder, pipe: int) -> None:
 def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C the node ends, and stops this process
     order = msgspec.json.decode(sys.stdin.buffer.readline(), type=ShotsOrder)
+    if (profile := order.wanted.profile) is not None and profile.colours:
+        os.environ["OCIO"] = profile.colours  # for the Blender that reads the scenes
     # On Windows, a pending read of stdin would block imports and the start of programs.
     pipe = os.dup(0)
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)

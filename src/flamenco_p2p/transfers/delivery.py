@@ -354,6 +354,8 @@ class Delivery(TransferPart):
     ) -> output_folder.DeliveredFile:
         records = self._output_folders.deliveries_of(job)
         lost = output_folder.find_lost_folder(folder, file.path, records, self._platform)
+        if lost and self._lost_folders.get(job) in lost.parents:
+            lost = None  # it has gone with that one
         if lost and not lost.name.endswith(VIDEO_FRAMES):
             output_folder.require_mounted(folder, disk)  # otherwise it comes back with its disk
             log.warning("“%s” was renamed or deleted before all results were there", lost)

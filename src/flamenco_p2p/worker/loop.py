@@ -37,6 +37,7 @@ from flamenco_p2p.worker.tasks.task_runner import TaskRunner
 
 log = logging.getLogger(__name__)
 
+_REGISTER_IF_REFUSED: Final = (sm.SignOn, sm.AskForTask, sm.AskForState, sm.ReportState)
 _ENDS_RESERVATION: Final = (NothingToDo, StateWanted, sm.StopRequested, sm.FinishRequested)
 _ENDS_TASKS_BESIDE: Final = (sm.SignOn, sm.FlushOutbox, sm.ReportState, sm.SignOff)
 
@@ -182,8 +183,8 @@ class FarmRequests:
         try:
             return await self._perform(request)
         except FarmSaid as error:
-            is_unknown = isinstance(request, sm.SignOn) and error.answered == 403
-            if is_unknown and not self._has_just_registered:  # usual after `leave`
+            is_unknown = isinstance(request, _REGISTER_IF_REFUSED) and error.answered == 403
+            if is_unknown and not self._has_just_registered:  # usual after `leave` and a removal
                 log.info("the farm does not know this worker, so it registers again")
             else:
                 log.warning("%s: %d, %s", type(request).__name__, error.answered, error)

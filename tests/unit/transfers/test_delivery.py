@@ -135,6 +135,20 @@ async def test_people_are_told_when_a_folder_in_the_output_folder_has_disappeare
     assert f"“{anna.frames / lost}” was renamed or deleted" in anna.transfers.problem
 
 
+async def test_the_notice_names_the_renamed_folder_and_not_one_inside_it(
+    trio: list[Member], tmp_path: Path
+) -> None:
+    anna, bert, _ = trio
+    await anna.submit(Task(), Task(), Task())
+    await bert.render(**{"night/1": b"1", "night/passes/1": b"1"})
+    await anna.run_background_tasks()
+    (anna.frames / "night").rename(tmp_path / "good ones")
+    for path in ("night/2", "night/passes/3"):
+        await bert.render(**{path: b"2"})
+        await anna.run_background_tasks()
+    assert f"“{anna.frames / 'night'}” was renamed or deleted" in anna.transfers.problem
+
+
 async def test_each_job_has_its_own_notice_of_a_lost_folder_until_its_results_are_fetched(
     trio: list[Member], tmp_path: Path
 ) -> None:

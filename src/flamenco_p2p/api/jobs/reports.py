@@ -25,6 +25,7 @@ FUTURE_FRACTION: Final = 1 / 6
 """How far a timeline looks ahead, as a fraction of the time that it looks back."""
 
 MAX_TIMELINE_TTL_S: Final = 120.0
+TIMELINE_TTL_PER_MACHINE_S: Final = 0.5
 FORECAST_TTL_S: Final = 5.0
 
 
@@ -41,8 +42,9 @@ async def fetch_timeline(request: web.Request, farm: Farm) -> web.Response:
     if not hours or hours > MAX_HOURS:
         raise Refused(f"The `hours` must be a number from 1 to {MAX_HOURS}.")
     span_s = hours * 3600
-    # Cached for about one pixel of the timeline.
-    ttl_s = min(MAX_TIMELINE_TTL_S, span_s / TIMELINE_SLOTS)
+    # Cached for about one pixel of the timeline; less in a small farm, where it costs little.
+    machines_s = TIMELINE_TTL_PER_MACHINE_S * len(farm.manager.live_state.workers)
+    ttl_s = min(MAX_TIMELINE_TTL_S, span_s / TIMELINE_SLOTS, machines_s)
     render = partial(_timeline, farm.manager, span_s * 1000)
     return await cached_json_response(request, ("timeline", span_s), render, ttl_s)
 

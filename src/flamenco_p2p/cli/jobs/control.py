@@ -81,6 +81,7 @@ def pause(*, jobs: tuple[str, ...], whole_farm: bool) -> None:
         _pause_farm(pause=True)
     if jobs or not whole_farm:
         _set_status(jobs, JobStatus.PAUSE_REQUESTED)
+        _note_silent_machines("A machine that was cut off with the job may render on.")
 
 
 @click.command()

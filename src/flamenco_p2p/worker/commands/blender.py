@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import asyncio
 import hashlib
+import os
 from collections.abc import Mapping, Sequence
 from functools import partial
 from itertools import pairwise
@@ -79,6 +80,11 @@ _DEFINITIONS: Final = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef, ast.
 
 _HARMLESS_MODULES: Final = frozenset(("bpy", "math"))
 
+_OWN_COLOURS: Final = (
+    "The job has no OCIO configuration, but a machine has rendered with its own, so colours may "
+    "differ. Submit with the variable OCIO, or start flamenco-p2p there without it."
+)
+
 
 async def blender_render(values: Mapping[str, Any], context: CommandContext) -> None:
     """Run Blender. Fail if it crashed, reported an error, or did not save all frames."""
@@ -138,6 +144,7 @@ async def _render(
     patterns = await asyncio.to_thread(frame_files.expected_frame_patterns, args, blendfile)
     await _move_stale_frames_aside(patterns, context)
     frames = frame_files.count_frames(args)
+    await _remark_on_own_colours(context, is_at_risk=bool(frames) and not variables)
     device = device_choice if frames or parameters.optional_text("device") == "best" else ()
     file = _file_arguments(device, blendfile, shown_file, context, renders=bool(frames))
     begin = [*own_args, *profile]
@@ -197,6 +204,12 @@ async def _render(
             await (run.alone(plain) if is_plain else in_open_blender())
         except OpenBlenderFailed as again:
             raise CommandFailed(str(again)) from again
+
+
+async def _remark_on_own_colours(context: CommandContext, *, is_at_risk: bool) -> None:
+    """Only a job with copied files can bring a configuration."""
+    if is_at_risk and context.folders is not None and os.environ.get("OCIO"):
+        await context.remark(_OWN_COLOURS)
 
 
 def _without_choices(setup: Sequence[str]) -> list[str]:

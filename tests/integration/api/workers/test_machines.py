@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.integration.api.requests import Farm
+from tests.integration.api.requests import Farm, eventually
 
 P2P = "/api/p2p/v1"
 NOBODY = "0d5c7f1a-0000-4000-8000-000000000001"
@@ -22,6 +22,17 @@ def test_the_timeline_shows_workers_jobs_and_times(farm: Farm) -> None:
     assert [one[4] for one in timeline["spans"] if one[0] == worker.id] == [False, True]
     for hours in ("0", "x", "1000", "-1", "0000190000000"):
         farm.ask("GET", f"{P2P}/timeline?hours={hours}").says(400)
+
+
+def test_the_timeline_of_a_small_farm_follows_within_seconds(own_farm: Farm) -> None:
+    def efforts() -> list[object]:
+        return own_farm.ask("GET", f"{P2P}/timeline").json()["efforts"]
+
+    worker = own_farm.worker()
+    own_farm.submit()
+    assert not efforts()
+    worker.does()
+    eventually(efforts, 20)
 
 
 def test_every_node_lists_the_hardware_of_all_machines(farm: Farm) -> None:

@@ -12,6 +12,7 @@ import psutil
 import pytest
 from PIL import Image
 
+from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.worker.commands import CommandFailed, blender_run, run_command
 from flamenco_p2p.worker.programs import BlenderProgram, BlenderRequirement, Programs
 from tests.forked_blender import not_forked
@@ -69,6 +70,20 @@ async def test_a_frame_that_blender_saves_while_it_is_being_ended_is_not_kept(
     values = {"exe": fake_blender(tmp_path, script), "blendfile": "", "args": args}
     assert 'no scene "X"' in await failure(values, RecordingContext())
     assert not (tmp_path / "1.png").exists()
+
+
+@pytest.mark.posix
+async def test_a_machines_own_colours_are_named_if_the_job_has_none(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("OCIO", "/show/config.ocio")
+    Image.new("RGB", (1, 1)).save(frame := tmp_path / "0001.png")
+    exe = fake_blender(tmp_path, f"echo \"Saved: '{frame}'\"")
+    values = {"exe": exe, "blendfile": "", "args": ["-f", "1"]}
+    context = RecordingContext(folders=TaskFolders(checkout=str(tmp_path), outputs=str(tmp_path)))
+    await run_command("blender-render", values, context)
+    (remark,) = context.remarks
+    assert remark.startswith("The job has no OCIO configuration")
 
 
 async def failure(values: Mapping[str, Any], context: RecordingContext) -> str:

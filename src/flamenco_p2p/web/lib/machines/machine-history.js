@@ -17,12 +17,19 @@ import { formatDuration } from '../format.js';
 import { settingValue } from '../farm/settings.js';
 
 const EVERY_MS = 30_000;
+const MS_PER_MACHINE = 1000; // between two requests after changes; longer than the node keeps its answer
+const SLOWNESS_FACTOR = 20;
+let tookMs = 0;
 /** @type {WeakMap<object, Map<string, History>>} */
 const histories = new WeakMap();
 
 /** @param {number} hours */
-export const fetchTimeline = (hours) =>
-  cachedGet(`/api/p2p/v1/timeline?hours=${hours}`, Math.floor(Date.now() / EVERY_MS), (2 * EVERY_MS) / 3).data;
+export function fetchTimeline(hours) {
+  const interval = Math.max(SLOWNESS_FACTOR * tookMs, Math.min((2 * EVERY_MS) / 3, MS_PER_MACHINE * Math.max(2, farm.workers.size)));
+  const answer = cachedGet(`/api/p2p/v1/timeline?hours=${hours}`, `${Math.floor(Date.now() / EVERY_MS)} ${farm.position}`, interval);
+  tookMs = Math.min(answer.tookMs, EVERY_MS / SLOWNESS_FACTOR);
+  return answer.data;
+}
 
 /** @param {any} timeline @param {string} worker @returns {History | undefined} */
 export function historyOf(timeline, worker) {

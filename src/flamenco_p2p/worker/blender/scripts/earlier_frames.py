@@ -15,6 +15,7 @@ import tempfile
 import types
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -263,15 +264,16 @@ def order_settings(scene: Any, job_type: str, given: dict[str, Any]) -> dict[str
     why = ""
     if job_type != "bake-then-render" and simulates():
         why = "an unbaked simulation or a simulation zone needs the frames before"
-    elif names := [one.name for one in bpy.data.texts if one.use_module and _text_remembers(one)]:
+    elif names := [t.name for t in bpy.data.texts if t.use_module and _remembers(t.as_string())]:
         why = f"the script “{names[0]}” may remember earlier frames"
     return {"whole_shot_first": not why, "in_order_because": why}
 
 
-def _text_remembers(text: Any) -> bool:
+@lru_cache(64)  # the add-on's panel asks every second
+def _remembers(text: str) -> bool:
     """Judge the handlers and drivers of a text without running it, as `submit` runs none."""
     try:
-        nodes = list(ast.walk(ast.parse(text.as_string())))
+        nodes = list(ast.walk(ast.parse(text)))
     except (SyntaxError, ValueError, RecursionError):
         return False  # Blender cannot run it either
     modules = [one.name for node in nodes if isinstance(node, ast.Import) for one in node.names]

@@ -11,6 +11,7 @@ import re
 import struct
 import sys
 from array import array
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -131,20 +132,27 @@ def _range(render: Any, folder: Path) -> str:
     return f"{min(values):.4g} (dark) to {max(values):.4g} (bright)" if values else "empty"
 
 
-def flatten(path: str, target: Path, scene_layers: list[str]) -> str:
-    """Return an EXR with only the layer that previews show: this one, or `target`."""
-    scene = bpy.data.scenes.new("")
+def flattened(paths: Sequence[str], target: Path, scene_layers: list[str]) -> Iterator[str]:
+    """Yield each EXR with only the layer that previews show: itself, or `target` for a moment."""
+    scene = bpy.data.scenes.new("")  # one for all, as Blender keeps the result of each
     tree, result = _compositor(scene)
     node = tree.nodes.new("CompositorNodeImage")
-    image = node.image = bpy.data.images.load(path)
-    if len(_choices(node, "layer")) > 1:
+    render, window, own = scene.render, bpy.context.window, bpy.context.scene
+    render.resolution_percentage, render.image_settings.exr_codec = 100, "NONE"
+    for at, path in enumerate(paths):
+        image = node.image = bpy.data.images.load(path)
+        if len(_choices(node, "layer")) < 2:
+            yield from paths[at:]
+            break
+        if window is not None:
+            window.scene = scene  # Blender evaluates this one after each render
         tree.links.new(_choose_pass(node, "", scene_layers)[2], result)
-        render = scene.render
         render.resolution_x, render.resolution_y = _size(image, path)
-        render.resolution_percentage, render.image_settings.exr_codec = 100, "NONE"
-        path = _save(render, target, "OPEN_EXR", "32")
-    bpy.data.batch_remove([scene, image])
-    return path
+        yield _save(render, target, "OPEN_EXR", "32")
+        bpy.data.images.remove(image)
+    if window is not None:
+        window.scene = own
+    bpy.data.scenes.remove(scene)
 
 
 def convert(folder: Path) -> None:

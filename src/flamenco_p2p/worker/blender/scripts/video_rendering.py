@@ -47,7 +47,7 @@ WAVE_FORMAT_PCM, WAVE_FORMAT_EXTENSIBLE = b"\x01\x00", b"\xfe\xff"
 
 
 escape_braces = runpy.run_path(str(Path(__file__).with_name("scene_settings.py")))["escape_braces"]
-flatten = runpy.run_path(str(Path(__file__).with_name("picture_conversion.py")))["flatten"]
+flattened = runpy.run_path(str(Path(__file__).with_name("picture_conversion.py")))["flattened"]
 
 
 def run_video_request(request_path: str) -> None:
@@ -148,19 +148,17 @@ def save_pictures(scene: Any, frames: Sequence[str], folder: str) -> list[str]:
     use_png(copy.render.image_settings)
     if not frames[0].lower().endswith(SCENE_LINEAR_EXTENSIONS):
         disable_view_transform(copy)
-    saved, has_layers = [], frames[0].lower().endswith(".exr")
-    for number, path in enumerate(frames, start=1):
-        flat = path
-        if has_layers:  # Blender would save the first one by name
-            with without_handlers():
-                flat = flatten(path, Path(folder, "layer.exr"), scene.view_layers.keys())
-            has_layers = flat != path
-        image = bpy.data.images.load(flat)
-        saved.append(f"{folder}/{number:08}.png")
-        save_picture(image, Path(saved[-1]), copy)
-        bpy.data.images.remove(image)
-        sys.stdout.write(f"Picture {number} of {len(frames)}\n")
-        sys.stdout.flush()
+    saved, files = [], frames
+    if frames[0].lower().endswith(".exr"):  # Blender would save the first layer by name
+        files = flattened(frames, Path(folder, "layer.exr"), scene.view_layers.keys())
+    with without_handlers():
+        for number, path in enumerate(files, start=1):
+            image = bpy.data.images.load(path)
+            saved.append(f"{folder}/{number:08}.png")
+            save_picture(image, Path(saved[-1]), copy)
+            bpy.data.images.remove(image)
+            sys.stdout.write(f"Picture {number} of {len(frames)}\n")
+            sys.stdout.flush()
     return saved
 
 
