@@ -81,7 +81,7 @@ def test_the_doctor_says_what_a_machine_renders_with(
 @pytest.mark.parametrize(
     ("presence", "verdict", "says"),
     [
-        (Presence(idle_s=math.inf), "ok", "Nobody is logged in"),
+        (Presence(idle_s=math.inf), "ok", "No login was found"),
         (Presence(idle_s=3.0), "ok", "It is known when somebody uses this machine."),
         (Presence(idle_s=3.0, occupied_by="a full-screen program"), "ok", "a full-screen program."),
         (
