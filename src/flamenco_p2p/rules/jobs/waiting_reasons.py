@@ -339,6 +339,8 @@ def _not_awake_reason(work: str, context: FarmContext, workers: list[WorkerEligi
     elif any(states[one.id] is MachineState.NOT_RESPONDING for one in gone):
         remedy = "Check power and network, or wake a machine by hand"
     remedy += f": {join_names(names)}."
+    if scheduled := [one.name for one in workers if one.until_ms is not None]:
+        remedy += f" Otherwise a schedule wakes {join_names(scheduled)}."
     return Reason(Code.NOT_AWAKE, text, remedy)
 
 

@@ -115,7 +115,8 @@ function describeMachines(code, workers, all, job) {
     : html`<a href=${`/machines?${new URLSearchParams({ q: allNames.join(', ') })}`} title=${allNames.join(', ')}>${workers.length} of ${all} machines</a>`;
   const tag = code === 'tag' ? ` “${tagOf(job)}”` : '';
   const ends = workers.flatMap(({ until }) => (until ? [Date.parse(until)] : []));
-  const until = ends.length ? ` until ${formatTime(Math.min(...ends))}${new Set(ends).size > 1 || ends.length < workers.length ? ' or later' : ''}` : '';
+  const first = ends.length && formatTime(Math.min(...ends));
+  const until = !first ? '' : new Set(ends).size > 1 || ends.length < workers.length ? `; the first one wakes by its schedule: ${first}` : ` until ${first}`;
   return html`${names} ${workers.length === 1 ? one : many}${tag}${until}`;
 }
 

@@ -246,6 +246,12 @@ def test_the_remedy_names_suitable_workers_that_are_not_awake(
     assert [one.code for one in reason.workers] == [code, WorkerCode.TYPE]
 
 
+def test_the_remedy_names_only_the_sleeping_workers_that_a_schedule_wakes() -> None:
+    carla, dora = (worker(name, status=WorkerStatus.ASLEEP) for name in ("carla", "dora"))
+    reason = why(FarmContext(workers=(carla, dora), wakes_at_ms={dora.id: 1}))
+    assert reason.remedy.endswith("Otherwise a schedule wakes dora.")
+
+
 @pytest.mark.parametrize(
     ("the_worker", "the_job", "code", "words"),
     [
