@@ -7,7 +7,7 @@ Remedies are looked up for messages without paths, since a file may have any nam
 from __future__ import annotations
 
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Sequence, Set
 from typing import Final, NamedTuple
 
@@ -178,7 +178,13 @@ def group_errors(
         by_message.setdefault(normalize_message(failure.message), []).append(failure)
     messages = (members[0].message for members in by_message.values())
     causes = {cause_in(one) for one in messages if IN_AN_EARLIER_FRAME not in one}
-    groups = [_error_group(*one, causes, name_of) for one in by_message.items()]
+    machines = defaultdict[str, set[str]](set)  # also those that met it in an earlier frame
+    for members in by_message.values():
+        machines[cause_in(members[0].message)] |= {name_of(one.worker) for one in members} - {""}
+    groups = [
+        _error_group(words, members, causes, sorted(machines[cause_in(members[0].message)]))
+        for words, members in by_message.items()
+    ]
     return sorted(groups, key=lambda one: (one.is_consequence, -one.count, -one.last_ms, one.words))
 
 
@@ -188,7 +194,7 @@ def cause_in(message: str) -> str:
 
 
 def _error_group(
-    words: str, failures: list[Failure], causes: Set[str], name_of: Callable[[WorkerId], str]
+    words: str, failures: list[Failure], causes: Set[str], machines: Sequence[str]
 ) -> ErrorGroup:
     per_worker = Counter(failure.worker for failure in failures)
     tasks = {failure.task.no for failure in failures}
@@ -201,7 +207,6 @@ def _error_group(
             text = "Not rendered, because an earlier frame that is needed has failed."
     elif (frame := split_frame(min(failures, key=lambda one: one.task.no).message)[1]) is not None:
         text += f" It {'happened' if len(tasks) == 1 else 'began'} at frame {frame}."
-    machines = sorted(filter(None, map(name_of, per_worker)))
     return ErrorGroup(
         words=words,
         text=text,

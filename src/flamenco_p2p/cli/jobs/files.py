@@ -73,7 +73,7 @@ def _status_text(result: MadeFile) -> str:
         "replaced since": result.replaced,
         "changed since": result.changed,
         "in the video": result.in_video,
-        "delivered (rendered twice)": result.other_version,
+        "delivered (from another attempt)": result.other_version,
         "delivered": result.home,
     }
     return next((text for text, holds in facts.items() if holds), "pending")

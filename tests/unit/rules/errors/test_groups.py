@@ -98,3 +98,9 @@ def test_the_advice_for_a_crash_fits_the_machines_that_had_it() -> None:
     on_both = group_errors(failures, names.get)[0].remedy
     assert "anna and berta had this, the scene" in on_both
     assert "driver" not in on_both
+
+
+def test_a_crash_in_an_earlier_frame_counts_for_the_machines_that_have_had_it() -> None:
+    failures = [failure(5, f"Failed: {CRASH}"), failure(6, LATER[0].message, BERTA)]
+    cause, _ = group_errors(failures, {ANNA: "anna", BERTA: "berta"}.__getitem__)
+    assert cause.remedy.startswith("As anna and berta had this")
