@@ -251,8 +251,7 @@ def override(*, job: Job, assignments: tuple[str, ...], remove_all: bool) -> Non
         print_line(f"{label(job)} is rendered as its file says.")
     if (assignments or remove_all) and job.status == "active":
         _note_silent_machines(
-            "What is rendered there lacks this change. On its return, frames are rendered again "
-            "if they were finished there from now on, or both there and here."
+            "What is rendered there lacks this change, and may be rendered again after its return."
         )
 
 
