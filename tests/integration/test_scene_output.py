@@ -459,6 +459,15 @@ def test_the_folder_that_a_script_has_chosen_is_named(farm: Farm, way: str, word
     assert f"{words} {file.parent / 'left'}" in done.stdout + done.stderr
 
 
+def test_no_name_is_shown_that_a_handler_has_replaced(farm: Farm) -> None:
+    code = (
+        "def name(s, *_): s.render.filepath = '//dirs/north/w_'\nhandlers.render_pre.append(name)"
+    )
+    file = scene(farm.folder / "film", "//dirs/base_", more=with_script(code))
+    farm.run("submit", str(file), "--output", "scene", "--wait", "--frames", "8", *NO_VIDEO)
+    assert f"Frames: {file.parent / 'dirs'}\n" in farm.run("jobs", "last").stdout
+
+
 def test_the_folder_of_a_handler_is_named_everywhere_and_is_no_input(farm: Farm) -> None:
     code = "def name(s, *_): s.render.filepath = '//handler/cam_'\nhandlers.render_pre.append(name)"
     file = scene(farm.folder / "film", "//render/", more=with_script(code))

@@ -116,6 +116,24 @@ async def test_people_are_told_when_an_output_folder_has_disappeared(
     await anna.run_background_tasks()
     assert anna.output_files() == {"two.png": b"2"}
     assert f"“{anna.frames}” was renamed or deleted" in anna.transfers.problem
+    (tmp_path / "good ones/one.png").rename(anna.frames / "one.png")
+    await anna.run_background_tasks()
+    assert not anna.transfers.problem
+
+
+async def test_a_deleted_folder_is_no_problem_if_all_frames_are_rendered_again(
+    trio: list[Member], tmp_path: Path
+) -> None:
+    anna, bert, _ = trio
+    job = await anna.submit(Task(), Task())
+    for name in ("one", "two"):
+        await bert.render(**{name: b"1"})
+    await anna.run_background_tasks()
+    anna.frames.rename(tmp_path / "old")
+    await anna.farm.manager.job_control.requeue(job, "", clock.fresh_request_id())
+    await bert.render(one=b"2")
+    await anna.run_background_tasks()
+    assert (anna.output_files(), anna.transfers.problem) == ({"one.png": b"2"}, "")
 
 
 @pytest.mark.parametrize("lost", ["long", "long/take 2"])

@@ -20,6 +20,7 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.files.folders import open_folder
 from flamenco_p2p.files.output_folder import folder_of_frames
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, local_path
+from flamenco_p2p.rules.frames.blender_arguments import is_video
 from flamenco_p2p.wire.files import transferred_files as wire
 from flamenco_p2p.wire.json import BadBody
 
@@ -148,10 +149,13 @@ async def _frames_folder(request: web.Request, job_id: JobId) -> str:
 
 
 async def scripted_folder(farm: Farm, job: Job, outputs: str) -> str:
-    """Return the folder of a job's frames if it is not the one that its settings name, else ""."""
+    """Return the folder of a job's frames if they are not where its settings say, else ""."""
     planned, paths = _planned_folder(job, outputs), await farm.manager.files.first_paths(job.id)
     folder = folder_of_frames(paths, outputs, planned, os_name())
-    return "" if folder == planned else folder
+    start = str(Path(local_path(_planned_path(job), outputs).partition("#")[0]))
+    names = [str(Path(outputs, one)) for one in paths if not is_video(one)]
+    is_renamed = names and _planned_path(job) and not any(one.startswith(start) for one in names)
+    return "" if folder == planned and not is_renamed else folder
 
 
 def _planned_folder(job: Job, outputs: str) -> str:

@@ -124,6 +124,11 @@ def renders_first_test(job: Job) -> bool:
     return has_test and job_summary(job, machines=0).is_test
 
 
+def has_small_test(job: Job) -> bool:
+    before = int(job.spec.type == BAKES_FIRST)
+    return _read_frames(job.spec.settings, job.steps_total - before).test == "small"
+
+
 def scene_name(job: Job) -> str:
     """Return the scene that a job's settings name; "" if they do not."""
     return _scene_in(job.spec.settings)
