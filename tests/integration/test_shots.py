@@ -356,7 +356,7 @@ def test_a_job_is_not_listed_with_the_other_name_of_another_jobs_frame(
     opened = f"bpy.ops.wm.open_mainfile(filepath={str(file)!r})"
     save_scenes({file: f"{opened}\nbpy.context.scene.render.use_overwrite = False"})
     farm.run(*command, "--frames", "1-2", "--paused")
-    assert re.search(r"0001\.png .* replaced since", farm.run("files", job).stdout)
+    assert re.search(r"0001\.png .* replaced", farm.run("files", job).stdout)
 
 
 def test_an_undone_change_may_have_left_its_frames(farm: Farm, film: Film) -> None:

@@ -70,7 +70,7 @@ async def _first_outputs(farm: FarmClient, job: str, limit: int | None) -> list[
 def _status_text(result: MadeFile) -> str:
     facts = {
         "no longer there": result.missing,
-        "replaced since": result.replaced,
+        "replaced": result.replaced,
         "changed since": result.changed,
         "in the video": result.in_video,
         "delivered (from another attempt)": result.other_version,
