@@ -64,7 +64,9 @@ def test_after_a_split_nothing_is_running_replaced_or_credited_wrongly(
     studio.wait((tmp_path / "frames/2.frame").exists, "bert's frame is delivered", LONG_S)
 
     assert "replaced" not in anna.run("files", job)
-    listed = re.search(r"(?m)^1\.frame .* delivered \(rendered twice\)(.*)", anna.run("files", job))
+    listed = re.search(
+        r"(?m)^1\.frame .* delivered \(from another attempt\)(.*)", anna.run("files", job)
+    )
     assert listed[1].strip() == "anna", "only she has the picture in her folder"
     assert re.search(r"frame 2 .* bert", anna.run("tasks", job))
     assert "repeated" in anna.get(f"/api/p2p/v1/jobs/{job}/machine-time")["uses"]
@@ -185,4 +187,4 @@ def test_a_frame_that_was_rendered_twice_keeps_its_other_name(
     studio.lan.heal()
     studio.wait((tmp_path / "frames/2.frame").exists, "bert's frame is delivered", LONG_S)
 
-    assert re.search(r"(?m)^1 \(farm\)\.frame .* \(rendered twice\)", anna.run("files", job))
+    assert re.search(r"(?m)^1 \(farm\)\.frame .* \(from another attempt\)", anna.run("files", job))

@@ -25,7 +25,6 @@ from flamenco_p2p.files.output_folder import delete_video_frames, find_delivered
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.frames.blender_arguments import (
     VIDEO_FRAMES,
-    is_frame_of_video,
     is_image,
     is_video,
 )
@@ -169,6 +168,7 @@ class Delivery(TransferPart):
     async def deliver(self) -> None:
         self._check_all_at_s = clock.steady_s() + CHECK_EVERY_S
         await self._claim_output_folders()
+        self._lost_folders = await asyncio.to_thread(self._output_folders.lost_folders)
         for job, path in [*self._renamed.items()]:
             if not await asyncio.to_thread(os.path.exists, path):  # the artist has dealt with it
                 self._renamed.pop(job, None)
@@ -186,13 +186,11 @@ class Delivery(TransferPart):
             await asyncio.to_thread(delete_video_frames, *self._videos.pop(job), records)
 
     async def _check_lost_folders(self) -> None:
-        """Keep those whose results were neither put back nor rendered again."""
-        lost = await asyncio.to_thread(self._output_folders.lost_folders)
-        jobs = [self._jobs[job] for job in lost if job in self._jobs]
-        self._lost_folders = {one.job: lost[one.job] for one in jobs if await self._lacks_any(one)}
-        for one in jobs:
-            if one.ended and one.job not in self._lost_folders:
-                await asyncio.to_thread(self._output_folders.forget_lost_folder, one.job)
+        """Forget those whose results were put back, or rendered again."""
+        for job in self._lost_folders:
+            if job in self._jobs and not await self._lacks_any(self._jobs[job]):
+                await asyncio.to_thread(self._output_folders.forget_lost_folder, job)
+                self._lost_folders = await asyncio.to_thread(self._output_folders.lost_folders)
 
     async def _lacks_any(self, job: JobWithFiles) -> bool:
         """Return whether a delivered result is missing in the job's folder."""
@@ -200,15 +198,19 @@ class Delivery(TransferPart):
         after = (0, "")
         while folder and (page := await self._files.result_details(job.job, after)):
             paths = [
-                folder / delivered_path(one.result.file.path, self._platform)
+                one.result.file.path
                 for one in page
                 if not one.result.away or (one.result.task, one.epoch) in self._delivered
-                if not (is_range_file(path := one.result.file.path) or is_frame_of_video(path))
             ]
-            if not await asyncio.to_thread(all, map(os.path.exists, paths)):
+            if not await asyncio.to_thread(self._are_in, folder, paths):
                 return True
             after = (page[-1].result.task.no, page[-1].result.file.path)
         return False
+
+    def _are_in(self, folder: Path, paths: Iterable[str]) -> bool:
+        files = (one for one in paths if not is_range_file(one))
+        names = (output_folder.name_candidates(folder, one, self._platform) for one in files)
+        return all(any(map(os.path.exists, map(folder.joinpath, some))) for some in names)
 
     async def _claim_output_folders(self) -> None:
         """Assign output folders to their jobs, before another job can use the same folder id."""
@@ -384,7 +386,7 @@ class Delivery(TransferPart):
     ) -> output_folder.DeliveredFile:
         records = self._output_folders.deliveries_of(job)
         lost = output_folder.find_lost_folder(folder, file.path, records, self._platform)
-        if lost and self._output_folders.lost_folders().get(job) in lost.parents:
+        if lost and self._lost_folders.get(job) in lost.parents:
             lost = None  # it has gone with that one
         if lost and not lost.name.endswith(VIDEO_FRAMES):
             output_folder.require_mounted(folder, disk)  # otherwise it comes back with its disk
@@ -392,7 +394,8 @@ class Delivery(TransferPart):
             # Other jobs find the new folder there, and would say nothing.
             unfinished = {one.job for one in self._jobs.values() if not one.ended}
             self._output_folders.lose_folder(lost, unfinished | {job})
-            self._check_all_at_s = 0.0
+            self._lost_folders = self._output_folders.lost_folders()
+            self._check_all_at_s = 0.0  # all its results may be rendered again
         with self._path_locks[hash(file.path.lower()) % len(self._path_locks)]:
             if (own := self._jobs.get(job)) is not None and own.overwrites:
                 for path in output_folder.name_candidates(folder, file.path, self._platform):

@@ -152,9 +152,10 @@ async def scripted_folder(farm: Farm, job: Job, outputs: str) -> str:
     """Return the folder of a job's frames if they are not where its settings say, else ""."""
     planned, paths = _planned_folder(job, outputs), await farm.manager.files.first_paths(job.id)
     folder = folder_of_frames(paths, outputs, planned, os_name())
-    start = str(Path(local_path(_planned_path(job), outputs).partition("#")[0]))
-    names = [str(Path(outputs, one)) for one in paths if not is_video(one)]
-    is_renamed = names and _planned_path(job) and not any(one.startswith(start) for one in names)
+    start, number, _ = local_path(_planned_path(job), outputs).partition("#")
+    files = (Path(outputs, one) for one in paths if not is_video(one))
+    names = [str(one) for one in files if not one.is_relative_to(Path(planned, "test"))]
+    is_renamed = names and number and not any(one.startswith(str(Path(start))) for one in names)
     return "" if folder == planned and not is_renamed else folder
 
 

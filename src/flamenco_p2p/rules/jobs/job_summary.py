@@ -124,9 +124,11 @@ def renders_first_test(job: Job) -> bool:
     return has_test and job_summary(job, machines=0).is_test
 
 
-def has_small_test(job: Job) -> bool:
+def small_test_percentage(job: Job) -> float | None:
+    """Return the resolution of a job's test frames, if they have one of their own."""
     before = int(job.spec.type == BAKES_FIRST)
-    return _read_frames(job.spec.settings, job.steps_total - before).test == "small"
+    is_small = _read_frames(job.spec.settings, job.steps_total - before).test == "small"
+    return msgspec.json.decode(job.spec.settings)["test_percentage"] if is_small else None
 
 
 def scene_name(job: Job) -> str:

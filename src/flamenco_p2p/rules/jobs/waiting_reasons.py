@@ -23,10 +23,10 @@ from flamenco_p2p.farm.text import count_noun, end_sentence, join_names
 from flamenco_p2p.farm.workers import MachinePresence, MachineState, Worker
 from flamenco_p2p.rules.jobs.blender_needs import lacking_features, memory_fits, version_fits
 from flamenco_p2p.rules.jobs.job_summary import (
-    has_small_test,
     job_state,
     job_summary,
     progress_text,
+    small_test_percentage,
     was_stopped,
 )
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, obstacle
@@ -169,7 +169,8 @@ def _status_reason(job: Job) -> Reason | None:
     if job.status is JobStatus.FAILED:
         return _failure_reason(job)
     if job_state(job, 0) is JobState.APPROVAL:
-        size = ", which are smaller than the final ones" if has_small_test(job) else ""
+        percentage = small_test_percentage(job)
+        size = f", which have {percentage:g} % resolution" if percentage else ""
         sentence = f"The job waits for approval of its test frames{size}."
         return Reason(Code.PAUSED, sentence, "If they look right, choose Render All.")
     if job.status is JobStatus.PAUSED and job.cause is Cause.AWAITED_JOB_DELETED:

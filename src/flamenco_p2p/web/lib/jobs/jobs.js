@@ -120,7 +120,7 @@ const ACTION = {
   again: {
     name: 'Re-render all',
     fits: ({ status }) => status === 'completed',
-    confirm: (all) => `Re-render all frames of ${all.length === 1 ? 'the job' : counted(all.length, 'job')}${all.every((job) => job.storage?.files) ? ', from the files as they were submitted' : ''}?`,
+    confirm: (all) => `Re-render all frames of ${all.length === 1 ? 'the job' : counted(all.length, 'job')}${all.every((job) => job.storage?.files && !job.conditions?.after?.length) ? ', from the files as they were submitted' : ''}?`,
     act: (all) => runAction(all, requeue, said('requeued with all frames.')),
   },
   delete: {

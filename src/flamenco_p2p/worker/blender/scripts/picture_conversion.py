@@ -12,6 +12,7 @@ import struct
 import sys
 from array import array
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -116,7 +117,8 @@ def _set_view(view: Any, wanted: dict[str, Any]) -> str:
 
 
 def _save(render: Any, path: Path, file_format: str, depth: str) -> str:
-    render.engine = "CYCLES"  # the others need a graphics card, even with nothing to render
+    with suppress(TypeError):  # its add-on is off
+        render.engine = "CYCLES"  # the others need a graphics card, even with nothing to render
     render.image_settings.file_format, render.image_settings.color_depth = file_format, depth
     render.filepath = str(path)
     bpy.ops.render.render(write_still=True, scene=render.id_data.name)
