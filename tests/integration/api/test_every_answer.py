@@ -52,6 +52,7 @@ FIELDS_ELSEWHERE = {
         "repair",
         "scene",
         "speed_up",
+        "warnings",
     },
     "Worker": {"trouble"},
     "WorkerSummary": {"trouble"},
