@@ -313,12 +313,17 @@ def test_a_file_waits_for_a_job_that_was_submitted_before(farm: Farm, film: Film
     assert causes(farm, early) == ["0001.png is new"]
 
 
-def test_a_job_that_has_skipped_frames_of_an_older_texture_is_out_of_date(
-    farm: Farm, film: Film
-) -> None:
+def without_overwrite(film: Film) -> Path:
     file = film(a="wood") / "a.blend"
     opened = f"bpy.ops.wm.open_mainfile(filepath={str(file)!r})"
     save_scenes({file: f"{opened}\nbpy.context.scene.render.use_overwrite = False"})
+    return file
+
+
+def test_a_job_that_has_skipped_frames_of_an_older_texture_is_out_of_date(
+    farm: Farm, film: Film
+) -> None:
+    file = without_overwrite(film)
     command = ("submit", "shots/a.blend", "--output", "scene", "--wait", *NO_VIDEO)
     farm.run(*command)
     paint(file.with_name("wood.png"), "red")
@@ -330,9 +335,7 @@ def test_a_job_that_has_skipped_frames_of_an_older_texture_is_out_of_date(
 def test_a_frame_that_a_job_has_rendered_is_no_change_of_the_frames_it_skipped(
     farm: Farm, film: Film
 ) -> None:
-    file = film(a="wood") / "a.blend"
-    opened = f"bpy.ops.wm.open_mainfile(filepath={str(file)!r})"
-    save_scenes({file: f"{opened}\nbpy.context.scene.render.use_overwrite = False"})
+    file = without_overwrite(film)
     command = ("submit", "shots/a.blend", "--output", "scene", "--wait", "--frames", "1-2")
     file.with_name("frames").mkdir(exist_ok=True)
     paint(own := file.with_name("frames") / "0001.png", "red")

@@ -178,11 +178,12 @@ def group_errors(
         by_message.setdefault(normalize_message(failure.message), []).append(failure)
     messages = (members[0].message for members in by_message.values())
     causes = {cause_in(one) for one in messages if IN_AN_EARLIER_FRAME not in one}
-    machines = defaultdict[str, set[str]](set)  # also those that met it in an earlier frame
+    workers = defaultdict[str, set[WorkerId]](set)  # also those that met it in an earlier frame
     for members in by_message.values():
-        machines[cause_in(members[0].message)] |= {name_of(one.worker) for one in members} - {""}
+        workers[cause_in(members[0].message)].update(one.worker for one in members)
+    machines = {cause: sorted(filter(None, map(name_of, some))) for cause, some in workers.items()}
     groups = [
-        _error_group(words, members, causes, sorted(machines[cause_in(members[0].message)]))
+        _error_group(words, members, causes, machines[cause_in(members[0].message)])
         for words, members in by_message.items()
     ]
     return sorted(groups, key=lambda one: (one.is_consequence, -one.count, -one.last_ms, one.words))

@@ -104,3 +104,5 @@ def test_a_crash_in_an_earlier_frame_counts_for_the_machines_that_have_had_it() 
     failures = [failure(5, f"Failed: {CRASH}"), failure(6, LATER[0].message, BERTA)]
     cause, _ = group_errors(failures, {ANNA: "anna", BERTA: "berta"}.__getitem__)
     assert cause.remedy.startswith("As anna and berta had this")
+    of_clones, _ = group_errors(failures, lambda _: "node")
+    assert of_clones.remedy.startswith("As node and node had this")

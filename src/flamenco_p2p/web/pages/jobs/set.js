@@ -50,8 +50,8 @@ class SetView extends Component {
       </div>
       <p class="remark">${failure ? html`<span class="fails">${failure}</span> ${fixButton(set)}` : state === 'waiting' ? waitingSentence(set)
         : state === 'to approve' ? 'The test frames wait for your approval. Resume renders the rest.' : ''}</p>
-      ${warned.length ? html`<p class="remark warns">${counted(warned.length, 'job was', 'jobs were')} submitted with warnings:
-        ${warned.slice(0, MAX_WARNED).map((job, at) => html`${at ? ', ' : ''}<a href=${`/jobs/${job.id}?tab=problems`}>${labelOf(job)}</a>`)}${warned.length > MAX_WARNED ? ' and more' : ''}.</p>` : ''}
+      ${warned.length ? html`<p class="remark warns"><span>${counted(warned.length, 'job was', 'jobs were')} submitted with warnings:
+        ${warned.slice(0, MAX_WARNED).map((job, at) => html`${at ? ', ' : ''}<a href=${`/jobs/${job.id}?tab=problems`}>${labelOf(job)}</a>`)}${warned.length > MAX_WARNED ? ' and more' : ''}.</span></p>` : ''}
       <div @keydown=${moveFocus}>${sheets(jobs)}</div>
       ${total > jobs.length ? html`<p class="dim">${counted(total - jobs.length, 'job is', 'jobs are')} missing: not submitted so far, or deleted.</p>` : ''}`);
   }
