@@ -66,7 +66,8 @@ def test_a_large_job_a_new_machine_and_much_data_cause_no_election(
             load.rest()
             for machine in studio.machines:
                 assert not load.ledger.lost(machine)
-        assert tasks_at(third) > MANY
+        # A node votes once it has the log; it may still be applying it to its tables.
+        studio.wait(lambda: tasks_at(third) > MANY, "the new machine has all tasks", LONG_S)
         send_logs_and_pictures(studio)
         studio.wait_one_farm(within_s=LONG_S)
     studio.wait(lambda: databases_agree(studio.machines), "all databases agree")
