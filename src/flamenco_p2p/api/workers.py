@@ -191,7 +191,9 @@ async def task_update(request: web.Request, farm: Farm, worker: WorkerId) -> Non
 
 async def may_worker_run(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
     wait_s = requested_wait_s(request)
-    permission = await farm.manager.dispatch.may_run(worker, task_in_path(request), wait_s)
+    permission = await farm.manager.dispatch.may_run(
+        worker, task_in_path(request), wait_s, is_nonstop=request.query.get("nonstop") == "true"
+    )
     return _with_preference_applied(json_response(permission), wait_s)
 
 

@@ -125,9 +125,14 @@ class WorkerClient(BaseClient):
         """Ask for another task of the same job, to run it at the same time as this one."""
         return await self._further_task(routes.GET_TASK_BESIDE, task, {"batch": batch})
 
-    async def may_i_run(self, task: str, *, wait_s: int) -> tuple[MayKeepRunning, bool]:
+    async def may_i_run(
+        self, task: str, *, wait_s: int, is_nonstop: bool = False
+    ) -> tuple[MayKeepRunning, bool]:
         """Ask whether to continue the task; also return whether the farm delayed its answer."""
-        answer, held = await self._long_poll(routes.MAY_WORKER_RUN, task, wait_s=wait_s)
+        query = {"nonstop": "true"} if is_nonstop else None
+        answer, held = await self._long_poll(
+            routes.MAY_WORKER_RUN, task, wait_s=wait_s, query=query
+        )
         return answer.read_as(MayKeepRunning), held
 
     async def task_update(self, task: str, update: bytes) -> None:

@@ -375,6 +375,18 @@ class HandBackTasks(Decision, frozen=True, kw_only=True):
     attempt: AttemptId | None = None
 
 
+class ProlongAttempt(Decision, frozen=True, kw_only=True):
+    """End a handed-back attempt now instead of earlier: its worker has been at it until now.
+
+    From `PROLONGED_ATTEMPTS` on. A later merge may restore the earlier end.
+    """
+
+    job: JobId
+    task: int
+    attempt: AttemptId
+    message: str
+
+
 class ClearBlock(Decision, frozen=True, kw_only=True):
     """Allow a worker to get tasks of a type of a job again."""
 

@@ -44,3 +44,4 @@ RESUMED_ATTEMPTS = OUTDATED_RESULTS  # and goes on if the worker is back before 
 UNDIVIDED_IMAGES: Final = 14
 """A job records that Blender could not divide its images."""
 STRAY_ATTEMPTS = UNDIVIDED_IMAGES  # one that holds no task can be ended while its worker is busy
+PROLONGED_ATTEMPTS = UNDIVIDED_IMAGES  # a lost one counts for as long as its worker was at it

@@ -67,6 +67,7 @@ HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
     jd.SetTaskOutcome: tasks.set_task_outcome,
     jd.CancelTasks: tasks.cancel_tasks,
     jd.HandBackTasks: tasks.hand_back_tasks,
+    jd.ProlongAttempt: tasks.prolong_attempt,
     jd.RecordResults: tasks.record_results,
     jd.UpdateFileLocations: tasks.update_file_locations,
     jd.RequeueLostResults: requeueing.requeue_lost_results,

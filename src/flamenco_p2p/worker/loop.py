@@ -220,7 +220,7 @@ class FarmRequests:
             case sm.AskForState():
                 return await self._farm.state(wait_s=_LONG_POLL_S)
             case sm.AskMayRun(task):
-                answer, held = await self._farm.may_i_run(task, wait_s=_LONG_POLL_S)
+                answer, held = await self._runner.ask_may_run(task, _LONG_POLL_S)
                 return sm.MayRun(task, keep=answer.may_keep_running, held=held)
             case sm.SignOff(limit_s):
                 await self._farm.sign_off(limit_s=limit_s)

@@ -16,9 +16,15 @@ from flamenco_p2p.farm.decisions import SetWorkerStatus
 from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
-from flamenco_p2p.farm.job_decisions import AssignTask
+from flamenco_p2p.farm.job_decisions import AssignTask, ProlongAttempt
 from flamenco_p2p.farm.jobs import Assignment, BatchTask, Tally
-from flamenco_p2p.farm.levels import BATCHES, DEVICE_NEEDS, RESUMED_ATTEMPTS, SEVERAL_TASKS
+from flamenco_p2p.farm.levels import (
+    BATCHES,
+    DEVICE_NEEDS,
+    PROLONGED_ATTEMPTS,
+    RESUMED_ATTEMPTS,
+    SEVERAL_TASKS,
+)
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.manager.context import ManagerPart
@@ -193,8 +199,13 @@ class Dispatch(ManagerPart):
             case None:
                 await self._updates.report_without_lease(worker, task, update, request)
 
-    async def may_run(self, worker: WorkerId, task: TaskKey, wait_s: float = 0) -> MayKeepRunning:
-        """Return whether the worker may go on: "no" at once, "yes" after `wait_s` at the latest."""
+    async def may_run(
+        self, worker: WorkerId, task: TaskKey, wait_s: float = 0, *, is_nonstop: bool = False
+    ) -> MayKeepRunning:
+        """Return whether the worker may go on: "no" at once, "yes" after `wait_s` at the latest.
+
+        `is_nonstop`: it has been at the task all the time.
+        """
         # Only now: a request stays open when its machine has gone.
         self._live_state.mark_seen(worker, clock.now_ms())
         deadline = clock.steady_s() + wait_s
@@ -209,6 +220,8 @@ class Dispatch(ManagerPart):
                 if (claim := self._claims.find(worker, task, None)) is None:
                     if await self._resume(worker, task):
                         continue
+                    if is_nonstop:
+                        await self._prolong_lost_attempt(worker, task)
                     return _NOT_CLAIMED
                 claim.last_report_ms = clock.now_ms()
                 if not await waiter.wait_until(deadline):
@@ -288,6 +301,17 @@ class Dispatch(ManagerPart):
                     await self._require_awake(worker_id)
                     await self._proposer.propose(decision)
         return self._claims.find(worker_id, task, attempt) is not None
+
+    async def _prolong_lost_attempt(self, worker: WorkerId, task: TaskKey) -> None:
+        """Count the time in which a worker went on with a task while it was taken for silent."""
+        own = [one for one in await self._history.attempts(task) if one.worker == worker]
+        is_lost = bool(own) and own[-1].message == STOPPED_REPORTING
+        if is_lost and await self._reads.level() >= PROLONGED_ATTEMPTS:
+            message = "Its machine was disconnected, and went on until it was connected again"
+            with suppress(Unknown):
+                await self._proposer.propose(
+                    ProlongAttempt(job=task.job, task=task.no, attempt=own[-1].id, message=message)
+                )
 
     async def _assign_reserved(self, worker: Worker) -> Assignment | None:
         if self._claims.reserved_for(worker.id) is None:

@@ -318,6 +318,12 @@ def hand_back_tasks(work: UnitOfWork, decision: jd.HandBackTasks) -> None:
         work.db.execute(TASKS["end_attempt_of_worker"], ending)
 
 
+def prolong_attempt(work: UnitOfWork, decision: jd.ProlongAttempt) -> None:
+    key = (decision.job, decision.task, decision.attempt)
+    work.db.execute(TASKS["prolong_attempt"], (work.mod, work.now_ms, decision.message, *key))
+    work.mark_dirty(work.job(decision.job))
+
+
 def return_tasks(
     work: UnitOfWork, worker: WorkerId, activity: str, attempt: AttemptId | None = None,
     heard_ms: int = 0,

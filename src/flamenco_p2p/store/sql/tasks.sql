@@ -76,6 +76,9 @@ UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'handed-back'
 -- name: end_attempt_of_worker
 UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'handed-back'
  WHERE worker_id = ? AND ended_ms IS NULL AND attempt_id = ?
+-- name: prolong_attempt
+UPDATE attempts SET mod = ?, ended_ms = max(ended_ms, ?), message = ?
+ WHERE job_id = ? AND task_no = ? AND attempt_id = ? AND outcome = 'handed-back'
 -- name: attempt
 SELECT epoch, worker_id, started_ms FROM attempts WHERE job_id = ? AND task_no = ? AND attempt_id = ?
 -- name: resumable_attempt

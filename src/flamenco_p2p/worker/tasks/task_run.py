@@ -20,7 +20,7 @@ import psutil
 from msgspec import structs
 
 from flamenco_p2p.client.answers import AssignedTask, Command
-from flamenco_p2p.clock import steady_s, wait_for
+from flamenco_p2p.clock import steady_s, suspended_s, wait_for
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import TaskFileProvider
@@ -28,6 +28,7 @@ from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.rules.errors import add_memory_use
 from flamenco_p2p.system.disk import flush
+from flamenco_p2p.system.power import MIN_SLEEP_S
 from flamenco_p2p.wire.blender_versions import BlenderNeed
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.blender.output_parser import lacks_something
@@ -141,7 +142,7 @@ class TaskRun:
     def __post_init__(self) -> None:
         task, outbox = self.task, self.outbox
         self.is_own = task.is_own  # the job belongs to the person at this machine
-        self.began_s = steady_s()
+        self.began_s, self._slept_before_s = steady_s(), suspended_s()
         self.has_begun = asyncio.Event()  # for the farm; files are shown and remembered only then
         self.programs_have_ended = self.is_reporting = self._has_succeeded = False
         self.lacks_device = self.was_suspended = False
@@ -276,6 +277,11 @@ class TaskRun:
     @property
     def is_suspended(self) -> bool:
         return self._suspended_at_s is not None
+
+    @property
+    def is_nonstop(self) -> bool:
+        """Whether neither its programs were suspended nor the machine has slept."""
+        return not self.was_suspended and suspended_s() - self._slept_before_s < MIN_SLEEP_S
 
     def suspend(self) -> None:
         self._suspended_at_s, self.was_suspended = steady_s(), True

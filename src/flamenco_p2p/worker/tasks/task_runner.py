@@ -15,7 +15,7 @@ from typing import Final, TypeVar
 
 import psutil
 
-from flamenco_p2p.client.answers import AssignedTask
+from flamenco_p2p.client.answers import AssignedTask, MayKeepRunning
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.errors import FarmError
@@ -97,6 +97,10 @@ class TaskRunner:
     @property
     def is_rendering(self) -> bool:
         return self._present is not None and not self._present.programs_have_ended
+
+    async def ask_may_run(self, task: str, wait_s: int) -> tuple[MayKeepRunning, bool]:
+        is_nonstop = any(run.task.uuid == task and run.is_nonstop for run in self._runs)
+        return await self._farm.may_i_run(task, wait_s=wait_s, is_nonstop=is_nonstop)
 
     def _new_run(self, kind: type[_Run], task: AssignedTask, slot: Slot) -> _Run:
         self.frames_at_once.begin(_series_of(task))
@@ -298,7 +302,7 @@ class TaskRunner:
         while True:
             held = False
             with suppress(FarmError):
-                answer, held = await self._farm.may_i_run(run.task.uuid, wait_s=_WATCH_S)
+                answer, held = await self.ask_may_run(run.task.uuid, _WATCH_S)
                 if not answer.may_keep_running:
                     break
             if not held:

@@ -13,7 +13,12 @@ from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.events import JobRemoved, ThumbnailStored
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.job_decisions import AssignTask
-from flamenco_p2p.farm.levels import EARLIER_END, RESUMED_ATTEMPTS, STRAY_ATTEMPTS
+from flamenco_p2p.farm.levels import (
+    EARLIER_END,
+    PROLONGED_ATTEMPTS,
+    RESUMED_ATTEMPTS,
+    STRAY_ATTEMPTS,
+)
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.work.claims import Extra
 from flamenco_p2p.manager.workers.presence import WorkerHistory
@@ -81,6 +86,26 @@ async def test_a_silent_worker_that_returns_keeps_its_task_if_that_is_unchanged(
     first, *_ = await manager.job_reports.attempts(task)
     assert goes_on == (meanwhile == "nothing")
     assert first.outcome == ("" if goes_on else "handed-back")
+
+
+@pytest.mark.parametrize("has_slept", [False, True])
+async def test_a_lost_attempt_counts_for_as_long_as_its_worker_was_at_it(
+    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch, *, has_slept: bool
+) -> None:
+    await farm.replica.propose(RaiseLevel(level=PROLONGED_ATTEMPTS))
+    await farm.job(Task())
+    anna, manager = await farm.worker(node=NodeId(b"N" * 16)), farm.manager
+    task = await farm.gets(anna)
+    manager.live_state.mark_seen(anna, clock.now_ms() - HOUR)
+    await manager.worker_sessions.fail_silent_workers(clock.now_ms())
+    await farm.does_all(await farm.worker("bert"))
+    later_ms = clock.now_ms() + HOUR
+    monkeypatch.setattr(clock, "now_ms", lambda: later_ms)
+    answer = await manager.dispatch.may_run(anna, task, is_nonstop=not has_slept)
+    lost, completed = await manager.job_reports.attempts(task)
+    assert not answer.may_keep_running
+    assert (lost.outcome, completed.outcome) == ("handed-back", "completed")
+    assert (lost.ended_ms == later_ms, "went on" in lost.message) == (not has_slept, not has_slept)
 
 
 async def test_all_tasks_of_a_returning_worker_go_on_and_its_absence_reaches_no_limit(

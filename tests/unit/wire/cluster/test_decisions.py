@@ -178,6 +178,7 @@ EXAMPLES: list[d.AnyDecision] = [
     jd.SetOutlook(job=JOB, outlook=DeadlineOutlook(done_by_ms=46), news="news"),
     jd.RestartFrames(job=JOB, overrides=OVERRIDES, outlook=DeadlineOutlook(done_by_ms=47),
         activity="activity"),
+    jd.ProlongAttempt(job=JOB, task=48, attempt=ATTEMPT, message="message"),
 ]  # fmt: skip
 TYPES = get_args(d.AnyDecision)
 FIRST = {example.__struct_config__.tag: example for example in reversed(EXAMPLES)}
