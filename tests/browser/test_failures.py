@@ -236,8 +236,9 @@ def test_a_machine_that_fails_what_others_complete_is_used_again_with_one_click(
     expect(item).to_contain_text(TROUBLE)
     assert serious_violations(page) == []
     for command in ("status", "workers"):
-        assert f"bert: {TROUBLE} To use it again: flamenco-p2p worker bert wake" in in_terminal(
-            node.url, command
+        assert (
+            f"bert: {TROUBLE} To end its probation: flamenco-p2p worker bert wake"
+            in in_terminal(node.url, command)
         )
     assert "1 ready, 1 failing" in in_terminal(node.url, "status")
     follow_link(page, f"/machines/{bert.id}")

@@ -187,7 +187,7 @@ def presence_line(worker: WorkerSummary) -> str:
 def trouble_line(worker: WorkerSummary) -> str:
     if not worker.trouble:
         return ""
-    return f"{worker.name}: {worker.trouble} To use it again: {wake_command(worker)}"
+    return f"{worker.name}: {worker.trouble} To end its probation: {wake_command(worker)}"
 
 
 def wake_command(worker: WorkerSummary) -> str:

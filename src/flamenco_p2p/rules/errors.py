@@ -284,7 +284,7 @@ def add_memory_use(why: str, used_bytes: int, installed_bytes: int) -> str:
     if used_bytes < min(_LITTLE_MEMORY, installed_bytes // 10):
         why = why.replace(LIKELY_MEMORY, "")
     used, installed = used_bytes / 1e9, installed_bytes / 1e9
-    return f"{why} It used up to {used:.2f} GB of memory; this machine has {installed:.2f} GB."
+    return f"{why} It used up to {used:.2f} GB of memory; its machine has {installed:.2f} GB."
 
 
 def error_in(line: str) -> str:

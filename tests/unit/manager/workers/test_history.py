@@ -162,7 +162,10 @@ async def test_the_wait_for_a_silent_machine_is_no_work(farm: SmallFarm) -> None
     (absence,) = manager.worker_history.absences(0, clock.now_ms())
     assert not absence.asleep
     manager.live_state.mark_seen(anna, clock.now_ms() - HOUR)
+    waiting, *_ = await manager.job_reports.machine_time(task.job)
     await asyncio.sleep(0.01)  # so that "now" is later than the loss
+    later, *_ = await manager.job_reports.machine_time(task.job)
+    assert later.workers == pytest.approx(waiting.workers)
     await manager.worker_sessions.fail_silent_workers(clock.now_ms())
     (attempt,) = await manager.job_reports.attempts(task)
     assert attempt.ended_ms == manager.live_state.absent_since_ms[anna] <= absence.start_ms

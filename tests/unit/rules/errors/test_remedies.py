@@ -35,7 +35,7 @@ def test_common_errors_have_a_fitting_remedy(message: str, helps: str) -> None:
 
 def test_memory_use_is_added_only_if_memory_ran_out() -> None:
     why = "Blender was ended from outside, most likely because the machine ran out of memory."
-    numbers = "It used up to 7.50 GB of memory; this machine has 8.00 GB."
+    numbers = "It used up to 7.50 GB of memory; its machine has 8.00 GB."
     assert add_memory_use(why, 7_500_000_000, 8 * 10**9) == f"{why} {numbers}"
     assert "what ends Blender" in remedy_for(add_memory_use(why, 230_000_000, 25 * 10**9))
     assert add_memory_use(why, 0, 8 * 10**9) == why
