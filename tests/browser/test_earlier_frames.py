@@ -31,7 +31,7 @@ def test_page_and_terminal_say_that_earlier_frames_are_evaluated(page, tmp_path,
         (job,) = farm.get("/jobs")["jobs"]
         url, summary = farm.url, page.locator("job-summary")
         page.goto(f"{url}/jobs/{job['id']}")
-        expect(summary).to_contain_text("evaluates the earlier frames on which a frame depends")
+        expect(summary).to_contain_text("evaluates the earlier frames on which a frame may depend")
         assert "evaluates earlier frames first" in in_terminal(url, "running")
 
         (tmp_path / "1").touch()

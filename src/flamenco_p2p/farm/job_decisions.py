@@ -376,7 +376,7 @@ class HandBackTasks(Decision, frozen=True, kw_only=True):
 
 
 class ProlongAttempt(Decision, frozen=True, kw_only=True):
-    """End a handed-back attempt now instead of earlier: its worker has been at it until now.
+    """End a lost attempt now instead of earlier: its worker has been at it until now.
 
     From `PROLONGED_ATTEMPTS` on. A later merge may restore the earlier end.
     """

@@ -78,7 +78,7 @@ UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'handed-back'
  WHERE worker_id = ? AND ended_ms IS NULL AND attempt_id = ?
 -- name: prolong_attempt
 UPDATE attempts SET mod = ?, ended_ms = max(ended_ms, ?), message = ?
- WHERE job_id = ? AND task_no = ? AND attempt_id = ? AND outcome = 'handed-back'
+ WHERE job_id = ? AND task_no = ? AND attempt_id = ? AND outcome IN ('handed-back', 'canceled')
 -- name: attempt
 SELECT epoch, worker_id, started_ms FROM attempts WHERE job_id = ? AND task_no = ? AND attempt_id = ?
 -- name: resumable_attempt

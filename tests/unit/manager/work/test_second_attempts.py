@@ -17,7 +17,7 @@ from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id, f
 from flamenco_p2p.farm.job_decisions import HandBackTasks
 from flamenco_p2p.farm.job_reports import WorkerCode
 from flamenco_p2p.farm.jobs import Assignment, FrameProgress
-from flamenco_p2p.farm.levels import EARLIER_END, EARLIER_START
+from flamenco_p2p.farm.levels import EARLIER_START, PROLONGED_ATTEMPTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.files.artifacts.previews import format_look
@@ -227,7 +227,7 @@ async def test_an_idle_machine_renders_what_takes_too_long_elsewhere(
 async def test_a_silent_machine_was_not_slower_and_its_attempt_ends_at_its_loss(
     farm: SmallFarm, machines: Sequence[WorkerId]
 ) -> None:
-    await farm.replica.propose(RaiseLevel(level=EARLIER_END))
+    await farm.replica.propose(RaiseLevel(level=PROLONGED_ATTEMPTS))
     await farm.job(*[Task()] * 6, checkout=CHECKOUT)
     node = NodeId(b"N" * 16)
     lost, other = Machine(farm, await farm.worker("carl", node=node)), Machine(farm, machines[0])
@@ -246,6 +246,9 @@ async def test_a_silent_machine_was_not_slower_and_its_attempt_ends_at_its_loss(
     ]
     assert first.message == "Its machine stopped reporting"
     assert first.ended_ms == farm.manager.live_state.absent_since_ms[lost.worker]
+    await farm.manager.dispatch.may_run(lost.worker, stuck.task, is_nonstop=True)  # it is back
+    attempts = await TaskHistory(farm.reads).attempts(stuck.task)
+    assert next(one.ended_ms for one in attempts if one.id == first.id) > first.ended_ms
 
 
 async def test_a_second_attempt_that_never_reached_its_worker_is_given_again(

@@ -183,7 +183,7 @@ function jobSummary(job) {
 /** Say why no frame arrives for a while. @param {Job} job */
 function evaluating(job) {
   const count = runningWork().filter((work) => work.job_id === job.id && isEvaluating(work)).length;
-  return count ? html` <span class="dim">Blender first evaluates the earlier frames on which ${count === 1 ? 'a frame depends' : `${count} frames depend`}.</span>` : '';
+  return count ? html` <span class="dim">Blender first evaluates the earlier frames on which ${count === 1 ? 'a frame' : `${count} frames`} may depend.</span>` : '';
 }
 
 function missingJob() {
