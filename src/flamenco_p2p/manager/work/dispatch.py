@@ -226,6 +226,7 @@ class Dispatch(ManagerPart):
                 claim.last_report_ms = clock.now_ms()
                 if not await waiter.wait_until(deadline):
                     return KEEP_RUNNING
+                is_nonstop &= worker not in self._live_state.absent
 
     async def commands_of(self, assignment: Assignment, worker: WorkerId) -> bytes:
         """Return a task's commands for a worker; for a video, with the frames that it shows."""

@@ -232,6 +232,8 @@ async def test_a_silent_machine_was_not_slower_and_its_attempt_ends_at_its_loss(
     node = NodeId(b"N" * 16)
     lost, other = Machine(farm, await farm.worker("carl", node=node)), Machine(farm, machines[0])
     stuck = await lost.begins()
+    asking = farm.manager.dispatch.may_run(lost.worker, stuck.task, 60, is_nonstop=True)
+    left_open = asyncio.create_task(asking)
     while await other.renders():
         pass
     farm.nodes.append(NodeView(id=node, name="carl", contact=Contact.SILENT))
@@ -239,6 +241,7 @@ async def test_a_silent_machine_was_not_slower_and_its_attempt_ends_at_its_loss(
     await farm.manager.second_attempts.check(clock.now_ms() + 5000)
     await asyncio.sleep(0.01)  # so that "now" is later than the loss
     assert await other.renders()
+    await left_open
     (first,) = [
         one
         for one in await TaskHistory(farm.reads).attempts(stuck.task)
