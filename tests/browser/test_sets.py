@@ -86,6 +86,8 @@ def test_a_set_names_its_jobs_that_have_warnings(page: Page, node: NodeInAThread
     expect(remark).to_have_text("1 job was submitted with warnings: oak.")
     remark.get_by_role("link").click()
     expect(page.locator("job-problems")).to_contain_text("“oak.png” is missing.")
+    page.goto(f"{node.url}/jobs")
+    expect(page.locator(".reason")).to_have_text("Submitted with 1 warning")
 
 
 def test_old_sets_with_one_or_three_axes_are_shown_deleted_and_restored(

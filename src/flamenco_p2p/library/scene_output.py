@@ -96,6 +96,8 @@ class OldFiles:
 
     def note(self, others: int) -> str:
         text = f"{_count_text(len(self.paths), self._noun)} replaced"
+        if self.paths and self._passes.issuperset(self.paths):  # not in the frames' folder, perhaps
+            text += f", such as {self.paths[0]}"
         if others == len(self.paths):
             text += "; the old files get names that end in “.old”"
         elif others:

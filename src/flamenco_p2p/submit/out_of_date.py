@@ -281,6 +281,11 @@ class Comparison:
                 return [cause for cause in found if cause not in filled]
         return []
 
+    async def lacks_results(self, source: JobSource) -> bool:
+        """The names of results are known only if the farm has delivered them."""
+        is_known = bool(source.output) and await self.status(source.job_id) == "completed"
+        return is_known and await self._lost_results(source) == _MISSING
+
     async def _lost_results(self, source: JobSource) -> str:
         """Say what has become of a completed job's results; "": they are there, or on their way."""
         if await asyncio.to_thread(_lacks_skipped_frames, source.job["settings"]):

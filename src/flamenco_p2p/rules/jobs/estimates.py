@@ -253,7 +253,8 @@ def _sentence(use: TimeUse, time: MachineTime, worker_name: Callable[[WorkerId],
         # Larger chunks only help if Blender does not stay open between them.
         if 2 * (time.starts - time.lost - len(time.workers)) >= time.rendered:
             return f"{what}, {time.starts} times. To do so less often, {_MORE_FRAMES}."
-        return f"{what}, {time.starts} times, mostly after interruptions or crashes."
+        again = "It starts again after an interruption, and for frames that run at the same time."
+        return f"{what}, {time.starts} times. {again}"
     return _SENTENCES[use]
 
 

@@ -143,4 +143,4 @@ def test_starts_after_interruptions_are_no_reason_for_larger_chunks(
     )  # fmt: skip
     found = rendering_report(time, str)
     assert found is not None
-    assert found.advice.endswith("9 times, mostly after interruptions or crashes.")
+    assert "9 times. It starts again after an interruption" in found.advice

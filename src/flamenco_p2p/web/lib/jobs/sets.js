@@ -67,6 +67,7 @@ function asOneJob(id, members) {
       failures: failed.length ? `${failed.length} failed` : '',
       failure: cause ? `${labelOf(troubled)}: ${cause}` : '',
       needs_attention: members.some(needsAttention),
+      warnings: sum((job) => summaryOf(job).warnings ?? 0),
     },
   };
 }

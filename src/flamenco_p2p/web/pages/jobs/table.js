@@ -11,7 +11,7 @@ import { fixInRow, pictureOf, progress } from '../../elements/job-parts.js';
 import { farm } from '../../lib/farm/farm.js';
 import { KINDS, estimateOf, finishRange, finishTime, kindOf, percent, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
 import { projectOf, submitterOf } from '../../lib/jobs/job-search.js';
-import { compareNames, formatNumber, titleCase } from '../../lib/format.js';
+import { compareNames, counted, formatNumber, titleCase } from '../../lib/format.js';
 import { publish } from '../../lib/farm/topics.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
@@ -119,10 +119,11 @@ const tagOf = (job) => farm.tags.find(({ id }) => id === job.worker_tag)?.name ?
 /** @param {number} value */
 const unlessZero = (value) => (value ? formatNumber(value) : '');
 
-/** Return why a job failed or needs somebody, or what it waits for. @param {Job} job */
+/** Return why a job failed or needs somebody, what it waits for, or that it has warnings. @param {Job} job */
 export function failureLine(job) {
-  const { failure, waits_for, is_held_up } = summaryOf(job);
+  const { failure, waits_for, is_held_up, warnings } = summaryOf(job);
   if (waits_for && !failure) return html`<span class=${`reason small ellipsis ${is_held_up ? 'fails' : 'dim'}`} title=${waits_for}>${waits_for}</span>`;
+  if (warnings && !failure) return html`<span class="reason small warns ellipsis">Submitted with ${counted(warnings, 'warning')}</span>`;
   return failure ? html`<span class="reason small fails ellipsis" title=${failure}>${failure}</span>` : '';
 }
 
