@@ -184,8 +184,8 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         if properties.test:
             return (
                 "Render the first, the middle and the last frame, then wait for your approval. "
-                "Unless that replaces files, free machines work ahead, so a short job may finish "
-                "without it"
+                "Unless the job may overwrite the scene's own output, machines without a test "
+                "frame work ahead, so a short job may finish without it"
             )
         if properties.combinations:
             return "Save the file and render each combination of what is ticked below"

@@ -244,7 +244,7 @@ def test_a_machine_that_fails_what_others_complete_is_used_again_with_one_click(
     follow_link(page, f"/machines/{bert.id}")
     expect(page.locator("machine-view .lead")).to_contain_text("failing")
     assert serious_violations(page) == []
-    page.get_by_role("button", name="Use it again").click()
+    page.get_by_role("button", name="End probation").click()
     expect(page.get_by_text(TROUBLE)).to_have_count(0)
     assert "trouble" not in bert.shown()
 

@@ -201,6 +201,19 @@ def test_a_scene_that_saves_a_video_leaves_only_that(farm: Farm) -> None:
     assert "renamed or deleted" not in listed
 
 
+def test_frames_of_a_canceled_job_are_not_in_the_video_of_a_later_one(farm: Farm) -> None:
+    more = 'scene.render.image_settings.file_format = "FFMPEG"'
+    file = scene(farm.folder / "film", "//render/shot_", more=more)
+    command = ("submit", str(file), "--output", "scene", "--frames", "1-5")
+    first = farm.answer(*command, "--test")["id"]
+    eventually(lambda: len(files_below(file.parent, "*.png")) >= 3, LIMIT_S)
+    farm.run("cancel", first)
+    farm.run(*command, "--wait")
+    eventually(lambda: not files_below(file.parent / "render", "*.png"), 10)
+    listed = farm.run("files", first).stdout
+    assert ("no longer there" in listed, "in the video" in listed) == (True, False)
+
+
 @pytest.mark.parametrize(
     ("name", "whole", "part"),
     [("shot_", "shot_0008-0010", "shot_0008-0009"), ("#_v1", "8-10_v1", "8-9_v1")],

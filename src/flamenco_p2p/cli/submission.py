@@ -127,7 +127,8 @@ class _OutputFolder(click.Path):
     "--test",
     is_flag=True,
     help="Render three test frames, then wait for approval with `resume`. "
-    "Unless that replaces files, free machines work ahead, so a short job may finish without it.",
+    "Unless the job may overwrite the scene's own output, machines without a test frame "
+    "work ahead, so a short job may finish without it.",
 )
 @click.option(
     "--whole-shot-first/--in-order",

@@ -219,7 +219,7 @@ def _check_failing_workers(facts: DoctorFacts) -> Iterator[Finding]:
     for worker in facts.failing_workers:
         yield Finding(
             "failures", "warning", f"{worker.name}: {worker.trouble}",
-            f"Once that is repaired, use it again:\n{worker.wake_command}",
+            f"Once that is repaired, end its probation:\n{worker.wake_command}",
         )  # fmt: skip
 
 

@@ -25,6 +25,7 @@ from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.files import Blob, OutputFile
 from flamenco_p2p.farm.ids import JobId, TaskKey, format_id, format_task_id
+from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.files.output_folder import intended_path
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.frames.blender_arguments import FrameNames, is_frame_of_video
@@ -54,7 +55,8 @@ _FIRST_YEAR: Final = 1980  # of zip archives
 
 
 async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> MadeFiles:
-    checkout = (await farm.manager.job_control.job(job_id)).spec.checkout
+    job = await farm.manager.job_control.job(job_id)
+    checkout = job.spec.checkout
     limit = read_limit(request.query) or PAGE_SIZE
     files = farm.manager.files
     after = request.query.get("after", "")
@@ -70,7 +72,7 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
     )
     if checkout is not None and checkout.submitting_node == farm.node_id:
         folder = await asyncio.to_thread(farm.output_folders.folder, checkout.folder_id)
-        other = {}
+        other, is_completed = {}, job.status is JobStatus.COMPLETED
         if folder is not None:
             renamed = await _other_names(farm, folder, job_id, shown)
             other = await asyncio.to_thread(_add_places, farm, folder, renamed, page.outputs)
@@ -81,6 +83,9 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
                 output.other_version = True
             elif there:
                 output.replaced = True
+            # Those of an unfinished job were deleted with the video of another one.
+            if output.missing and is_frame_of_video(output.path) and is_completed:
+                output.missing, output.in_video = UNSET, True
         await asyncio.to_thread(_correct_own_copies, farm, page.outputs)
     if not after:
         page.total = (await files.count_results(job_id)).files
@@ -136,10 +141,7 @@ def _add_places(
         try:
             size = (folder / path).stat().st_size
         except (FileNotFoundError, NotADirectoryError):
-            if is_frame_of_video(path):
-                output.in_video = True
-            else:
-                output.missing = True
+            output.missing = True
             continue
         except OSError:  # it may be there, but locked or unreadable
             size = output.size

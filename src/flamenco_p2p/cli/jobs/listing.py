@@ -183,7 +183,7 @@ def _output_line(job: JobReport, output: str) -> str:
     if job.type == RUNS_SCRIPT:
         return f"Files: {output.removesuffix('######')}"
     is_video = as_record(job.settings, AnyJson).get("video_folder")
-    return f"{'Video in' if is_video else 'Frames'}: {output}"
+    return f"{'Folder of the video' if is_video else 'Frames'}: {output}"
 
 
 def detail_lines(job: JobReport) -> Iterator[str]:

@@ -12,7 +12,7 @@ import { runAction } from '../lib/farm/actions.js';
 import { polledGet, request } from '../lib/farm/api.js';
 import { farm } from '../lib/farm/farm.js';
 import { guard, html, keyed, repeat } from '../vendor/lit-html.js';
-import { MACHINE_BUTTONS, OFFLINE_ACTIONS, PENDING_ACTIONS, ROLES, USE_AGAIN, activityText, addressOf, changeTags, frameText, isPending, listMachines, lossIfNow, lostWork, machineDetails, managerMark, recentLoads, stateOf, taskDuration, taskNames, workOf } from '../lib/machines/machines.js';
+import { MACHINE_BUTTONS, OFFLINE_ACTIONS, PENDING_ACTIONS, ROLES, END_PROBATION, activityText, addressOf, changeTags, frameText, isPending, listMachines, lossIfNow, lostWork, machineDetails, managerMark, recentLoads, stateOf, taskDuration, taskNames, workOf } from '../lib/machines/machines.js';
 import { fetchTimeline, historyOf } from '../lib/machines/machine-history.js';
 import { Component, row, withCode } from '../lib/component.js';
 import { isOnNodesMachine, route } from '../lib/browser/route.js';
@@ -43,7 +43,7 @@ class MachineView extends Component {
         <h1>${found.name}${managerMark(found)}</h1>
         <div class="actions">${worker ? html`${actionButtons(OFFLINE_ACTIONS.filter(({ fits }) => fits(worker)), [worker])}${buttonsFor(MACHINE_BUTTONS, worker, worker.id)}` : ''}</div>
         <p class="lead">${chip(stateOf(found))} ${worker ? html`<span>${[worker.trouble, statusText(stateOf(found))].includes(activityText(found)) ? '' : activityText(found).replace(new RegExp(`^${statusText(stateOf(found))}[;:]? `), '')}</span> <span class="dim">${taskDuration(worker)}</span>` : ''}</p>
-        ${worker?.trouble ? html`<p class="trouble"><span>${worker.trouble}</span> ${actionButton(USE_AGAIN, USE_AGAIN.fits(worker) ? [worker] : [])}</p>` : ''}
+        ${worker?.trouble ? html`<p class="trouble"><span>${worker.trouble}</span> ${actionButton(END_PROBATION, END_PROBATION.fits(worker) ? [worker] : [])}</p>` : ''}
         ${worker && isPending([worker]) ? pendingActions([worker]) : ''}
       </header>
       ${worker ? html`${currentTask(worker, details)}${recentHistory(worker)}` : ''}

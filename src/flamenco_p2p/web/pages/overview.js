@@ -18,7 +18,7 @@ import { farm, now } from '../lib/farm/farm.js';
 import { isFarmPaused, pauseFarm } from '../lib/farm/settings.js';
 import { html, repeat } from '../vendor/lit-html.js';
 import { awaitsApproval, estimateOf, finishRange, finishTime, forecast, isInDanger, kindOf, lastActive, needsAttention, progressText, shortProgressText, summaryOf, titleOf, versionOf } from '../lib/jobs/summary.js';
-import { USE_AGAIN, activityText, isGone, listMachines, managerMark, presenceText, stateOf, statusOf } from '../lib/machines/machines.js';
+import { END_PROBATION, activityText, isGone, listMachines, managerMark, presenceText, stateOf, statusOf } from '../lib/machines/machines.js';
 import { Component } from '../lib/component.js';
 import { route, withQuery } from '../lib/browser/route.js';
 import { taskLabel } from '../lib/jobs/tasks.js';
@@ -180,7 +180,7 @@ const stuckItem = (task) => html`<li>${chip('soft-failed', '')}<div><a href=${ta
 /** Return the machines that fail what others complete. */
 const troubledMachines = () =>
   [...farm.workers.values()].filter((worker) => worker.status === 'awake' && worker.trouble).map((worker) => ({ key: worker.id, text: html`<li>${chip('failing', '')}<div>
-    <a href=${`/machines/${worker.id}`}>${worker.name}</a><p class="small dim">${worker.trouble}</p>${actionButton(USE_AGAIN, [worker])}</div></li>` }));
+    <a href=${`/machines/${worker.id}`}>${worker.name}</a><p class="small dim">${worker.trouble}</p>${actionButton(END_PROBATION, [worker])}</div></li>` }));
 
 /** Return the machines that stopped responding. */
 function silentMachines() {

@@ -240,10 +240,10 @@ export const PENDING_ACTIONS = [
 ];
 
 /** The action for a machine that fails what others complete; its button is beside the sentence that says so. @type {MachineAction} */
-export const USE_AGAIN = {
-  name: 'Use it again', title: 'Forget its failures, so that it renders as before',
+export const END_PROBATION = {
+  name: 'End probation', title: 'Forget its failures, so that it renders as before',
   fits: ({ trouble, status }) => Boolean(trouble) && ['awake', 'asleep'].includes(status),
-  act: (all) => runAction(all, setStatus('awake'), (count) => `${subject(all)(count)} renders again.`),
+  act: (all) => runAction(all, setStatus('awake'), (count) => `${subject(all)(count)} is no longer on probation.`),
 };
 
 /** Whether any of these workers has a pending request. @param {Worker[]} all */

@@ -16,6 +16,7 @@ import { afterMenu } from '../jobs/actions.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
 
+export const EARLIER_OVERRIDES = 'Some of its results are from before the last change of overrides.';
 /** A job that has had a test stores it as false, so that frames that are added later get none. */
 const TEST_FIRST = 'test_first';
 
@@ -37,7 +38,7 @@ export function jobDetails(job) {
       ${job.device?.gpu ? row('Device', html`${deviceText(job.device)}${job.device.cpu_allowed ? '' : html` <button
         title="Let machines without a suitable graphics card render this job with their processor" @click=${() => allowCpu([job])}>Allow CPUs</button>`}`) : ''}
       ${job.device?.memory_over_mib ? row('Memory', `needs a machine with more than ${formatSize(job.device.memory_over_mib * 2 ** 20)}`) : ''}
-      ${row('Overrides', html`<job-overrides .job=${job}></job-overrides>${isMixed ? html`<p class="small">Some of its results are from before the last change of overrides.</p>` : ''}`)}
+      ${row('Overrides', html`<job-overrides .job=${job}></job-overrides>${isMixed ? html`<p class="small">${EARLIER_OVERRIDES}</p>` : ''}`)}
       ${time ? row('Machine time', html`${costText(time.workers, time.summary)}${hasPowerSettings() ? '' : html`, <a href="/settings/costs">energy unknown</a>`}${time.advice ? html`<p>${time.advice}</p>` : ''}`) : ''}
       ${time?.before ? row('Previous job', html`${costText(time.before.workers)} for <a href=${`/jobs/${time.before.job_id}`}>${time.before.name}</a>`) : ''}
       ${row('Journal', html`<a href=${`/settings/journal?about=${job.id}`}>Changes to this job</a>`)}
