@@ -60,7 +60,7 @@ def test_submit_waits_at_another_node_which_tells_of_undelivered_frames(tmp_path
             output, _ = waiting.communicate(timeout=60)
         assert waiting.returncode == 0, output
         assert len([*tmp_path.glob("frames/**/*.png")]) == 1
-        note = "Results of “shot” are not delivered yet, as anna cannot be reached."
+        note = "“shot” are not delivered yet, as far as is known: anna cannot be reached."
         patiently(lambda: note in ben.run("status"), 20)
         assert "fetch JOB" not in ben.run("status") + ben.run("files", "shot")
 

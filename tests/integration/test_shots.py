@@ -332,12 +332,14 @@ def test_a_job_that_has_skipped_frames_of_an_older_texture_is_out_of_date(
     assert (changes["causes"], changes["since_skipped"]) == ([], ["wood.png changed"])
 
 
-def test_a_finished_job_tells_that_a_frame_was_deleted(farm: Farm, film: Film) -> None:
+def test_a_finished_job_tells_that_a_frame_was_emptied_or_deleted(farm: Farm, film: Film) -> None:
     folder = without_overwrite(film).with_name("frames")
     job = farm.answer("submit", "shots/a.blend", "--output", "scene", "--wait", *NO_VIDEO)
     assert not ask(farm, "GET", f"/jobs/{job['id']}/changes").json()["lacks_results"]
-    next(folder.glob("*.png")).unlink()
-    assert ask(farm, "GET", f"/jobs/{job['id']}/changes").json()["lacks_results"]
+    frame = next(folder.glob("*.png"))
+    for lose in (lambda: frame.write_bytes(b""), frame.unlink):
+        lose()
+        assert ask(farm, "GET", f"/jobs/{job['id']}/changes").json()["lacks_results"]
 
 
 def test_a_frame_that_a_job_has_rendered_is_no_change_of_the_frames_it_skipped(

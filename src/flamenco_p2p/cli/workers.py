@@ -296,11 +296,11 @@ def assign(*, worker: str, wanted: tuple[str, ...], no_tags: bool) -> None:
 )
 @farm_options
 def use(*, worker: str, when: str | None, **changes: Any) -> None:
-    """Show or change when MACHINE renders other people's jobs.
+    """Show or change when MACHINE renders.
 
     idle: only while nobody is using it; otherwise it renders only its own user's jobs. auto: the
-    same, but also right after the program is started by hand. The choice is saved in the machine's
-    settings file.
+    same, but also right after the program is started by hand. never: no jobs at all. The choice is
+    saved in the machine's settings file.
     """
     values = given({"use": when, **changes})
     details = call_farm(find_worker, worker)

@@ -349,7 +349,8 @@ class ClusterStatus:
         if missing := [self._name_of(voter) for voter in self._missing_voters()]:
             yield (
                 f"This part of the farm continues without {', '.join(missing)}. "
-                "Changes that are only there will appear after the return; nothing is lost."
+                "Changes that are only there will appear after the return. If both parts change "
+                "the same value, the later change counts."
             )
         copies = sum(
             one.responds and not (one.temporary or self._is_too_old(one.id)) for one in nodes

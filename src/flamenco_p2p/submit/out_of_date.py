@@ -296,8 +296,10 @@ class Comparison:
         newest = {one.path: one for one in sorted(made, key=lambda one: one.at)}
         kept = [one for path, one in newest.items() if not is_frame_of_video(path)]
         kept = [one for one in kept if one.frame is not UNSET] or kept  # not a preview video
-        paths = [f"{source.output}/{one.saved_as or one.path}" for one in kept if one.home]
-        if await asyncio.to_thread(_missing, paths):
+        sizes = {
+            f"{source.output}/{one.saved_as or one.path}": one.size for one in kept if one.home
+        }
+        if await asyncio.to_thread(_has_lost, sizes):
             return _MISSING
         return _REPLACED if any(one.replaced for one in kept) else ""
 
@@ -424,6 +426,14 @@ def fixed_outputs(settings: Mapping[str, Any]) -> list[str]:
 
 def _missing(paths: Iterable[str]) -> list[str]:
     return [one for one in paths if not os.path.exists(one)]  # noqa: PTH110 -- raises nothing
+
+
+def _has_lost(sizes: Mapping[str, int]) -> bool:
+    """Return whether a file is gone, or has become empty, as after a failed copy. Blocks."""
+    try:
+        return any(not Path(path).stat().st_size and size for path, size in sizes.items())
+    except (OSError, ValueError):
+        return True
 
 
 def _lacks_skipped_frames(settings: Mapping[str, Any]) -> bool:

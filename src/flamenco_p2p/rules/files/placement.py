@@ -122,4 +122,5 @@ def awaited_machine_note(machine: str, titles: Mapping[JobId, str]) -> str:
     names = list_some([f"“{title}”" for title in dict.fromkeys(titles.values())])
     first, *others = titles
     remedy = FETCH_REMEDY.format(job="JOB" if others else short_id(format_id(first)))
-    return f"Results of {names} are not delivered yet, as {machine} cannot be reached. {remedy}"
+    text = f"Results of {names} are not delivered yet, as far as is known"
+    return f"{text}: {machine} cannot be reached. {remedy}"

@@ -37,6 +37,11 @@ SECOND_ATTEMPT: Final = "a second attempt"  # in place of a task's name
 _CAN_RUN = frozenset({WorkerCode.FREE, WorkerCode.BUSY, WorkerCode.RUNNING, WorkerCode.IN_USE})
 _OBSTACLE_ORDER = list(WorkerCode)
 _FAILED_STATUSES = (TaskStatus.FAILED, TaskStatus.CANCELED)
+_FARM_PAUSED: Final = Reason(
+    Code.FARM_PAUSED,
+    "The whole farm is paused: running frames or chunks finish; no new ones start.",
+    "Resume the farm on its page, or with `flamenco-p2p resume --farm`.",
+)
 _BY_STATUS: Final = {
     JobStatus.COMPLETED: Reason(Code.COMPLETED, "The job is completed."),
     JobStatus.CANCELED: Reason(
@@ -119,7 +124,9 @@ def job_waiting_reasons(
     ]
     if (job_reason := _job_wide_reason(job, context)) is not None:
         stuck = [one for one in at_work if one.code is not WorkerCode.RUNNING]
-        return (job_reason, _running_reason(stuck, context)) if stuck else (job_reason,)
+        is_both = job_reason is context.condition and context.farm_is_paused
+        paused = [_FARM_PAUSED] if is_both else []
+        return (job_reason, *paused, *([_running_reason(stuck, context)] if stuck else ()))
     reasons = []
     if job.tally.active:
         reasons.append(_running_reason(at_work, context))
@@ -190,9 +197,7 @@ def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
     if context.is_held:
         return context.condition
     if context.farm_is_paused:
-        sentence = "The whole farm is paused: running frames or chunks finish; no new ones start."
-        remedy = "Resume the farm on its page, or with `flamenco-p2p resume --farm`."
-        return _with_silent_machines(Reason(Code.FARM_PAUSED, sentence, remedy), job, context)
+        return _with_silent_machines(_FARM_PAUSED, job, context)
     if context.held_back:
         return Reason(
             Code.HELD_BACK,

@@ -364,7 +364,7 @@ def why_behind(order: JobOrder, job: QueuedJob, first: QueuedJob, name: str) -> 
     if first.priority > job.priority:
         return f"“{name}” has the priority {first.priority}"
     if order.goes_first(first) and not order.goes_first(job):
-        return f"“{name}” is small"
+        return f"“{name}” has few frames"
     if not order.is_fair or first.account == job.account:
         return f"“{name}” was submitted earlier"
     pair = first.account, job.account

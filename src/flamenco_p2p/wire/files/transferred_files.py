@@ -141,7 +141,8 @@ class JobFiles(Struct, frozen=True, kw_only=True):
         if home.online:
             return f"{text}. If that lasts, `flamenco-p2p status` on {home.name} says why."
         remedy = FETCH_REMEDY.format(job=short_id(job))
-        return f"{text}, as {home.name or 'their machine'} cannot be reached. {remedy}"
+        machine = home.name or "their machine"  # it may have rendered them, too
+        return f"{text}, as far as is known: {machine} cannot be reached. {remedy}"
 
 
 class MadeFile(Struct, kw_only=True):

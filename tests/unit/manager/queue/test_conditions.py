@@ -150,7 +150,9 @@ async def test_a_job_does_not_start_before_its_time(
     await change(farm, job, not_before_ms=clock.now_ms() + 60_000)
     await farm.manager.fair_queue.check()
     assert await farm.gets(worker) is None
-    assert Code.NOT_BEFORE in await why(farm, job)
+    await farm.set(farm_paused=True)
+    assert {Code.NOT_BEFORE, Code.FARM_PAUSED} <= {*await why(farm, job)}
+    await farm.set(farm_paused=False)
     wait(61)
     await farm.manager.fair_queue.check()
     assert await farm.gets(worker) == TaskKey(job, 1)

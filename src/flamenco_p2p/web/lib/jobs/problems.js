@@ -78,7 +78,7 @@ export function deliveryProblem(job) {
   const missing = outputs.files - outputs.delivered;
   const late = `${counted(missing, 'file')} not delivered yet`;
   const mayLast = job.status === 'completed' && farm.cluster?.nodes.some((node) => !node.online); // else they are on their way
-  const reason = trouble || (!home.online ? `${late}: ${home.name || 'the submitting machine'} cannot be reached.` : mayLast ? `${late}.` : '');
+  const reason = trouble || (!home.online ? `${late}, as far as is known: ${home.name || 'the submitting machine'} cannot be reached.` : mayLast ? `${late}.` : '');
   return reason ? { reason, missing } : null;
 }
 
