@@ -243,11 +243,19 @@ class ClusterStatus:
         now_s, membership = clock.steady_s(), self._membership
         if node == self._node or (peer is not None and now_s - peer.heard_s < SILENT_AFTER_S):
             return Contact.RESPONDS
+        if self._is_locked_out():
+            return Contact.LOCKED_OUT
         if membership.refuses_connections(node):
             return Contact.ENDED
         if now_s - self._began_s < SILENT_AFTER_S or not membership.transport.is_wanted(node):
             return Contact.UNKNOWN
         return Contact.SILENT
+
+    def _is_locked_out(self) -> bool:
+        """An open farm may have met a locked one that is none of its business."""
+        membership = self._membership
+        is_refused = bool(self.why_locked_out()) and membership.lock.connector.locked
+        return is_refused and not membership.transport.connected()
 
     def _is_too_old(self, node: NodeId) -> bool:
         """Return whether a node is connected, but cannot read the farm's data."""
@@ -282,6 +290,8 @@ class ClusterStatus:
             return (peer.applied if member is None else member.match_index), True, ""
         if (plan := self.power_plan(node)).is_down:
             return 0, False, f"it {plan.text}"
+        if self._is_locked_out():
+            return 0, False, "this machine is locked out of the farm"
         addresses = self._membership.address_book.addresses(node)
         if not addresses:
             return 0, False, "its address is unknown; start it, or name it with --join"

@@ -26,6 +26,7 @@ class Contact(StrEnum):
     UNKNOWN = "unknown"  # it has not tried, or only for a moment
     SILENT = "silent"
     ENDED = "ended"  # its machine refuses connections
+    LOCKED_OUT = "locked out"  # the locked farm answers, but does not admit this node
 
 
 class NodeView(Struct, frozen=True, kw_only=True):

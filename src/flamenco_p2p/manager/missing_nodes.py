@@ -20,7 +20,7 @@ from flamenco_p2p.system import networks
 from flamenco_p2p.system.background import repeat
 
 CHECK_INTERVAL_S: Final = 2.0
-_GONE: Final = (Contact.SILENT, Contact.ENDED)
+_GONE: Final = (Contact.SILENT, Contact.ENDED, Contact.LOCKED_OUT)
 _NO_NETWORK: Final = (
     "This machine is not connected to a network, so it cannot reach the others. "
     "Plug in its cable, or join a Wi-Fi network."

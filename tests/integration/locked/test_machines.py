@@ -9,6 +9,7 @@ import pytest
 
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.errors import Gone, NodeRestarting
 from flamenco_p2p.system.node_search import read_token
 from tests.integration.locked.farms import call, job_names, locked_farm, notes, submit, until
@@ -34,6 +35,8 @@ async def test_a_machine_is_admitted_removed_and_returns_only_with_a_new_key(
         await ben.remove_machine(asking["id"])
         await studio.together("anna", "ben")
         await until(lambda: notes(cleo, "was removed"))
+        others = studio.nodes["cleo"].cluster.status.other_nodes()
+        assert {one.contact for one in others} == {Contact.LOCKED_OUT}
         assert await requests(ben) == []
         with pytest.raises(FarmSaid, match="no setting"):
             await ben.change_settings({f"access.x.removed.{asking['id']}": None})

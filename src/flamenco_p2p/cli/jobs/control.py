@@ -345,6 +345,7 @@ def delete(*, jobs: tuple[str, ...], for_good: bool, lose_results: bool, yes: bo
         ):
             confirm(f"{note}Delete anyway?")
         _change_jobs(jobs, FarmClient.bin_job)
+        _note_silent_machines("A machine that was cut off with an unfinished job may finish it.")
         return
     if not yes:
         confirm(_deletion_question(jobs, lose_results=lose_results))

@@ -10,6 +10,7 @@ from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_reports as reports
+from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import DismissFailure
@@ -184,6 +185,7 @@ class JobReports(ManagerPart):
             },
             trouble={id_: one.trouble for id_, one in state.availability.items() if one.trouble},
             is_disconnected=state.is_disconnected,
+            is_locked_out=any(one.contact is Contact.LOCKED_OUT for one in state.absent.values()),
             wakeable=frozenset(id_ for id_, one in state.availability.items() if one.is_asleep),
             wakes_at_ms=await self._sleep_scheduler.wake_times(workers, clock.now_ms()),
             missing_variables={

@@ -37,6 +37,7 @@ SECOND_ATTEMPT: Final = "a second attempt"  # in place of a task's name
 _CAN_RUN = frozenset({WorkerCode.FREE, WorkerCode.BUSY, WorkerCode.RUNNING, WorkerCode.IN_USE})
 _OBSTACLE_ORDER = list(WorkerCode)
 _FAILED_STATUSES = (TaskStatus.FAILED, TaskStatus.CANCELED)
+_LOCKED_OUT: Final = "This machine is locked out; `flamenco-p2p status` says how it can return."
 _FARM_PAUSED: Final = Reason(
     Code.FARM_PAUSED,
     "The whole farm is paused: running frames or chunks finish; no new ones start.",
@@ -99,6 +100,7 @@ class FarmContext(Struct, frozen=True, kw_only=True):
     missing_files_reason: str = ""
     declined: Mapping[WorkerId, str] = {}  # why they returned a task of this job, and get none now
     is_disconnected: bool = False  # the manager's machine has no network
+    is_locked_out: bool = False  # the other machines do not admit it
     wakeable: frozenset[WorkerId] = frozenset()  # by a call to their sleeping machines
     wakes_at_ms: Mapping[WorkerId, int] = {}  # by their schedules
     in_use: Mapping[WorkerId, str] = {}  # why people at these machines come before this job
@@ -206,6 +208,7 @@ def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
         )
     if context.missing_files_reason:
         remedy = "The job continues by itself when flamenco-p2p runs there and is connected."
+        remedy = _LOCKED_OUT if context.is_locked_out else remedy
         return Reason(Code.NO_FILES, context.missing_files_reason, remedy)
     return None
 
@@ -344,6 +347,8 @@ def _not_awake_reason(work: str, context: FarmContext, workers: list[WorkerEligi
     remedy = "Wake one up, or start flamenco-p2p there again"
     if gone and context.is_disconnected:
         remedy = "Connect this machine to the network again. It knows of"
+    elif gone and context.is_locked_out:
+        remedy = f"{_LOCKED_OUT} It knows of"
     elif called := [one.name for one in gone if one.id in context.wakeable]:
         remedy = (
             f"The farm will try to wake {join_names(called)}. If that fails, check power "

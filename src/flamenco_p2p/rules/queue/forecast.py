@@ -126,6 +126,7 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
     busy_s = max((tasks_s[job.entry.id] for job in queue.jobs if job.running_s), default=0.0)
     takes_turns = queue.is_fair and len({job.entry.account for job in queue.jobs}) > 1
     margin = _TURNS_MARGIN if takes_turns else _MARGIN
+    awake_s = next((one.start_s for one in queue.periods if any(one.machines.values())), 0.0)
     estimates = {}
     for job in queue.jobs:
         id_ = job.entry.id
@@ -142,8 +143,9 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
             early_s = min(turn_s, quick.at_s / 2) + (tasks_s[id_] / 2 if job.running_s else 0.0)
             why = OVERDUE if _is_overdue(job, likely.at_s) else ""
             why = why if paces[id_].is_reliable else TOO_FEW
+            start_s = max(job.start_s, min(awake_s, likely.at_s))
             estimates[id_] = JobEstimate(
-                earliest_s=round(max(job.start_s, min(quick.at_s, likely.at_s) / margin - early_s)),
+                earliest_s=round(max(start_s, min(quick.at_s, likely.at_s) / margin - early_s)),
                 likely_s=None if why else round(likely.at_s),
                 latest_s=round(max(slow.at_s, likely.at_s) * margin + late_s),
                 why=why,

@@ -60,7 +60,7 @@ def absence_of(
         return None
     if contact is Contact.UNKNOWN:
         return before
-    if contact is Contact.SILENT and before is not None:
+    if contact is Contact.SILENT and before is not None and before.contact is Contact.ENDED:
         contact = before.contact  # a refusal shows only after each call
     left_s = max(1, math.ceil((timeout_ms - silent_ms) / 1000))
     return Absence(contact, left_s if has_tasks and timeout_ms else None)
@@ -112,6 +112,8 @@ def _absent(
     state, text = MachineState.NOT_RESPONDING, "not responding"
     if absence.contact is Contact.ENDED:
         state, text = MachineState.OFF, "off: flamenco-p2p has ended there"
+    if absence.contact is Contact.LOCKED_OUT:
+        text = "not connected: this machine is locked out of the farm"
     if repeated:
         text += f"; {_tasks_do(repeated, 'run')} on another machine now"
         tasks = [name for name in tasks if name not in repeated]
@@ -123,7 +125,7 @@ def _absent(
         text += f"; {_tasks_do(tasks, 'move')} {where}"
     elif tasks:
         text += f"; {_tasks_do(tasks, 'wait')} for it"
-    elif use.is_asleep and state is not MachineState.OFF and not repeated:
+    elif use.is_asleep and absence.contact is Contact.SILENT and not repeated:
         text += "; if it is asleep, the farm tries to wake it when needed"
     return MachinePresence(state, text)
 

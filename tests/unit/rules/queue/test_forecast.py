@@ -109,6 +109,12 @@ def test_a_range_does_not_begin_before_the_awaited_job_may_start() -> None:
     assert (second.earliest_s or 0) >= 10_800
 
 
+def test_a_range_does_not_begin_before_a_machine_wakes() -> None:
+    periods = [Period(0, {}), FOUR[0]._replace(start_s=18_000)]
+    (estimate,) = estimates(job(1, 4), periods=periods)
+    assert (estimate.earliest_s or 0) >= 18_000
+
+
 def test_quick_tasks_of_the_past_do_not_promise_an_end_at_once() -> None:
     quick = Pace(0.01, 0.01, 0.01)
     running, new = estimates(job(1, 1, pace=quick, running_s=[20]), job(2, 1, pace=None))
