@@ -35,7 +35,7 @@ async def test_a_machine_is_admitted_removed_and_returns_only_with_a_new_key(
         await ben.remove_machine(asking["id"])
         await studio.together("anna", "ben")
         await until(lambda: notes(cleo, "was removed"))
-        others = studio.nodes["cleo"].cluster.status.other_nodes()
+        others = studio.nodes["cleo"].cluster.other_nodes()
         assert {one.contact for one in others} == {Contact.LOCKED_OUT}
         assert await requests(ben) == []
         with pytest.raises(FarmSaid, match="no setting"):

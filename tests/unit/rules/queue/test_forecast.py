@@ -110,7 +110,7 @@ def test_a_range_does_not_begin_before_the_awaited_job_may_start() -> None:
 
 
 def test_a_range_does_not_begin_before_a_machine_wakes() -> None:
-    periods = [Period(0, {}), FOUR[0]._replace(start_s=18_000)]
+    periods = [Period(0, {0: 0}), FOUR[0]._replace(start_s=18_000)]
     (estimate,) = estimates(job(1, 4), periods=periods)
     assert (estimate.earliest_s or 0) >= 18_000
 
