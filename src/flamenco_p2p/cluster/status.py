@@ -291,7 +291,7 @@ class ClusterStatus:
         if (plan := self.power_plan(node)).is_down:
             return 0, False, f"it {plan.text}"
         if self._is_locked_out():
-            return 0, False, "this machine is locked out of the farm"
+            return 0, False, "its locked farm does not admit this machine"
         addresses = self._membership.address_book.addresses(node)
         if not addresses:
             return 0, False, "its address is unknown; start it, or name it with --join"

@@ -430,10 +430,15 @@ def _missing(paths: Iterable[str]) -> list[str]:
 
 def _has_lost(sizes: Mapping[str, int]) -> bool:
     """Return whether a file is gone, or has become empty, as after a failed copy. Blocks."""
-    try:
-        return any(not Path(path).stat().st_size and size for path, size in sizes.items())
-    except (OSError, ValueError):
-        return True
+    for path, size in sizes.items():
+        try:
+            if not Path(path).stat().st_size and size:
+                return True
+        except (FileNotFoundError, NotADirectoryError):
+            return True
+        except OSError:  # it may be there, but locked or unreadable
+            continue
+    return False
 
 
 def _lacks_skipped_frames(settings: Mapping[str, Any]) -> bool:

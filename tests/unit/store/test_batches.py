@@ -13,6 +13,7 @@ from typing import get_args
 import pytest
 
 from flamenco_p2p.farm import decisions as d
+from flamenco_p2p.farm.job_decisions import ProlongAttempt
 from flamenco_p2p.farm.levels import LAST_WRITE_WINS
 from flamenco_p2p.features.lock.rules import locking
 from flamenco_p2p.raft.types import Entry
@@ -54,6 +55,10 @@ def whole_history(folder: Path, rng: Random) -> Branch:
     apply_moves(other, rng, MOVES // 4)
     farm.join(other, 0)
     farm.decide(d.CheckConsistency())
+    for job, task, attempt in farm.query(
+        "SELECT job_id, task_no, attempt_id FROM attempts LIMIT 3"
+    ):
+        farm.try_decision(ProlongAttempt(job=job, task=task, attempt=attempt, message="later"))
     farm.decide(d.SaveHookProgress(hook="hook", progress="{}", note="a note"))
     farm.decide(d.ChangeAccess(rows=locking("lock", {}), deed="locked"))
     farm.decide(d.AcceptFarmMerge(farm=farm.fresh(), name="other"))

@@ -113,7 +113,7 @@ def _absent(
     if absence.contact is Contact.ENDED:
         state, text = MachineState.OFF, "off: flamenco-p2p has ended there"
     if absence.contact is Contact.LOCKED_OUT:
-        text = "not connected: this machine is locked out of the farm"
+        text = "not connected: its locked farm does not admit this machine"
     if repeated:
         text += f"; {_tasks_do(repeated, 'run')} on another machine now"
         tasks = [name for name in tasks if name not in repeated]

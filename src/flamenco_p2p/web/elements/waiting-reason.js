@@ -116,7 +116,7 @@ function describeMachines(code, workers, all, job) {
   const tag = code === 'tag' ? ` “${tagOf(job)}”` : '';
   const ends = workers.flatMap(({ until }) => (until ? [Date.parse(until)] : []));
   const first = ends.length && formatTime(Math.min(...ends));
-  const until = !first ? '' : new Set(ends).size > 1 || ends.length < workers.length ? `; a schedule wakes ${workers.find(({ until }) => until && Date.parse(until) === Math.min(...ends))?.name} at ${first}` : ` until ${first}`;
+  const until = !first ? '' : new Set(ends).size > 1 || ends.length < workers.length ? `; a schedule wakes ${workers.find(({ until }) => until && Date.parse(until) === Math.min(...ends))?.name}: ${first}` : ` until ${first}`;
   return html`${names} ${workers.length === 1 ? one : many}${tag}${until}`;
 }
 

@@ -280,8 +280,9 @@ class TaskRun:
 
     @property
     def is_nonstop(self) -> bool:
-        """Whether neither its programs were suspended nor the machine has slept."""
-        return not self.was_suspended and suspended_s() - self._slept_before_s < MIN_SLEEP_S
+        """Whether its programs still run, were never suspended, and the machine has not slept."""
+        has_slept = suspended_s() - self._slept_before_s > MIN_SLEEP_S
+        return not (self.programs_have_ended or self.was_suspended or has_slept)
 
     def suspend(self) -> None:
         self._suspended_at_s, self.was_suspended = steady_s(), True
