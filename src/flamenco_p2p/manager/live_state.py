@@ -250,7 +250,7 @@ class LiveState:
         is_checking = any(self.repeated_tasks())
         text = headline(
             states, machines, failed, is_paused=self._is_paused(), is_checking=is_checking,
-            has_silent_machine=any(one.contact is not Contact.ENDED for one in self.absent.values()),
+            has_silent_machine=any(one.contact != Contact.ENDED for one in self.absent.values()),
         )  # fmt: skip
         return text, dict(+states)
 

@@ -55,10 +55,8 @@ def whole_history(folder: Path, rng: Random) -> Branch:
     apply_moves(other, rng, MOVES // 4)
     farm.join(other, 0)
     farm.decide(d.CheckConsistency())
-    for job, task, attempt in farm.query(
-        "SELECT job_id, task_no, attempt_id FROM attempts LIMIT 3"
-    ):
-        farm.try_decision(ProlongAttempt(job=job, task=task, attempt=attempt, message="later"))
+    for job, no, attempt in farm.query("SELECT job_id, task_no, attempt_id FROM attempts LIMIT 3"):
+        farm.try_decision(ProlongAttempt(job=job, task=no, attempt=attempt, message="later"))
     farm.decide(d.SaveHookProgress(hook="hook", progress="{}", note="a note"))
     farm.decide(d.ChangeAccess(rows=locking("lock", {}), deed="locked"))
     farm.decide(d.AcceptFarmMerge(farm=farm.fresh(), name="other"))
