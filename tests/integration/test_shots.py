@@ -335,11 +335,12 @@ def test_a_job_that_has_skipped_frames_of_an_older_texture_is_out_of_date(
 def test_a_finished_job_tells_that_a_frame_was_emptied_or_deleted(farm: Farm, film: Film) -> None:
     folder = without_overwrite(film).with_name("frames")
     job = farm.answer("submit", "shots/a.blend", "--output", "scene", "--wait", *NO_VIDEO)
-    assert not ask(farm, "GET", f"/jobs/{job['id']}/changes").json()["lacks_results"]
+    changes = f"/jobs/{job['id']}/changes"
+    assert ask(farm, "GET", changes).json()["lost_results"] == ""
     frame = next(folder.glob("*.png"))
     for lose in (lambda: frame.write_bytes(b""), frame.unlink):
         lose()
-        assert ask(farm, "GET", f"/jobs/{job['id']}/changes").json()["lacks_results"]
+        assert ask(farm, "GET", changes).json()["lost_results"] == "results are missing"
 
 
 def test_a_frame_that_a_job_has_rendered_is_no_change_of_the_frames_it_skipped(

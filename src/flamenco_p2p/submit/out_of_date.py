@@ -281,10 +281,10 @@ class Comparison:
                 return [cause for cause in found if cause not in filled]
         return []
 
-    async def lacks_results(self, source: JobSource) -> bool:
+    async def of_delivered_results(self, source: JobSource) -> str:
         """The names of results are known only if the farm has delivered them."""
         is_known = bool(source.output) and await self.status(source.job_id) == "completed"
-        return is_known and await self._lost_results(source) == _MISSING
+        return await self._lost_results(source) if is_known else ""
 
     async def _lost_results(self, source: JobSource) -> str:
         """Say what has become of a completed job's results; "": they are there, or on their way."""

@@ -63,11 +63,11 @@ class JobChanges(Struct, frozen=True, kw_only=True):
     `blendfile`: "" unless the job is from the caller's machine. `causes`: such as "wood.png
     changed"; none if it is up to date. `newer_job`: a later job that renders the same, if any.
     `since_skipped`: what has changed since the frames were rendered that the job has skipped.
-    `lacks_results`: it is completed, but delivered or skipped frames are missing or empty.
+    `lost_results`: what has become of a completed job's frames, such as "results are missing".
     """
 
     blendfile: str = ""
     causes: tuple[str, ...] = ()
     newer_job: str = ""
     since_skipped: tuple[str, ...] = ()
-    lacks_results: bool = False
+    lost_results: str = ""

@@ -66,7 +66,7 @@ async def fetch_job_changes(request: web.Request, farm: Farm, job_id: JobId) -> 
             blendfile=source.wanted.blendfile,
             causes=tuple((await comparison.of_job(source))[:_MAX_CAUSES]),
             since_skipped=tuple((await comparison.of_skipped_frames(source))[:_MAX_CAUSES]),
-            lacks_results=await comparison.lacks_results(source),
+            lost_results=await comparison.of_delivered_results(source),
             newer_job=newer.job_id if newer else "",
         )
 

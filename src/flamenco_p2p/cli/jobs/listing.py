@@ -194,7 +194,8 @@ def detail_lines(job: JobReport) -> Iterator[str]:
         counted = ", ".join(f"{number} {status}" for status, number in job.tasks.items())
         yield f"Tasks: {counted or 'none'}."
     if job.at_work:
-        yield f"Active machines: {', '.join(worker.name for worker in job.at_work)}."
+        kind = "Machines that check frames" if job.status == "completed" else "Active machines"
+        yield f"{kind}: {', '.join(worker.name for worker in job.at_work)}."
     deadline = job.summary.deadline
     if job.eta and not (deadline and deadline.state.needs_attention):  # its sentence has the time
         yield _estimate_text(job.eta)

@@ -196,6 +196,8 @@ def display(*, quiet: bool) -> Iterator[Display]:
 
 def headline(job: JobProgress, elapsed_s: float) -> str:
     """Return, for example, `5 of 17 tasks · 0:32, about 1:05 left`."""
+    if job.is_finished and elapsed_s < 1:  # it had ended before it was followed
+        return job.progress_text()
     guess = f", about {duration(job.left_s)} left" if job.left_s and not job.is_finished else ""
     return f"{job.progress_text()} · {duration(elapsed_s)}{guess}"
 

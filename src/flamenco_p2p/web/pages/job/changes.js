@@ -43,7 +43,7 @@ class JobChanges extends Component {
     return html`<button title=${`Submit ${data.blendfile} as it is now, in the same way`} ?disabled=${submitting.has(job.id)}
         @click=${() => this.#renderAgain(job.id)}>${submitting.has(job.id) ? 'Submitting…' : 'Render again'}</button>
       ${causes.length ? html`<span title=${causes.slice(0, 30).join('\n')}><strong>${isOfSkipped ? 'Frames that it has skipped are out of date:' : 'Out of date:'}</strong> ${shown}</span>` : html`<span class="dim">Its scene has not changed.</span>`}
-      ${data.lacks_results ? html`<strong>Results are missing in its folder.</strong>` : ''}
+      ${data.lost_results ? html`<strong>In its folder, ${data.lost_results}.</strong>` : ''}
       ${newer ? html`<a href=${`/jobs/${newer}`}>Newer job</a>` : ''}`;
   }
 
