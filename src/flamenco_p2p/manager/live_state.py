@@ -71,6 +71,7 @@ class LiveState:
         self.claims = Claims()
         self.absent: Mapping[WorkerId, Absence] = {}  # see `workers/presence`
         self.absent_since_ms: Mapping[WorkerId, int] = {}
+        self.unheard: set[WorkerId] = set()  # they had tasks at the start, and may be long gone
         self.is_disconnected = False  # this machine has no network; see `missing_nodes`
         self.turned_off: Mapping[NodeId | None, WhenDone] = {}  # as the queue was done
         self.seen_ms: dict[WorkerId, int] = {}
@@ -106,6 +107,7 @@ class LiveState:
             self._count_state(job, 1)
         for lease in await self._reads.leases():
             self.on_event(lease)
+        self.unheard = {lease.worker for lease in self.claims.leases.values()}
         self.reset_timeouts(now_ms)  # timeouts begin with the start of this node
 
     # --- queries
@@ -258,6 +260,7 @@ class LiveState:
 
     def mark_seen(self, worker: WorkerId, now_ms: int) -> None:
         self.seen_ms[worker] = now_ms
+        self.unheard.discard(worker)
 
     def update_availability(self, worker: WorkerId, present: Availability, now_ms: int) -> bool:
         """Note for whom a worker renders; return whether that is new.

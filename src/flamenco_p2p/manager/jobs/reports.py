@@ -209,13 +209,8 @@ class JobReports(ManagerPart):
     ) -> tuple[reports.MachineTime, reports.MachineTime | None, reports.RenderingReport | None]:
         """Return a job's time, that of its file's previous job, and its own share of rendering."""
         job = await self._job(job_id)
-        state, now_ms = self._live_state, clock.now_ms()
-        this, before = await self._history.machine_time(job, now_ms)
-        # The attempts of an absent machine will end when it was last there.
-        holders = {one.worker for one in state.claims.leases.values() if one.task.job == job.id}
-        for worker in holders & this.workers.keys() & state.absent_since_ms.keys():
-            absent_s = (now_ms - state.absent_since_ms[worker]) / 1000
-            this.workers[worker] = max(0.0, this.workers[worker] - absent_s)
+        absent = self._live_state.absent_since_ms
+        this, before = await self._history.machine_time(job, clock.now_ms(), absent)
         report = rendering_report(this, self._worker_name, is_running=job.tally.active > 0)
         return this, before, None if job.spec.type == RUNS_SCRIPT else report
 

@@ -26,6 +26,7 @@ from flamenco_p2p.rules.workers.presence import absence_of
 log = logging.getLogger(__name__)
 
 LOOK_INTERVAL_S: Final = 1.0
+_LONG_AGO_MS: Final = 1  # an attempt that ends then ends at its start
 
 MAX_ENTRIES: Final = 400  # in the history of each worker
 AWAY: Final = frozenset({WorkerStatus.OFFLINE, WorkerStatus.ERROR})
@@ -50,6 +51,8 @@ class PresenceWatch(ManagerPart):
     def look(self, now_ms: int) -> None:
         state, nodes = self._live_state, self._nodes()
         self._show_turned_off({one.id: one.power.action for one in nodes if one.power.is_down})
+        present = {one.id for one in nodes if one.responds}
+        state.unheard -= {id_ for id_, one in state.workers.items() if one.node in present}
         has_manager = any(one.role == "leader" and one.responds for one in nodes)
         if self._is_told and has_manager and not self.is_managing:
             return
@@ -88,7 +91,8 @@ class PresenceWatch(ManagerPart):
     def _show(self, absent: Mapping[WorkerId, Absence]) -> None:
         state, now_ms = self._live_state, clock.now_ms()
         before, state.absent = state.absent, absent
-        state.absent_since_ms = {id_: state.absent_since_ms.get(id_, now_ms) for id_ in absent}
+        known = dict.fromkeys(state.unheard, _LONG_AGO_MS) | dict(state.absent_since_ms)
+        state.absent_since_ms = {id_: known.get(id_, now_ms) for id_ in absent}
         if changed := [id_ for id_ in {*before, *absent} if before.get(id_) != absent.get(id_)]:
             self._bus.publish([events.AvailabilityChanged(worker=id_) for id_ in changed])
         if before.keys() != absent.keys():

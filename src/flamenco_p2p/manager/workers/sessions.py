@@ -72,6 +72,8 @@ class WorkerSessions(ManagerPart):
         if await self._reads.level() < EARLIER_END:
             return UNSET
         noticed_ms = self._live_state.absent_since_ms.get(worker.id, 0) if worker.node else 0
+        if noticed_ms and worker.id in self._live_state.unheard:  # it has not reported at all
+            return noticed_ms
         return max(reported_ms, noticed_ms)
 
     def authenticate(self, name: str, password: str) -> WorkerId:

@@ -24,6 +24,7 @@ LARGEST_SIZE: Final = 65536  # in pixels, as in Blender
 _ENGINES: Final = {"cycles": "CYCLES", "workbench": "BLENDER_WORKBENCH"}
 _MARK: Final = "# The job's overrides"
 _OUTPUT_PATH: Final = "render.filepath"
+_TEXTS: Final = (".body", ".text", ".stamp_note_text")
 # A job's tasks are made of these settings, which are read from the scene at submission.
 _SETTINGS: Final = {
     **dict.fromkeys(("frame_start", "frame_end", "frame_step"), "frames"),
@@ -62,7 +63,8 @@ def parse_overrides(texts: Sequence[str]) -> Overrides:
             raise Refused(
                 f"“{text}” is not an override.", remedy="Write NAME=VALUE, such as samples=64."
             )
-        overrides[name] = _typed(value)
+        typed = _typed(value)  # a date such as 12.10 would lose its zero as a number
+        overrides[name] = value if name.endswith(_TEXTS) and not isinstance(typed, str) else typed
     return check_overrides(overrides)
 
 

@@ -23,6 +23,7 @@ from flamenco_p2p.farm.levels import OUTDATED_RESULTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState
 from flamenco_p2p.rules.errors import normalize_message
 from flamenco_p2p.rules.frames.holds import Position, first_epoch
+from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.jobs.estimates import PHASES, TaskDuration, split_phases
 from flamenco_p2p.rules.jobs.job_summary import task_groups
 from flamenco_p2p.rules.jobs.retry_policy import FailedTry, FailureInARow
@@ -84,7 +85,7 @@ class TaskHistory(Reads):
     def has_earlier_overrides(self, db: sqlite3.Connection, job: JobId) -> bool:
         if level_of(db) < OUTDATED_RESULTS:  # the tables lack these columns
             return False
-        return bool(db.execute(HISTORY["has_earlier_overrides"], (job,)).fetchone())
+        return bool(db.execute(HISTORY["has_earlier_overrides"], (job, IMAGE_JOB_TYPE)).fetchone())
 
     @query
     def outdated(self, db: sqlite3.Connection, job: JobId) -> tuple[list[int], list[int]]:
@@ -165,11 +166,12 @@ class TaskHistory(Reads):
 
     @query
     def machine_time(
-        self, db: sqlite3.Connection, job: Job, now_ms: int
+        self, db: sqlite3.Connection, job: Job, now_ms: int, absent_since_ms: Mapping[WorkerId, int]
     ) -> tuple[reports.MachineTime, reports.MachineTime | None]:
         """Return the machine time of a job, and of the previous job from the same file."""
         before = db.execute(HISTORY["job_before"], (job.id,)).fetchone()
-        this = _with_uses(_machine_time(db, job.id, job.spec.name, now_ms), db, job)
+        time = _machine_time(db, job.id, job.spec.name, now_ms, absent_since_ms)
+        this = _with_uses(time, db, job)
         if before is None:
             return this, None
         id_, name, *_ = before
@@ -229,9 +231,12 @@ class TaskHistory(Reads):
 
 
 def _machine_time(
-    db: sqlite3.Connection, job: JobId, name: str, now_ms: int
-) -> reports.MachineTime:
-    rows = db.execute(HISTORY["machine_time"], (job, now_ms)).fetchall()
+    db: sqlite3.Connection, job: JobId, name: str, now_ms: int,
+    absent_since_ms: Mapping[WorkerId, int] | None = None,
+) -> reports.MachineTime:  # fmt: skip
+    ends = {worker.hex().upper(): at_ms for worker, at_ms in (absent_since_ms or {}).items()}
+    values = job, now_ms, msgspec.json.encode(ends).decode()
+    rows = db.execute(HISTORY["machine_time"], values).fetchall()
     workers = {WorkerId(worker): busy_ms / 1000 for worker, busy_ms, _ in rows}
     attempts_s = sum(attempts_ms for *_, attempts_ms in rows) / 1000
     at_once = max(1.0, attempts_s / (sum(workers.values()) or 1))

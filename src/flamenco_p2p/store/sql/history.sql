@@ -35,9 +35,11 @@ HAVING min(attempts.overridden_ms) < jobs.overridden_ms
    AND max(min(coalesce(ended_ms, jobs.overridden_ms)), tasks.since, max(attempts.overridden_ms))
        >= jobs.overridden_ms
 -- name: has_earlier_overrides
+-- An image is only made of slices with the same overrides.
 SELECT 1 FROM jobs CROSS JOIN attempts USING (job_id) CROSS JOIN tasks USING (job_id, task_no)
  WHERE job_id = ? AND jobs.overridden_ms > 0 AND attempts.epoch = tasks.epoch
-   AND outcome = 'completed' AND attempts.overridden_ms < jobs.overridden_ms LIMIT 1
+   AND outcome = 'completed' AND attempts.overridden_ms < jobs.overridden_ms
+   AND NOT (jobs.type = ? AND tasks.name GLOB '*-slice-*') LIMIT 1
 -- name: lacking_inputs
 SELECT DISTINCT attempts.task_no FROM (
        SELECT dependencies.task_no AS no, sum(revision) AS revisions
@@ -75,11 +77,14 @@ SELECT attempts.ended_ms - attempts.started_ms,
 SELECT type FROM tasks WHERE job_id = ? AND task_no = ?
 -- name: machine_time
 -- For each worker, the time in which it had any attempt, and the sum of their durations.
+-- Open attempts end now, ?2, or when their worker was last there, ?3.
 SELECT worker_id, sum(max(0, end_ms - max(started_ms, coalesce(busy_until_ms, 0)))), sum(end_ms - started_ms)
   FROM (SELECT worker_id, started_ms, end_ms,
                max(end_ms) OVER (PARTITION BY worker_id ORDER BY started_ms
                                  ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS busy_until_ms
-          FROM (SELECT worker_id, started_ms, coalesce(ended_ms, max(?2, started_ms)) AS end_ms
+          FROM (SELECT worker_id, started_ms, coalesce(ended_ms, max(
+                           coalesce(json_extract(?3, '$."' || hex(worker_id) || '"'), ?2), started_ms
+                       )) AS end_ms
                   FROM attempts WHERE job_id = ?1))
  GROUP BY worker_id
 -- name: machine_time_uses

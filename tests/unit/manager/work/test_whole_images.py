@@ -14,6 +14,7 @@ from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.work import images
 from flamenco_p2p.rules.frames.image_slices import SLICES
 from flamenco_p2p.rules.jobs.job_summary import job_summary
+from flamenco_p2p.store.reads.history import TaskHistory
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.manager.work.test_reservations import CHECKOUT, HOME, LONG_S
@@ -73,6 +74,17 @@ async def test_the_machine_that_has_rendered_ranges_finishes_the_image_itself(
     await farm.manager.dispatch.report(slow, first.task, update)
     assert (await farm.gets(slow) is not None) == has_ranges
     assert (await farm.gets(fast) is None) == has_ranges
+
+
+async def test_slices_from_before_an_override_are_no_results(farm, workers) -> None:
+    await farm.replica.propose(RaiseLevel(level=UNDIVIDED_IMAGES))
+    tasks = Task(name="frame-1-slice-1"), Task(after=[1])
+    job = await farm.job(*tasks, checkout=CHECKOUT, type="render-image")
+    manager = farm.manager
+    for samples, is_mixed in ((8, False), (4, True)):
+        await farm.completes(workers[1], await farm.gets(workers[1]))
+        await manager.job_control.set_overrides(job, {"samples": samples}, clock.fresh_request_id())
+        assert await TaskHistory(farm.reads).has_earlier_overrides(job) == is_mixed
 
 
 @pytest.mark.parametrize(

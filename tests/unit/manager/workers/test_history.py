@@ -151,6 +151,25 @@ async def test_an_attempt_that_a_merge_left_open_ends_although_its_worker_has_ot
     assert sorted(one.outcome for one in attempts) == ["completed", "handed-back"]
 
 
+async def test_the_time_before_a_restart_is_no_work_of_a_machine_that_stays_away(
+    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await farm.replica.propose(RaiseLevel(level=EARLIER_END))
+    await farm.job(Task())
+    node = NodeId(b"N" * 16)
+    anna, manager = await farm.worker(node=node), farm.manager
+    task = await farm.gets(anna)
+    morning_ms = clock.now_ms() + 8 * HOUR
+    monkeypatch.setattr(clock, "now_ms", lambda: morning_ms)
+    await manager.live_state.load(morning_ms)
+    farm.nodes.append(NodeView(id=node, name="anna", contact=Contact.SILENT))
+    manager.presence.look(morning_ms)
+    assert (await manager.job_reports.machine_time(task.job))[0].workers == {anna: 0}
+    await manager.worker_sessions.fail_silent_workers(morning_ms + HOUR)
+    (attempt,) = await manager.job_reports.attempts(task)
+    assert attempt.ended_ms == attempt.started_ms
+
+
 async def test_the_wait_for_a_silent_machine_is_no_work(farm: SmallFarm) -> None:
     await farm.replica.propose(RaiseLevel(level=EARLIER_END))
     await farm.job(Task())

@@ -158,3 +158,9 @@ def test_a_refusal_says_what_would_work(text: str, hint: str) -> None:
     with pytest.raises(Refused) as refused:
         parse_overrides([text])
     assert hint in refused.value.remedy
+
+
+@pytest.mark.parametrize("typed", ["12.10", '"12.10"'])
+def test_the_text_of_an_object_keeps_its_digits(typed: str) -> None:
+    path = "objects['Date'].data.body"
+    assert parse_overrides([f"{path}={typed}"]) == {path: "12.10"}

@@ -87,7 +87,7 @@ def test_the_machine_time_is_split_by_its_use(farm: FarmOnPaper) -> None:
     farm.decide(farm.failure(job, 5, berta))
     farm.assign(job, 5, anna)
     record = farm.job_record(job)
-    found, _ = run_query(farm, lambda reads: TaskHistory(reads).machine_time(record, 0))
+    found, _ = run_query(farm, lambda reads: TaskHistory(reads).machine_time(record, 0, {}))
     assert {use: round(seconds, 1) for use, seconds in found.uses.items()} == {
         "rendering": 29.5, "starting": 2, "reopening": 5, "rest": 3.5, "repeated": 50,
         "other-tasks": 7, "unknown": 8, "failed": 3,
@@ -111,7 +111,7 @@ def test_frames_at_the_same_time_count_once_in_the_machine_time(farm: FarmOnPape
     farm.wait(10)
     farm.decide(farm.completion(job, 5, anna))
     record = farm.job_record(job)
-    found, _ = run_query(farm, lambda reads: TaskHistory(reads).machine_time(record, 0))
+    found, _ = run_query(farm, lambda reads: TaskHistory(reads).machine_time(record, 0, {}))
     assert {one: round(seconds) for one, seconds in found.workers.items()} == {anna: 40, berta: 10}
     assert round(sum(found.uses.values())) == 50
 
