@@ -240,6 +240,20 @@ def test_a_name_does_not_mean_the_old_set_after_one_job_was_submitted_again(
     farm.run("cancel", new["set"]["id"])
 
 
+def test_another_scene_of_a_file_is_named_if_it_is_out_of_date(farm: Farm, tmp_path: Path) -> None:
+    file = tmp_path / "story.blend"
+    command = ("submit", str(file), "--paused", "--changed")
+    kitchen = 'other = scene.copy()\nother.name, other.use_fake_user = "Kitchen", True'
+    save_scenes({file: kitchen})
+    farm.run(*command, "--set=scene=Kitchen")
+    assert "Kitchen" not in farm.run(*command).stderr
+    save_scenes({file: f"{kitchen}\nscene.frame_end += 1"})
+    for summary in ("It is out of date", "It is up to date."):
+        said = farm.run(*command).stderr
+        assert summary in said
+        assert "their last jobs are out of date: “Kitchen”." in said
+
+
 def test_two_scenes_do_not_save_to_the_same_names_and_blenders_are_kept(
     farm: Farm, film: Film, monkeypatch: pytest.MonkeyPatch
 ) -> None:

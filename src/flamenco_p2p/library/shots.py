@@ -56,6 +56,7 @@ class Shot:
     is_due: bool = True
     causes: list[str] = field(default_factory=list)  # why it is out of date
     current: list[JobSource] = field(default_factory=list)  # its jobs that are up to date
+    outdated_scenes: Sequence[str] = ()
     libraries: set[str] = field(default_factory=set)
     reads: dict[str, str] = field(default_factory=dict)  # see `read_names`
     is_shared: bool = False
@@ -125,6 +126,8 @@ class Shots:
         if changed:
             self.summary = _summary(self.shots)
             submitter.show_count(self.summary)
+            for note in filter(None, map(_other_scenes_note, self.shots)):
+                submitter.warn(note)
         await asyncio.to_thread(self._refuse_same_outputs)
         await asyncio.to_thread(self._let_readers_wait)
         if request.each:
@@ -161,6 +164,7 @@ class Shots:
                 )
                 verdict = await comparison.of_file(shot.path, request.recipe(typed), job_type)
                 shot.causes, shot.current = verdict.causes, verdict.current
+                shot.outdated_scenes = await comparison.outdated_scenes(shot.path)
                 shot.is_due, shot.request = bool(shot.causes), replace(request, only=verdict.due)
                 shot.libraries = {path_key(one) for job in shot.current for one in job.libraries}
                 for job in shot.current:
@@ -300,6 +304,18 @@ class Shots:
                 shot.error = Refused(shot.blocking[0].sentence, remedy=shot.blocking[0].remedy)
         if may_lack_files and (lacking := [shot.name for shot in blocked if not shot.error]):
             submitter.warn(f"Submitting without the missing files: {join_names(lacking)}.")
+
+
+def _other_scenes_note(shot: Shot) -> str:
+    jobs = [one.job for one in shot.current] + [one.job for one in shot.planned]
+    covered = {job["settings"].get("scene") for job in jobs}
+    others = [f"“{name}”" for name in shot.outdated_scenes if jobs and name not in covered]
+    if not others:
+        return ""
+    return (
+        f"Other scenes of {shot.name} are left out, although their last jobs are out of date: "
+        f"{join_names(others, 3)}. `--each scene=all` renders all scenes."
+    )
 
 
 def _summary(shots: Sequence[Shot]) -> str:

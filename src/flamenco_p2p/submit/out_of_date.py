@@ -119,6 +119,13 @@ class Comparison:
             due += [labels] if found else []
         return Verdict([*dict.fromkeys(causes)], current, due)
 
+    async def outdated_scenes(self, path: Path) -> list[str]:
+        """Return the scenes whose last job is out of date, of a file that had jobs of several."""
+        earlier = await asyncio.to_thread(self.sources.find, paths=[path])
+        last = {one.job["settings"].get("scene"): one for one in reversed(earlier)}
+        scenes = [name for name in last if name]
+        return [name for name in scenes if len(scenes) > 1 and await self.of_job(last[name])]
+
     def _combinations(self, earlier: Sequence[JobSource], wanted: Recipe) -> list[Labels] | None:
         """Return those of a request; None if only Blender can tell. Blocks."""
         if not (wanted.each or wanted.draft):
