@@ -155,9 +155,14 @@ def next_outlook(old: DeadlineOutlook, new: DeadlineOutlook, now_ms: int) -> Dea
         told = ()
     new = structs.replace(new, told=told, told_ms=told_ms)
     ends = (old.end_ms, new.end_ms), (old.offered_end_ms, new.offered_end_ms)
-    has_moved = any(abs(b - a) > max(60_000, _NOTICED * (b - now_ms)) for a, b in ends)
+    has_moved = any(abs(b - a) > _noticed_ms(b - now_ms) for a, b in ends)
     rest = structs.replace(new, end_ms=old.end_ms, offered_end_ms=old.offered_end_ms)
     return new if has_moved or rest != old else old
+
+
+def _noticed_ms(left_ms: int) -> float:
+    """Return by how much an end must move to be stored; near it, people see the seconds left."""
+    return max(5000, min(60_000, left_ms / 4), _NOTICED * left_ms)
 
 
 def outlooks_in_set(job: Job, jobs: Iterable[Job]) -> list[DeadlineOutlook]:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.farm.deadlines import PROBE_TASKS, DeadlineState
+from flamenco_p2p.farm.deadlines import PROBE_TASKS, DeadlineOutlook, DeadlineState
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.statuses import TaskState
-from flamenco_p2p.rules.queue.deadlines import FrameTask, with_machine_times
+from flamenco_p2p.rules.queue.deadlines import FrameTask, next_outlook, with_machine_times
 from flamenco_p2p.rules.queue.sample_search import Shot, Timing, search
 from tests.queue.nights import NIGHT_S, Night, nights_with_a_choice
 
@@ -94,3 +94,11 @@ def test_a_value_still_fits_after_its_test_despite_slow_starts_or_holds(
     found = search(shot, lambda frame_s, _: frame_s * 400 * rendered, left_s, was_on_time=False)
     renders = len(found.probes) + 400 * rendered
     assert 0.7 < (3 * start_s + renders * found.samples / 10) / left_s < 0.95
+
+
+@pytest.mark.parametrize(("end_s", "is_stored"), [(60, True), (3600, False)])
+def test_half_a_minute_is_noticed_only_near_the_end(end_s: int, *, is_stored: bool) -> None:
+    late = DeadlineState.LATE
+    old = DeadlineOutlook(done_by_ms=1, state=late, end_ms=1000 * end_s, told=(late,))
+    new = DeadlineOutlook(done_by_ms=1, state=late, end_ms=old.end_ms + 30_000)
+    assert (next_outlook(old, new, now_ms=0) != old) == is_stored
