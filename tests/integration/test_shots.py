@@ -251,7 +251,7 @@ def test_another_scene_of_a_file_is_named_if_it_is_out_of_date(farm: Farm, tmp_p
     for summary in ("It is out of date", "It is up to date."):
         said = farm.run(*command).stderr
         assert summary in said
-        assert "their last jobs are out of date: “Kitchen”." in said
+        assert "with other scenes are out of date: “Kitchen”." in said
 
 
 def test_two_scenes_do_not_save_to_the_same_names_and_blenders_are_kept(

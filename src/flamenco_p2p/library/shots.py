@@ -310,11 +310,11 @@ def _other_scenes_note(shot: Shot) -> str:
     jobs = [one.job for one in shot.current] + [one.job for one in shot.planned]
     covered = {job["settings"].get("scene") for job in jobs}
     others = [f"“{name}”" for name in shot.outdated_scenes if jobs and name not in covered]
-    if not others:
+    if not others or "scene" in shot.request.each:
         return ""
     return (
-        f"Other scenes of {shot.name} are left out, although their last jobs are out of date: "
-        f"{join_names(others, 3)}. `--each scene=all` renders all scenes."
+        f"Earlier jobs of {shot.name} with other scenes are out of date: {join_names(others, 3)}. "
+        "If the file still has these scenes, `--each scene=all` renders them."
     )
 
 
