@@ -134,6 +134,14 @@ def test_drafts_other_settings_and_lost_jobs_do_not_count(farm: Farm, film: Film
     assert out_of_date(farm) == ["the last job is deleted"]
 
 
+def test_rendering_again_says_that_it_drops_a_later_override(farm: Farm, film: Film) -> None:
+    film(a="wood")
+    job = submit(farm, *NO_VIDEO)["a"]["id"]
+    farm.run("override", job, "size=50%")
+    warning = ask(farm, "POST", f"/jobs/{job}/render-again").json()["warning"]
+    assert warning == "Later changes of its overrides are not repeated: size."
+
+
 def test_frames_with_an_override_that_was_removed_do_not_count(farm: Farm, film: Film) -> None:
     film(a="wood")
     job = submit(farm, *NO_VIDEO)["a"]["id"]

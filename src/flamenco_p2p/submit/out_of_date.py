@@ -241,10 +241,15 @@ class Comparison:
         newest = {one.path: one.at / 1000 for one in sorted(made, key=lambda one: one.at)}
         return min(newest.values(), default=ended_s)
 
+    async def changed_overrides(self, source: JobSource) -> list[str]:
+        """Return the names of those that were changed after the job's submission."""
+        job = await self._job(source.job_id)
+        return [] if job is None else _differing_keys(job.overrides, source.overrides)
+
     async def _other_overrides(self, source: JobSource) -> str:
         if (job := await self._job(source.job_id)) is None:
             return ""
-        if keys := _differing_keys(job.overrides, source.overrides):
+        if keys := await self.changed_overrides(source):
             return f"settings differ ({join_names(keys, 3)})"
         if job.overrides.keys() != source.overrides.keys():  # by one that changes no picture
             return ""

@@ -23,6 +23,7 @@ from flamenco_p2p.api.request_context import Farm, requested_wait_s
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import NotAllowed, Refused, Unknown
 from flamenco_p2p.farm.ids import JobId, RequestId, format_id, parse_id
+from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.queue.waiting import task_frames
 from flamenco_p2p.store.reads.lists import Lists
@@ -85,6 +86,7 @@ async def render_job_again(
                 "This machine does not know the files of this job.",
                 remedy="Submit them with Blender or with `flamenco-p2p submit`.",
             )
+        changed = join_names(await comparison.changed_overrides(source), 3)
         order = ShotsOrder(
             id=format_id(key), data_dir=os.fsencode(_data_dir(farm)),
             wanted=await comparison.same_again(source), only=[source.recipe.labels],
@@ -94,7 +96,8 @@ async def render_job_again(
     await asyncio.wait([run.task])  # it continues if the page is closed
     for failure in run.view.failures:
         raise Refused(failure.message, remedy=failure.remedy)
-    warnings = (run.view.warning, await _left_out_frames(farm, job_id, run.view.job_ids))
+    dropped = changed and f"Later changes of its overrides are not repeated: {changed}."
+    warnings = (run.view.warning, dropped, await _left_out_frames(farm, job_id, run.view.job_ids))
     return structs.replace(run.view, warning=" ".join(filter(None, warnings)))
 
 
