@@ -90,7 +90,8 @@ class FileMethods(BaseClient):
         query: dict[str, str] = {}
         identity = itemgetter("task_id", "epoch", "path")  # two nodes may have other versions of it
         async for page in self.pages(routes.FETCH_JOB_OUTPUTS, job, fresh=True):
-            # The manager has answered, but only the submitting node sees what is in its folder.
+            # Only the submitting node sees what is in its folder. Either answer may be the
+            # manager's: the first from an older node, the second while a node is behind.
             here = {}
             if any(output.get("home") for output in page.json["outputs"]):
                 with suppress(FarmSaid):  # the job is too new for it
@@ -98,7 +99,7 @@ class FileMethods(BaseClient):
                     here = {identity(one): one for one in own["outputs"]}
             for output in page.json["outputs"]:
                 seen = here.get(identity(output), {})
-                yield seen if seen.get("home") else seen | output
+                yield output | seen if seen.get("home") else seen | output
             query = {"after": page.json.get("next", "")}
 
     async def node_files(self) -> AnyJson:

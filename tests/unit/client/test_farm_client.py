@@ -120,3 +120,20 @@ async def test_a_reply_keeps_what_another_version_has_sent(
     assert (reply.json, reply.record.name) == (JOB, "shot")
     assert await farm.job("j") == Job("j", "shot", "echo-sleep-test", "queued")
     assert await farm.version() == FarmVersion("3.9")
+
+
+@pytest.mark.parametrize("is_own_first", [False, True])
+async def test_a_changed_result_is_known_if_one_of_two_answers_is_the_managers(
+    *, is_own_first: bool
+) -> None:
+    result = {"task_id": "task", "epoch": 1, "path": "0001.png", "sha": "", "size": 1, "url": ""}
+    of_manager = result | {"home": True, "holders": [], "at": 0}
+    answers = [of_manager, of_manager | {"changed": True}]
+
+    async def handle(_: web.Request) -> web.Response:
+        return web.json_response({"outputs": [answers.pop(-1 if is_own_first else 0)]})
+
+    app = web.Application()
+    app.router.add_get("/{tail:.*}", handle)
+    async with served(app) as url, FarmClient(url) as client:
+        assert [one.get("changed") async for one in client.job_outputs("job")] == [True]
