@@ -44,7 +44,7 @@ def skip_existing(settings: dict[str, Any]) -> str:
         raise AllFramesExist(
             "All of these frames are there already, and the scene does not overwrite them.",
             remedy=_placeholders_text(skipped)
-            or "Choose other frames, delete some files, or turn on “Overwrite” in Blender.",
+            or "Choose other frames, delete their files, or turn on “Overwrite” in Blender.",
         )
     return skipped_text(skipped) if skipped else ""
 

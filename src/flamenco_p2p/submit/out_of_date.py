@@ -294,7 +294,10 @@ class Comparison:
         return []
 
     async def of_delivered_results(self, source: JobSource) -> str:
-        """The names of results are known only if the farm has delivered them."""
+        """Say what has become of a completed job's results; "" in a shared folder.
+
+        There, their names are only predicted, and a script may have changed them.
+        """
         is_known = bool(source.output) and await self.status(source.job_id) == "completed"
         return await self._lost_results(source) if is_known else ""
 

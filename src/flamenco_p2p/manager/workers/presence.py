@@ -26,7 +26,7 @@ from flamenco_p2p.rules.workers.presence import absence_of
 log = logging.getLogger(__name__)
 
 LOOK_INTERVAL_S: Final = 1.0
-_LONG_AGO_MS: Final = 1  # an attempt that ends then ends at its start
+_LONG_AGO_MS: Final = 1  # before any attempt's start, so that none of its time counts
 
 MAX_ENTRIES: Final = 400  # in the history of each worker
 AWAY: Final = frozenset({WorkerStatus.OFFLINE, WorkerStatus.ERROR})
