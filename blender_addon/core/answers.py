@@ -127,6 +127,8 @@ class Job:
     is_held_up: bool = False  # by a job that it waits for
     holds: str = ""  # what held pictures have saved, in a sentence
     holds_up: str = ""  # other jobs, in a sentence
+    earlier_results: str = ""  # those that lack its present overrides, in a sentence
+    lost_results: str = ""  # what has become of them in its folder, in a sentence
     is_failing: bool = False  # its last attempts have failed
     warnings: tuple[str, ...] = ()  # how its frames may be wrong
     version: int = 0  # among the jobs of its name; 0: it is the only one
@@ -308,6 +310,7 @@ def read_job(raw: Json) -> Job:
         deadline=_read_deadline(summary.get("deadline") or {}),
         speed_up=float((summary.get("speed_up") or {}).get("factor") or 0),
         holds=str((raw.get("holds") or {}).get("sentence") or ""),
+        earlier_results=str((raw.get("earlier_results") or {}).get("sentence") or ""),
         is_failing=bool(eta.get("is_failing")),
         warnings=(*remarks, *(f"When it was submitted: {one}" for one in known)),
     )

@@ -112,6 +112,11 @@ class FarmClient:
         answer = self._json("GET", f"{_P2P}/jobs/{job_id}/changes", timeout_s=None)
         return tuple(answer.get("causes") or ())
 
+    def lost_results(self, job_id: str) -> str:
+        """Return a sentence if results of a completed job are no longer in its folder."""
+        lost = self._json("GET", f"{_P2P}/jobs/{job_id}/changes").get("lost_results")
+        return f"In its folder, {lost}." if lost else ""
+
     def waits_for_jobs(self, job_id: str) -> bool:
         """Return whether a job was made to wait for others, even if they have ended since."""
         conditions = self._json("GET", f"{_P2P}/jobs/{job_id}").get("conditions") or {}

@@ -62,6 +62,7 @@ def set_row(jobs: Sequence[Job], lead: Job) -> Job:
         settings={"render_output_path": os.path.commonprefix(paths)},  # noqa: RUF071 -- for its folder
         left_s=None,
         holds=lead.holds and f"{lead.name}: {lead.holds}",
+        earlier_results=lead.earlier_results and f"{lead.name}: {lead.earlier_results}",
         deadline=replace(late.deadline, sentence=f"{late.name}: {late.deadline.sentence}"),
     )
 

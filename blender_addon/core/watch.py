@@ -31,7 +31,7 @@ from .when_done import Plan, read_plans
 
 VIEWED_FOR_S = 3.0  # the panel counts as visible for this long after it was drawn
 VIEWED_PAUSE_S, HIDDEN_PAUSE_S = 1.0, 5.0
-SLOW_REFRESH_EVERY_S = 15.0  # for job types, tags and graphics cards
+SLOW_REFRESH_EVERY_S = 15.0  # for job types, tags, graphics cards and lost results
 SEARCH_EVERY_S = 60.0
 PICTURE_DELAY_S = 6.0  # a picture arrives later than its frame
 MAX_DETAILED_WORKERS = 12
@@ -180,13 +180,16 @@ class Watch:
         known = self.view if client.node == self.view.node else View(job_types=self.view.job_types)
         own_name = _own_name(client.node, cluster)
         job_types, tags, cards = known.job_types, known.tags, known.cards
-        if time.monotonic() - self._slow_refreshed_s > SLOW_REFRESH_EVERY_S or not job_types:
+        is_slow_due = time.monotonic() - self._slow_refreshed_s > SLOW_REFRESH_EVERY_S
+        if is_slow_due or not job_types:
             job_types = read_job_types(raw := client.job_types())
             if job_types != known.job_types:
                 save_job_types(self.cache_file, raw)
             tags, cards = client.tags(), client.cards(cluster)
             self._slow_refreshed_s = time.monotonic()
         jobs = self._results.update(client, self._load_jobs(client, known))
+        if is_slow_due and jobs and client.node.is_here:
+            jobs = (_with_lost_results(client, jobs[0]), *jobs[1:])
         return View(
             node=client.node,
             looking=False,
@@ -326,7 +329,16 @@ def _with_details(client: FarmClient, job: Job, known_job: Job | None, *, newest
         full = _with_files(client, replace(full, why=f"{full.why} {full.holds_up}".strip()))
     except RequestRefused:  # the job has just been deleted
         return job
+    if known_job is not None and state_of(job) == state_of(known_job):
+        full = replace(full, lost_results=known_job.lost_results)
     return replace(full, picture=_picture(client, full, known_job)) if newest else full
+
+
+def _with_lost_results(client: FarmClient, job: Job) -> Job:
+    if job.status == "completed" and not job.members and job.total <= MAX_TASKS:
+        with suppress(FarmError):  # an older node, or a slow disk
+            return replace(job, lost_results=client.lost_results(job.id))
+    return job
 
 
 def _picture(client: FarmClient, job: Job, known_job: Job | None) -> Picture | None:

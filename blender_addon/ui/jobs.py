@@ -91,9 +91,9 @@ def draw_newest(layout, width, job):
     if len(job.members) < job.set_size and session().submitting is None:
         text = f"The farm has only {len(job.members)} of its {job.set_size} jobs."
         draw_text(layout.column(align=True), width, text, "ERROR")
-    if job.holds:
-        draw_text(layout.column(align=True), width, job.holds, "INFO")
-    for warning in job.warnings[:MAX_WARNINGS]:
+    for note in filter(None, (job.holds, job.earlier_results)):
+        draw_text(layout.column(align=True), width, note, "INFO")
+    for warning in filter(None, (job.lost_results, *job.warnings[:MAX_WARNINGS])):
         draw_text(layout.column(align=True), width, warning, "ERROR")
 
 

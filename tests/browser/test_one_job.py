@@ -3,20 +3,26 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urljoin
 
 import pytest
 from playwright.sync_api import BrowserContext, Page, expect
 
+from blender_addon.core.find_node import Node
+from blender_addon.core.watch import Watch
 from flamenco_p2p.farm.events import AttemptsMerged
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.manager.state_sync import ChangeSet
 from tests.browser.conftest import OpenTab
 from tests.browser.farm import LIMIT_S, Farm, eventually
 from tests.browser.tabs import HeldRequest, Interceptor, expect_answer, follow_link, network, resize
+from tests.browser.test_failures import render, work
+from tests.browser.test_same_everywhere import in_terminal
 from tests.browser.test_staying_true import run_on_page_state
 from tests.integration.api import requests
+from tests.integration.api.node_in_a_thread import NodeInAThread
 
 
 class JobUrls(NamedTuple):
@@ -361,3 +367,31 @@ def test_the_time_of_a_running_attempt_goes_on(page: Page, farm: Farm) -> None:
     attempt = page.locator("job-task .attempts span", has_text="running")
     expect(attempt).not_to_have_text(attempt.inner_text())
     farm.cancel(job)
+
+
+def test_frames_from_before_an_override_are_named_everywhere_and_rendered_again(
+    page: Page, node: NodeInAThread, tmp_path: Path
+) -> None:
+    farm = requests.Farm(node.url)
+    job = render(farm, "Kitchen", chunk_size=2, submitter="ana")
+    anna = farm.worker("anna", "blender", "misc", "ffmpeg")
+    anna.does()
+    anna.does()
+    farm.ask("PUT", f"/api/p2p/v1/jobs/{job}/overrides", {"overrides": {"samples": 2}})
+    farm.ask("POST", f"/api/p2p/v1/jobs/{job}/frames", {"frames": "3"})
+    work(node, anna, lambda _: False)
+    sentence = "Frames 1, 2, 4 are from before the last change of overrides."
+    watch = Watch(
+        submitter="ana", cache_file=tmp_path / "types", software="test", find=lambda: Node(node.url)
+    )
+    assert watch.refresh().jobs[0].earlier_results == sentence
+    printed = in_terminal(node.url, "jobs", job)
+    assert sentence in printed
+    assert f"flamenco-p2p frames {job[:13]} 1,2,4" in printed
+    page.goto(f"{node.url}/jobs/{job}")
+    summary = page.locator("job-summary")
+    expect(summary).to_contain_text(sentence)
+    summary.get_by_role("button", name="Re-render these").click()
+    expect(summary).to_contain_text("waiting")
+    work(node, anna, lambda _: False)
+    assert "earlier_results" not in farm.ask("GET", f"/api/p2p/v1/jobs/{job}").json()

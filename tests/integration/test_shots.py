@@ -13,6 +13,8 @@ from typing import Any
 import pytest
 
 import flamenco_p2p
+from blender_addon.core.find_node import DATA_DIR, own_node
+from blender_addon.core.watch import Watch
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.submit import job_settings
 from flamenco_p2p.system.node_search import read_token
@@ -359,10 +361,18 @@ def test_a_finished_job_tells_that_a_frame_was_emptied_or_deleted(farm: Farm, fi
     job = farm.answer("submit", "shots/a.blend", "--output", "scene", "--wait", *NO_VIDEO)
     changes = f"/jobs/{job['id']}/changes"
     assert ask(farm, "GET", changes).json()["lost_results"] == ""
+    here = own_node({DATA_DIR: str(farm.data_dir)})
+    watch = Watch(
+        submitter=job["submitter"], cache_file=folder / "types", software="test", find=lambda: here
+    )
+    assert watch.refresh().jobs[0].lost_results == ""
     frame = next(folder.glob("*.png"))
     for lose in (lambda: frame.write_bytes(b""), frame.unlink):
         lose()
         assert ask(farm, "GET", changes).json()["lost_results"] == "results are missing"
+    watch.refresh_soon()
+    for _ in range(2):  # it stays between two checks
+        assert watch.refresh().jobs[0].lost_results == "In its folder, results are missing."
 
 
 def test_a_frame_that_a_job_has_rendered_is_no_change_of_the_frames_it_skipped(

@@ -164,6 +164,13 @@ class WorkerCode(StrEnum):
     FREE = "free"
 
 
+class EarlierResults(Struct, frozen=True, kw_only=True):
+    """Results from before the last change of a job's overrides. `frames`: "" if not known."""
+
+    sentence: str
+    frames: str = ""
+
+
 class WorkerEligibility(Struct, frozen=True, kw_only=True):
     """Whether a worker can run a task. `until_ms`: when its schedule ends the obstacle, or None."""
 

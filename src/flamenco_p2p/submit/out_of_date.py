@@ -254,7 +254,7 @@ class Comparison:
         if job.overrides.keys() != source.overrides.keys():  # by one that changes no picture
             return ""
         details = await self.farm.call(routes.FETCH_JOB_DETAILS, job.id)
-        return "frames were rendered with other overrides" if details.has_earlier_overrides else ""
+        return "frames were rendered with other overrides" if details.earlier_results else ""
 
     async def _other_frames(self, source: JobSource, earlier: Sequence[JobSource]) -> list[str]:
         """Return why a job's frames may not be those that it was submitted for."""

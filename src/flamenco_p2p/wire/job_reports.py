@@ -30,7 +30,7 @@ class JobDetails(jobs.Job, frozen=True, kw_only=True, omit_defaults=True):
     workers that have a task of the job. `blocklist`: workers that get no more tasks of it. `eta`:
     when it may be completed; left out once it has ended. `remarks`: what is missing or may differ
     in its results, such as the preview video, in sentences. `warnings`: what its submitter knew,
-    such as missing files. `has_earlier_overrides`: some results are older than its `overrides`.
+    such as missing files. `earlier_results`: those that are older than its `overrides`, if any.
     """
 
     tasks: dict[TaskStatus, int]
@@ -41,7 +41,7 @@ class JobDetails(jobs.Job, frozen=True, kw_only=True, omit_defaults=True):
     remarks: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
     holds: HoldSummary | UnsetType = UNSET
-    has_earlier_overrides: bool = False
+    earlier_results: job_reports.EarlierResults | UnsetType = UNSET
 
 
 class JobCounts(Struct, frozen=True, kw_only=True):

@@ -83,7 +83,7 @@ WHOLE_JOBS_ALLOWED = {
     "history.all_": "summarizes all tasks, when a person asks",
     "history.remarks": "collects the remarks of all tasks, when a person asks",
     "history.copies": "only in jobs with holds, when a person asks or the pace is measured anew",
-    "history.has_earlier_overrides": "only after a change of overrides; stops at the first",
+    "history.results_by_overrides": "only after a change of overrides; stops early in a large job",
     "history.tasks_for_holds": "when a worker has found more holds",
     "tasks.may_have_copies": "only after a check of holds has failed",
     "history.failed_attempts": "has a row per failed task, not per task",

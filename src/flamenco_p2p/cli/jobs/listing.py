@@ -65,7 +65,6 @@ from flamenco_p2p.wire.tasks import JobTasksSummary
 
 _ORDERS: Final = ("oldest", "newest", "priority")
 _COLUMNS: Final = ("job", "name", "status", "progress", "priority", "type", "changed")
-_EARLIER_OVERRIDES: Final = "Some of its results are from before the last change of overrides."
 
 
 class JobReport(JobDetails, frozen=True, kw_only=True):
@@ -207,7 +206,7 @@ def detail_lines(job: JobReport) -> Iterator[str]:
         yield _output_line(job, job.output)
     if overrides := job.overrides:
         yield f"Overrides: {describe_overrides(overrides)}"
-    yield from [_EARLIER_OVERRIDES] if job.has_earlier_overrides else ()
+    yield from _earlier_result_lines(job)
     if who := job.submitter:
         yield f"Submitted by {who} {ago(job.created)}."
     yield from [job.holds.sentence] if job.holds else ()
@@ -217,6 +216,13 @@ def detail_lines(job: JobReport) -> Iterator[str]:
         yield f"Comment: {comment}"
     if job.note:
         yield f"Job note: {job.note}"
+
+
+def _earlier_result_lines(job: JobReport) -> Iterator[str]:
+    if earlier := job.earlier_results:
+        yield earlier.sentence
+        if earlier.frames and job.status != "canceled":
+            yield f"To render that again: flamenco-p2p frames {short_id(job.id)} {earlier.frames}"
 
 
 def doubtful_frame_lines(frames: Iterable[DoubtfulFrame]) -> Iterator[str]:

@@ -24,6 +24,7 @@ from flamenco_p2p.manager.context import ManagerPart, find_job, find_task
 from flamenco_p2p.manager.jobs.control import JobControl, require_level
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.forecast import Forecast
+from flamenco_p2p.manager.queue.waiting_jobs import local_time
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.manager.work.one_blender import with_processors
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
@@ -39,6 +40,7 @@ from flamenco_p2p.rules.jobs.one_blender import other_choice, version_remark
 from flamenco_p2p.rules.jobs.repairs import overrides_of, repair_of_failure
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.queue.deadlines import late_remark
+from flamenco_p2p.rules.queue.waiting import time_text
 from flamenco_p2p.rules.workers.presence import use_text
 from flamenco_p2p.store.reads.history import Timeline
 from flamenco_p2p.wire.job_reports import JobDetails, render_details
@@ -80,7 +82,7 @@ class JobReports(ManagerPart):
         return structs.replace(
             details,
             holds=hold_summary(job, *copies, frames) or UNSET,
-            has_earlier_overrides=await self._history.has_earlier_overrides(job_id),
+            earlier_results=await self._history.earlier_results(job) or UNSET,
         )
 
     async def _remarks(self, job: Job) -> list[str]:
@@ -155,6 +157,8 @@ class JobReports(ManagerPart):
         # Of a worker's several tasks, one of this job counts.
         leases = sorted(self._claims.leases.values(), key=lambda one: one.task.job == job.id)
         ended = self._provider.demand.ended_workers()  # nobody can wake these
+        wakes_at_ms = await self._sleep_scheduler.wake_times(workers, clock.now_ms())
+        now = local_time(job, clock.now_ms())
         return waiting_reasons.FarmContext(
             workers=tuple(one for one in workers if one.id not in ended),
             task_of_worker={
@@ -187,7 +191,10 @@ class JobReports(ManagerPart):
             is_disconnected=state.is_disconnected,
             is_locked_out=any(one.contact is Contact.LOCKED_OUT for one in state.absent.values()),
             wakeable=frozenset(id_ for id_, one in state.availability.items() if one.is_asleep),
-            wakes_at_ms=await self._sleep_scheduler.wake_times(workers, clock.now_ms()),
+            wakes={
+                id_: waiting_reasons.WakeTime(at_ms, time_text(local_time(job, at_ms), now))
+                for id_, at_ms in wakes_at_ms.items()
+            },
             missing_variables={
                 (task.type, platform): self._settings.missing_variables(task.commands, platform)
                 for task in tasks

@@ -12,12 +12,12 @@ import msgspec
 from flamenco_p2p.farm.activity import Cause, failure_message, stop_text
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import WorkerId
-from flamenco_p2p.farm.job_reports import JobGroup, JobState, JobSummary
+from flamenco_p2p.farm.job_reports import EarlierResults, JobGroup, JobState, JobSummary
 from flamenco_p2p.farm.jobs import Job, Tally
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.errors import needs_new_file, normalize_message, remedy_for
-from flamenco_p2p.rules.frames.frame_ranges import count_frames, format_frames
+from flamenco_p2p.rules.frames.frame_ranges import count_frames, format_frames, parse_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE, SLICES
 from flamenco_p2p.rules.jobs.repairs import Obstacle, first_sentence, repair_of_failure
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE
@@ -37,6 +37,11 @@ _RENDERS_FRAMES: Final = "simple-blender-render"
 _FIRST_EPOCH: Final = 1  # adding frames begins another
 _TEST_FRAMES: Final = 3
 _NUMBERS: Final = ("no", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine")
+
+_EARLIER: Final = "from before the last change of overrides"
+SOME_ARE_EARLIER: Final = EarlierResults(sentence=f"Some of its results are {_EARLIER}.")
+_RENDERED_FRAMES: Final = re.compile(r"render-(\d[\d,-]*)")
+_MAX_RANGES: Final = 8
 
 MAX_GROUPS: Final = 40
 _NUMBERS_IN_NAME: Final = re.compile(r"\d+(?:[-.,_ ]+\d+)*")
@@ -129,6 +134,27 @@ def small_test_percentage(job: Job) -> float | None:
     before = int(job.spec.type == BAKES_FIRST)
     is_small = _read_frames(job.spec.settings, job.steps_total - before).test == "small"
     return msgspec.json.decode(job.spec.settings)["test_percentage"] if is_small else None
+
+
+def earlier_results(job: Job, before: Sequence[str], since: Sequence[str]) -> EarlierResults | None:
+    """`before`, `since`: the names of the tasks completed before and since its overrides changed.
+
+    A frame of a chunk that is rendered again gets a task of its own.
+    """
+    if job.spec.type not in (_RENDERS_FRAMES, BAKES_FIRST):  # other types name tasks differently
+        return SOME_ARE_EARLIER
+    if not (frames := _frames_in(before) - _frames_in(since)):
+        return None if all(map(_RENDERED_FRAMES.fullmatch, before)) else SOME_ARE_EARLIER
+    text = format_frames(frames)
+    ranges = text.split(",")
+    listed = ", ".join(ranges[:_MAX_RANGES]) + (" and more" if ranges[_MAX_RANGES:] else "")
+    subject = f"Frame {listed} is" if len(frames) == 1 else f"Frames {listed} are"
+    return EarlierResults(sentence=f"{subject} {_EARLIER}.", frames=text)
+
+
+def _frames_in(tasks: Iterable[str]) -> set[int]:
+    named = filter(None, map(_RENDERED_FRAMES.fullmatch, tasks))
+    return {frame for one in named for frame in parse_frames(one[1])}
 
 
 def scene_name(job: Job) -> str:

@@ -9,7 +9,7 @@ most suitable worker met. Otherwise somebody only has to wait, or to wake a work
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec import UNSET, Struct, structs
 
@@ -83,6 +83,11 @@ class TaskFacts(Struct, frozen=True, kw_only=True):
     ahead_in_job: int = 0  # ready tasks of the same job and type that come first
 
 
+class WakeTime(NamedTuple):
+    at_ms: int
+    text: str  # such as "20:00 tomorrow", for the job's submitter
+
+
 class FarmContext(Struct, frozen=True, kw_only=True):
     """What has to be known about the farm to explain why a job waits."""
 
@@ -102,7 +107,7 @@ class FarmContext(Struct, frozen=True, kw_only=True):
     is_disconnected: bool = False  # the manager's machine has no network
     is_locked_out: bool = False  # the other machines do not admit it
     wakeable: frozenset[WorkerId] = frozenset()  # by a call to their sleeping machines
-    wakes_at_ms: Mapping[WorkerId, int] = {}  # by their schedules
+    wakes: Mapping[WorkerId, WakeTime] = {}  # by their schedules
     in_use: Mapping[WorkerId, str] = {}  # why people at these machines come before this job
     trouble: Mapping[WorkerId, str] = {}
     missing_variables: Mapping[tuple[str, str], tuple[str, ...]] = {}  # by task type and system
@@ -317,6 +322,11 @@ def _in_use_reason(work: str, context: FarmContext, workers: list[WorkerEligibil
     needed = [one for one in workers if one.code is WorkerCode.IN_USE]
     uses = [f"{one.name} is {context.in_use[one.id]}" for one in needed]
     uses += [f"{one.name} is {states[one.id]}" for one in workers if one.code is WorkerCode.OFFLINE]
+    uses += [
+        f"{one.name} is {_asleep_text(one.id, context)}"
+        for one in workers
+        if one.code is WorkerCode.ASLEEP
+    ]
     if all(states[one.id] is MachineState.UNAVAILABLE for one in needed):
         remedy = (
             "To let a machine render: `flamenco-p2p use NAME auto`, with `--battery` for a laptop "
@@ -328,6 +338,10 @@ def _in_use_reason(work: str, context: FarmContext, workers: list[WorkerEligibil
             "`flamenco-p2p use NAME always`."
         )
     return Reason(Code.IN_USE, f"No machine is free to {work}: {join_names(uses)}.", remedy)
+
+
+def _asleep_text(worker: WorkerId, context: FarmContext) -> str:
+    return f"asleep until {wakes.text}" if (wakes := context.wakes.get(worker)) else "asleep"
 
 
 def _not_awake_reason(work: str, context: FarmContext, workers: list[WorkerEligibility]) -> Reason:
@@ -357,8 +371,10 @@ def _not_awake_reason(work: str, context: FarmContext, workers: list[WorkerEligi
     elif any(states[one.id] is MachineState.NOT_RESPONDING for one in gone):
         remedy = "Check power and network, or wake a machine by hand"
     remedy += f": {join_names(names)}."
-    if scheduled := [one.name for one in workers if one.until_ms is not None]:
-        remedy += f" Otherwise a schedule wakes {join_names(scheduled)}."
+    if scheduled := [(context.wakes[one.id], one.name) for one in workers if one.until_ms]:
+        soonest = min(scheduled)[0]
+        woken = join_names([name for wakes, name in scheduled if wakes == soonest])
+        remedy += f" Otherwise a schedule wakes {woken} at {soonest.text}."
     return Reason(Code.NOT_AWAKE, text, remedy)
 
 
@@ -388,7 +404,8 @@ def worker_eligibility(
 ) -> WorkerEligibility:
     permanent = _permanent_obstacle(job, task_type, failed_by, context, worker)
     code, sentence = permanent or _temporary_obstacle(job, context, worker)
-    until_ms = context.wakes_at_ms.get(worker.id) if code is WorkerCode.ASLEEP else None
+    wakes = context.wakes.get(worker.id) if code is WorkerCode.ASLEEP else None
+    until_ms = wakes.at_ms if wakes else None
     return WorkerEligibility(
         id=worker.id, name=worker.name, code=code, sentence=sentence, until_ms=until_ms
     )
@@ -457,7 +474,7 @@ def _device_obstacle(job: Job, worker: Worker) -> tuple[WorkerCode, str]:
 def _temporary_obstacle(job: Job, context: FarmContext, worker: Worker) -> tuple[WorkerCode, str]:
     presence = context.presence_of(worker)
     if presence.state is MachineState.ASLEEP:
-        return WorkerCode.ASLEEP, "It is asleep."
+        return WorkerCode.ASLEEP, f"It is {_asleep_text(worker.id, context)}."
     if presence.is_gone or presence.state is MachineState.STARTING:
         return WorkerCode.OFFLINE, f"It is {presence.text}."
     if (why := context.declined.get(worker.id)) is not None:

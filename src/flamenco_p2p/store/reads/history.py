@@ -25,7 +25,12 @@ from flamenco_p2p.rules.errors import normalize_message
 from flamenco_p2p.rules.frames.holds import Position, first_epoch
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.jobs.estimates import PHASES, TaskDuration, split_phases
-from flamenco_p2p.rules.jobs.job_summary import task_groups
+from flamenco_p2p.rules.jobs.job_summary import (
+    RUNS_SCRIPT,
+    SOME_ARE_EARLIER,
+    earlier_results,
+    task_groups,
+)
 from flamenco_p2p.rules.jobs.retry_policy import FailedTry, FailureInARow
 from flamenco_p2p.rules.jobs.status import task_status
 from flamenco_p2p.rules.jobs.waiting_reasons import Dependency, TaskFacts
@@ -45,6 +50,7 @@ TASKS_PER_SECTION: Final = 25
 TASKS_OF_TYPE_PER_SECTION: Final = 10
 MAX_NAMED_DEPENDENCIES: Final = 5
 _MAX_FAILURES: Final = 200  # more tell nothing new
+_MAX_TASKS_TO_NAME: Final = 5000  # the add-on asks for a job's details every second
 
 RECENT_JOBS: Final = 20
 RECENT_ATTEMPTS: Final = 1000  # of each job
@@ -82,10 +88,23 @@ class TaskHistory(Reads):
         return int(count), saved_s
 
     @query
-    def has_earlier_overrides(self, db: sqlite3.Connection, job: JobId) -> bool:
+    def earlier_results(self, db: sqlite3.Connection, job: Job) -> reports.EarlierResults | None:
+        """Return which results are from before the last change of a job's overrides, if any."""
         if level_of(db) < OUTDATED_RESULTS:  # the tables lack these columns
-            return False
-        return bool(db.execute(HISTORY["has_earlier_overrides"], (job, IMAGE_JOB_TYPE)).fetchone())
+            return None
+        is_small = job.tally.total <= _MAX_TASKS_TO_NAME
+        values = {
+            "job": job.id, "image_type": IMAGE_JOB_TYPE, "script_type": RUNS_SCRIPT,
+            "most": -1 if is_small else 1,
+        }  # fmt: skip
+
+        def names(*, earlier: bool) -> list[str]:
+            rows = db.execute(HISTORY["results_by_overrides"], values | {"earlier": earlier})
+            return [name for (name,) in rows]
+
+        if not (before := names(earlier=True)):
+            return None
+        return earlier_results(job, before, names(earlier=False)) if is_small else SOME_ARE_EARLIER
 
     @query
     def outdated(self, db: sqlite3.Connection, job: JobId) -> tuple[list[int], list[int]]:

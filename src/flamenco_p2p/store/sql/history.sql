@@ -34,12 +34,14 @@ SELECT task_no FROM jobs CROSS JOIN attempts USING (job_id) CROSS JOIN tasks USI
 HAVING min(attempts.overridden_ms) < jobs.overridden_ms
    AND max(min(coalesce(ended_ms, jobs.overridden_ms)), tasks.since, max(attempts.overridden_ms))
        >= jobs.overridden_ms
--- name: has_earlier_overrides
--- An image is only made of slices with the same overrides.
-SELECT 1 FROM jobs CROSS JOIN attempts USING (job_id) CROSS JOIN tasks USING (job_id, task_no)
- WHERE job_id = ? AND jobs.overridden_ms > 0 AND attempts.epoch = tasks.epoch
-   AND outcome = 'completed' AND attempts.overridden_ms < jobs.overridden_ms
-   AND NOT (jobs.type = ? AND tasks.name GLOB '*-slice-*') LIMIT 1
+-- name: results_by_overrides
+-- An image is only made of slices with the same overrides. Small tests and probes are no results.
+SELECT tasks.name
+  FROM jobs CROSS JOIN attempts USING (job_id) CROSS JOIN tasks USING (job_id, task_no)
+ WHERE job_id = :job AND jobs.overridden_ms > 0 AND attempts.epoch = tasks.epoch
+   AND outcome = 'completed' AND (attempts.overridden_ms < jobs.overridden_ms) = :earlier
+   AND NOT (jobs.type = :image_type AND tasks.name GLOB '*-slice-*')
+   AND NOT (jobs.type != :script_type AND tasks.name GLOB 'test-*') LIMIT :most
 -- name: lacking_inputs
 SELECT DISTINCT attempts.task_no FROM (
        SELECT dependencies.task_no AS no, sum(revision) AS revisions

@@ -93,7 +93,7 @@ export function waitingReason(job, hasButtons = false) {
   /** @type {Map<string, KeptWorker[]>} */
   const byObstacle = new Map();
   for (const worker of reason.workers) {
-    if (reason.code === 'in-use' && ['in-use', 'offline'].includes(worker.code)) continue; // its sentence names them
+    if (reason.code === 'in-use' && ['in-use', 'offline', 'asleep'].includes(worker.code)) continue; // its sentence names them
     const state = farm.workers.get(worker.id)?.presence?.state;
     const obstacle = worker.code === 'offline' || (worker.code === 'in-use' && state === 'unavailable') ? (state ?? worker.code) : worker.code;
     if (!isRendered || !NORMAL.includes(worker.code)) byObstacle.set(obstacle, [...(byObstacle.get(obstacle) ?? []), worker]);

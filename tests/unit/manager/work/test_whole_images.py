@@ -14,7 +14,6 @@ from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.work import images
 from flamenco_p2p.rules.frames.image_slices import SLICES
 from flamenco_p2p.rules.jobs.job_summary import job_summary
-from flamenco_p2p.store.reads.history import TaskHistory
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.manager.work.test_reservations import CHECKOUT, HOME, LONG_S
@@ -84,7 +83,7 @@ async def test_slices_from_before_an_override_are_no_results(farm, workers) -> N
     for samples, is_mixed in ((8, False), (4, True)):
         await farm.completes(workers[1], await farm.gets(workers[1]))
         await manager.job_control.set_overrides(job, {"samples": samples}, clock.fresh_request_id())
-        assert await TaskHistory(farm.reads).has_earlier_overrides(job) == is_mixed
+        assert bool((await manager.job_reports.details(job)).earlier_results) == is_mixed
 
 
 @pytest.mark.parametrize(

@@ -29,6 +29,7 @@ from flamenco_p2p.rules.jobs.waiting_reasons import (
     Dependency,
     FarmContext,
     TaskFacts,
+    WakeTime,
     job_waiting_reasons,
     task_waiting_reasons,
     worker_eligibility,
@@ -248,8 +249,15 @@ def test_the_remedy_names_suitable_workers_that_are_not_awake(
 
 def test_the_remedy_names_only_the_sleeping_workers_that_a_schedule_wakes() -> None:
     carla, dora = (worker(name, status=WorkerStatus.ASLEEP) for name in ("carla", "dora"))
-    reason = why(FarmContext(workers=(carla, dora), wakes_at_ms={dora.id: 1}))
-    assert reason.remedy.endswith("Otherwise a schedule wakes dora.")
+    reason = why(FarmContext(workers=(carla, dora), wakes={dora.id: WakeTime(1, "20:00")}))
+    assert reason.remedy.endswith("Otherwise a schedule wakes dora at 20:00.")
+
+
+def test_a_job_that_waits_for_a_machine_in_use_says_when_another_one_wakes() -> None:
+    carla, dora = worker("carla"), worker("dora", status=WorkerStatus.ASLEEP)
+    wakes = {dora.id: WakeTime(1, "20:00")}
+    reason = why(FarmContext(workers=(carla, dora), in_use={carla.id: "in use"}, wakes=wakes))
+    assert reason.sentence.endswith("carla is in use, dora is asleep until 20:00.")
 
 
 @pytest.mark.parametrize(

@@ -16,15 +16,18 @@ import { afterMenu } from '../jobs/actions.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
 
-export const EARLIER_OVERRIDES = 'Some of its results are from before the last change of overrides.';
 /** A job that has had a test stores it as false, so that frames that are added later get none. */
 const TEST_FIRST = 'test_first';
+
+/** Say which results lack the present overrides, with a button for them. @param {Job} job @param {{sentence: string, frames: string}} earlier */
+export const earlierResults = (job, { sentence, frames }) => html`${sentence}${frames && job.status !== 'canceled' ? html` <button
+  title="Render them with the present overrides" @click=${() => renderFrames(job, frames)}>Re-render these</button>` : ''}`;
 
 /** @param {Job} job */
 export function jobDetails(job) {
   const settings = Object.entries(job.settings).filter(([, value]) => value !== '' && value !== null);
   const time = polledGet(`/api/p2p/v1/jobs/${job.id}/machine-time`, job.tally.done, 10_000).data;
-  const isMixed = polledGet(`/api/p2p/v1/jobs/${job.id}`, job.updated, 4000).data?.has_earlier_overrides;
+  const earlier = polledGet(`/api/p2p/v1/jobs/${job.id}`, job.updated, 4000).data?.earlier_results;
   return html`<div class="details">
     <section><h2>Job</h2><dl>
       ${row('Exact priority', keyed(job.id, html`<job-priority .job=${job}></job-priority>`))}
@@ -38,7 +41,7 @@ export function jobDetails(job) {
       ${job.device?.gpu ? row('Device', html`${deviceText(job.device)}${job.device.cpu_allowed ? '' : html` <button
         title="Let machines without a suitable graphics card render this job with their processor" @click=${() => allowCpu([job])}>Allow CPUs</button>`}`) : ''}
       ${job.device?.memory_over_mib ? row('Memory', `needs a machine with more than ${formatSize(job.device.memory_over_mib * 2 ** 20)}`) : ''}
-      ${row('Overrides', html`<job-overrides .job=${job}></job-overrides>${isMixed ? html`<p class="small">${EARLIER_OVERRIDES}</p>` : ''}`)}
+      ${row('Overrides', html`<job-overrides .job=${job}></job-overrides>${earlier && job.status !== 'completed' ? html`<p class="small">${earlierResults(job, earlier)}</p>` : ''}`)}
       ${time ? row('Machine time', html`${costText(time.workers, time.summary)}${hasPowerSettings() ? '' : html`, <a href="/settings/costs">energy unknown</a>`}${time.advice ? html`<p>${time.advice}</p>` : ''}`) : ''}
       ${time?.before ? row('Previous job', html`${costText(time.before.workers)} for <a href=${`/jobs/${time.before.job_id}`}>${time.before.name}</a>`) : ''}
       ${row('Journal', html`<a href=${`/settings/journal?about=${job.id}`}>Changes to this job</a>`)}

@@ -15,7 +15,7 @@ import './log.js';
 import './problems.js';
 import './times.js';
 import { deadlineLine, samplesOffer } from './deadline.js';
-import { EARLIER_OVERRIDES, heldUp, jobDetails } from './details.js';
+import { earlierResults, heldUp, jobDetails } from './details.js';
 import { renderFrames } from './task.js';
 import { fixButton, thumbnailUrl } from '../../elements/job-parts.js';
 import { chip } from '../../elements/status.js';
@@ -171,7 +171,7 @@ function jobSummary(job) {
   if (job.status === 'completed') {
     const { data } = cachedGet(`/api/p2p/v1/jobs/${job.id}`, job.updated);
     return html`${progress} <span class="dim"><time-ago at=${lastActive(job)}></time-ago></span> ${route.query.get('tab') === 'problems' ? '' : newRemarks(data).join(' ')}
-      ${data?.has_earlier_overrides ? EARLIER_OVERRIDES : ''}
+      ${data?.earlier_results ? earlierResults(job, data.earlier_results) : ''}
       ${data?.warnings ? html`<a href=${withQuery({ tab: 'problems' })}>${counted(data.warnings.length, 'warning')}</a>` : ''}`;
   }
   if (job.status === 'canceled') return html`${progress} <span class="dim"><time-ago at=${lastActive(job)}></time-ago></span>`;
