@@ -186,6 +186,12 @@ def test_all_agree_however_a_machine_goes(
             bert.start(worker=True)
             look.both_render()
 
+        in_terminal(url, "worker", "bert", "stop", "--now")
+        look.reads("not rendering", *["on, but not rendering"] * 2)
+        bert.stop()
+        bert.start(worker=True)
+        look.both_render()
+
         schedule = f"{WORKERS}/{look.workers()['bert']['id']}/sleep-schedule"
         always = {"is_active": True, "days_of_week": "", "start_time": "", "end_time": ""}
         anna.ask("POST", schedule, always)

@@ -25,7 +25,7 @@ STYLES: Final = {
         "bold yellow": ("to approve",),
         "bold red": ("failed", "error", "not responding", "problem"),
         "magenta": ("soft-failed",),
-        "dim": ("canceled", "offline", "off"),
+        "dim": ("canceled", "offline", "off", "not rendering"),
     }.items()
     for word in words
 }

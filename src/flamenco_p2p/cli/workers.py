@@ -31,7 +31,7 @@ from flamenco_p2p.farm.devices import PROCESSOR, describe_cycles
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.workers import MachineState, UseSetting
+from flamenco_p2p.farm.workers import GONE_STATES, MachineState, UseSetting
 from flamenco_p2p.library.lookup import find_tag_id
 from flamenco_p2p.rules.workers.sleep import PRESETS
 from flamenco_p2p.wire.machines import UseSettings
@@ -133,7 +133,7 @@ def _worker_row(worker: Worker, work: str) -> dict[str, str | Text]:
 
 def _status_text(worker: Worker) -> Text:
     shown = coloured(state_of(worker))
-    is_gone = state_of(worker) in (MachineState.OFF, MachineState.NOT_RESPONDING)
+    is_gone = state_of(worker) in GONE_STATES
     if (change := worker.status_change) and not (is_gone and change.status == "awake"):
         shown = Text.assemble(shown, f" → {change.status}")
     use = worker.availability
@@ -195,7 +195,7 @@ def _request_text(worker: Worker, earlier_status: str) -> str:
     is_busy = state_of(worker) == "rendering" or (worker.task and worker.task.status == "active")
     when = "after its frame or chunk" if change.is_lazy and is_busy else "now"
     action = _CHANGES.get(change.status, f"becomes {change.status}")
-    if state_of(worker) in ("offline", "error", MachineState.OFF, MachineState.NOT_RESPONDING):
+    if state_of(worker) in ("offline", "error", *GONE_STATES):
         is_kept = worker.status in ("offline", "error") or change.status in _LASTING
         when = "when it is back" if is_kept else "if it is back before `worker_timeout`"
         if worker.status == "offline":

@@ -90,7 +90,11 @@ class MachineState(StrEnum):
     UNAVAILABLE = "unavailable"  # on battery, or set to never render
     ASLEEP = "asleep"  # its worker, by a schedule or a request
     NOT_RESPONDING = "not responding"  # unplugged, without power, or suspended
+    NOT_RENDERING = "not rendering"  # its node runs; its worker has stopped, or not started yet
     OFF = "off"
+
+
+GONE_STATES: Final = (MachineState.NOT_RESPONDING, MachineState.NOT_RENDERING, MachineState.OFF)
 
 
 class MachinePresence(Struct, frozen=True):
@@ -102,7 +106,7 @@ class MachinePresence(Struct, frozen=True):
     @property
     def is_gone(self) -> bool:
         """Whether the farm cannot reach its worker."""
-        return self.state in (MachineState.NOT_RESPONDING, MachineState.OFF)
+        return self.state in GONE_STATES
 
 
 class StatusRequest(Struct, frozen=True, kw_only=True):

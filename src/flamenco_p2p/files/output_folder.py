@@ -326,6 +326,8 @@ def _existing_at(target: Path, blob: Blob, ours: Collection[Blob]) -> _Existing:
         if error.errno in _NO_SUCH_NAME:
             return _Existing.NOTHING
         raise
+    if stat.S_ISREG(status.st_mode) and ours and blob.size and not status.st_size:
+        return _Existing.OURS  # it has been emptied, as by a failed copy: nothing is lost
     if not stat.S_ISREG(status.st_mode) or status.st_size not in {b.size for b in (blob, *ours)}:
         return _Existing.THEIRS
     existing = Blob(sha256_of(str(target)), status.st_size)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter, defaultdict, deque
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Set
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
@@ -72,6 +72,7 @@ class LiveState:
         self.absent: Mapping[WorkerId, Absence] = {}  # see `workers/presence`
         self.absent_since_ms: Mapping[WorkerId, int] = {}
         self.unheard: set[WorkerId] = set()  # they had tasks at the start, and may be long gone
+        self.responding: Set[NodeId | None] = frozenset()
         self.is_disconnected = False  # this machine has no network; see `missing_nodes`
         self.turned_off: Mapping[NodeId | None, WhenDone] = {}  # as the queue was done
         self.seen_ms: dict[WorkerId, int] = {}
@@ -165,6 +166,7 @@ class LiveState:
             held=[one.name for one in leases if one.suspended_ms is not None],
             others=self._others_for(job) if job else Others.NONE,
             repeated=[one.name for one in leases if one.task in repeated],
+            is_on=worker.node in self.responding,
         )  # fmt: skip
 
     def _others_for(self, job: Job) -> Others:

@@ -82,6 +82,14 @@ def test_a_job_never_replaces_the_file_of_another_one(home: OutputFolder) -> Non
     assert home.files() == {"0001.png": "first, again", "0001 (farm).png": "second, again"}
 
 
+def test_a_delivered_frame_that_has_become_empty_is_replaced(home: OutputFolder) -> None:
+    home.put("0001.png", "frame").path.write_text("")
+    (home.folder / "0002.png").write_text("")  # as while another program saves it
+    home.put("0001.png", "again")
+    home.put("0002.png", "frame")
+    assert home.files() == {"0001.png": "again", "0002.png": "", "0002 (farm).png": "frame"}
+
+
 def test_equal_frames_of_two_jobs_are_one_file_until_one_of_them_changes(
     home: OutputFolder,
 ) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
@@ -21,7 +21,7 @@ from flamenco_p2p.farm.workers import Absence
 from flamenco_p2p.features.power.records import WhenDone
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
-from flamenco_p2p.rules.workers.presence import absence_of
+from flamenco_p2p.rules.workers.presence import SIGNED_OFF, absence_of
 
 log = logging.getLogger(__name__)
 
@@ -52,6 +52,7 @@ class PresenceWatch(ManagerPart):
         state, nodes = self._live_state, self._nodes()
         self._show_turned_off({one.id: one.power.action for one in nodes if one.power.is_down})
         present = {one.id for one in nodes if one.responds}
+        self._show_responding(present)
         state.unheard -= {id_ for id_, one in state.workers.items() if one.node in present}
         has_manager = any(one.role == "leader" and one.responds for one in nodes)
         if self._is_told and has_manager and not self.is_managing:
@@ -86,6 +87,13 @@ class PresenceWatch(ManagerPart):
         state = self._live_state
         changed, state.turned_off = state.turned_off.keys() ^ nodes.keys(), nodes
         if workers := [one.id for one in state.workers.values() if one.node in changed]:
+            self._bus.publish([events.AvailabilityChanged(worker=id_) for id_ in workers])
+
+    def _show_responding(self, nodes: Set[NodeId | None]) -> None:
+        state = self._live_state
+        changed, state.responding = state.responding ^ nodes, nodes
+        stopped = (one for one in state.workers.values() if one.status in SIGNED_OFF)
+        if workers := [one.id for one in stopped if one.node in changed]:
             self._bus.publish([events.AvailabilityChanged(worker=id_) for id_ in workers])
 
     def _show(self, absent: Mapping[WorkerId, Absence]) -> None:

@@ -52,6 +52,7 @@ const STATUS_STYLES = {
   restart: { tone: 'waits', word: 'restarting', mark: marks.waits },
   asleep: { tone: 'rests', mark: marks.sleeps },
   offline: { tone: 'waits', word: 'off', mark: marks.off },
+  stopped: { tone: 'waits', word: 'not rendering', mark: marks.off },
   member: { tone: 'waits', word: 'does not render', mark: marks.keeps },
   error: { tone: 'fails', word: 'not responding', mark: marks.fails },
 };

@@ -16,7 +16,7 @@ import { compareNames, counted, formatDuration, formatSize, formatTime } from '.
 /** `id`: that of the worker, if it has one, else of the node. @typedef {{id: string, name: string, worker?: Worker, node?: import('../farm/farm.js').FarmNode}} Machine */
 
 /** All awake workers have the same rank, so that a row does not move whenever its machine gets a task. @type {Record<string, number>} */
-const RANKS = { member: 1, asleep: 2, error: 3, offline: 4 };
+const RANKS = { member: 1, stopped: 1, asleep: 2, error: 3, offline: 4 };
 
 const CONFIRM_AFTER_S = 60; // less work is stopped without a confirmation
 
@@ -38,7 +38,7 @@ export const stateOf = ({ worker, node }) => (worker ? statusOf(worker) : node?.
 export const addressOf = ({ worker, node }) => (node?.url ? new URL(node.url).hostname : (worker?.ip_address ?? ''));
 
 /** The farm's states that have another name among the page's statuses. @type {Record<string, string>} */
-const STATUSES = { rendering: 'busy', ready: 'awake', 'in use': 'in-use', 'not responding': 'error', off: 'offline' };
+const STATUSES = { rendering: 'busy', ready: 'awake', 'in use': 'in-use', 'not responding': 'error', 'not rendering': 'stopped', off: 'offline' };
 
 /** Return a machine's presence as a status; "failing" after failures that others did not have. @param {Worker} worker */
 export function statusOf({ id, presence, status, trouble }) {
@@ -48,7 +48,7 @@ export function statusOf({ id, presence, status, trouble }) {
 }
 
 /** Whether the farm cannot reach a worker. @param {Worker} worker */
-export const isGone = (worker) => ['offline', 'error'].includes(statusOf(worker));
+export const isGone = (worker) => ['offline', 'stopped', 'error'].includes(statusOf(worker));
 
 /** Return the farm's words that follow "NAME is". @param {Worker} worker */
 export const presenceText = ({ presence, status }) => presence?.text ?? STATUS_TEXT[status] ?? status;
@@ -84,7 +84,7 @@ export function activityText({ worker, node }) {
   const job = work?.job_id ? farm.jobs.get(work.job_id) : undefined;
   const pending = pendingChange(worker);
   const pendingText = pending ? [pending.is_lazy && work ? 'finishes this frame, then' : 'now', PENDING_TEXT[pending.status] ?? pending.status].join(' ') : '';
-  if (worker.status === 'offline') return worker.last_seen ? `off since ${formatTime(Date.parse(worker.last_seen))}` : 'off';
+  if (statusOf(worker) === 'offline' && worker.status === 'offline') return worker.last_seen ? `off since ${formatTime(Date.parse(worker.last_seen))}` : 'off';
   if (isGone(worker) || work?.held) return presenceText(worker);
   if (work && worker.status === 'awake') return [pendingText, `${job?.name ?? ''} · ${taskNames(work)}`].filter(Boolean).join(': ') + (frameText(work) ? `, ${(work.steps_total ?? 0) > 1 && !isEvaluating(work) ? 'this frame ' : ''}${frameText(work)}` : '');
   if (pendingText) return pendingText;
