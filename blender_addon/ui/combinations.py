@@ -210,7 +210,7 @@ def draw(layout, width, scene):
             arguments = {"job_type": job_type, "combinations": True, "missing_ok": False}
             draw_button(buttons, "flamenco_p2p.submit_job", text, icon, **arguments)
         chosen = scene.flamenco_p2p
-        if number and chosen.output == "SCENE" and chosen.job_type != SCRIPT_JOB_TYPE:
+        if chosen.output == "SCENE" and chosen.job_type != SCRIPT_JOB_TYPE:
             draw_text(
                 layout.column(align=True),
                 width,

@@ -182,7 +182,7 @@ def test_a_click_starts_the_node_at_login(page: Page, farm: Farm) -> None:
 def test_a_click_decides_when_a_machine_renders_for_others(page: Page, farm: Farm) -> None:
     anna = farm.workers()["anna"]["id"]
     page.goto(f"{farm.url}/machines/{anna}")
-    choices = page.get_by_role("group", name="Renders for others")
+    choices = page.get_by_role("group", name="When it renders")
     expect(choices.get_by_role("button", name="While nobody uses it")).to_have_attribute(
         "aria-pressed", "true"
     )

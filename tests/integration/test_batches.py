@@ -138,6 +138,8 @@ def test_the_frame_that_crashes_is_named_before_those_that_need_it(
     errors = farm.run("errors", "shot")
     assert errors.startswith(ending[1])
     assert not [one for one in ("pid=", "#", "→", "abnormally") if one in waited + errors]
+    alone = farm.run("submit", shot, "--wait", "--frames=4", expect=1)
+    assert "in an earlier frame that is needed: frame 2." in " ".join(alone.split())
 
 
 def test_a_long_frame_does_not_keep_its_batch(

@@ -228,6 +228,15 @@ def test_a_video_of_other_frames_leaves_that_of_the_scene_alone(farm: Farm, name
     assert (file.parent / f"{part}.mkv").exists()
 
 
+def test_a_hash_in_the_whole_name_of_a_video_is_no_number(farm: Farm) -> None:
+    more = 'scene.render.image_settings.file_format = "FFMPEG"'
+    file = scene(farm.folder / "film", "//render/Spot #2.mkv", more=more)
+    submit, folder = ("submit", str(file), "--output", "scene", "--wait"), file.parent / "render"
+    farm.run(*submit)
+    assert "1 file is replaced" in farm.run(*submit, "--override", "size=200%").stderr
+    eventually(lambda: [one.name for one in folder.iterdir()] == ["Spot #2.mkv"], 10)
+
+
 def test_a_video_with_a_frame_step_has_blenders_name(farm: Farm) -> None:
     more = 'scene.render.image_settings.file_format, scene.frame_step = "FFMPEG", 3'
     file = scene(farm.folder / "film", "//render/shot_", more=more)

@@ -49,7 +49,7 @@ def failure_message(activity: str) -> str:
 
 
 def with_frame(error: str, frame: int) -> str:
-    """Add to the error of a task with several frames at which one it came."""
+    """Add to the error of a task with several frames, or earlier ones, at which one it came."""
     return f"{error} (at frame {frame})"
 
 

@@ -31,7 +31,8 @@ from flamenco_p2p.files.output_mark import has_output_mark
 from flamenco_p2p.rules.files import file_names
 from flamenco_p2p.rules.files.file_names import delivered_path, validate_file_path
 from flamenco_p2p.rules.files.windows_names import MAX_PATH
-from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES, backup_path, is_video
+from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES, backup_path
+from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.system.disk import (
     clone,
     delete_file,

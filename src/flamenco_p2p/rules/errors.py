@@ -203,7 +203,8 @@ def _error_group(
     text, is_consequence = end_sentence(error_text(latest.message)), False
     if IN_AN_EARLIER_FRAME in latest.message:
         is_consequence = cause_in(latest.message) in causes
-        text += " This happened in an earlier frame that is needed."
+        which = "" if (frame := split_frame(latest.message)[1]) is None else f": frame {frame}"
+        text += f" This happened in an earlier frame that is needed{which}."
         if is_consequence:
             text = "Not rendered, because an earlier frame that is needed has failed."
     elif (frame := split_frame(min(failures, key=lambda one: one.task.no).message)[1]) is not None:

@@ -23,8 +23,9 @@ from flamenco_p2p.farm.ids import JobId, TaskKey, format_id, short_id
 from flamenco_p2p.files import output_folder
 from flamenco_p2p.files.output_folder import delete_video_frames, find_delivered, has_video_frames
 from flamenco_p2p.rules.files.file_names import delivered_path
-from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES, is_image, is_video
+from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES, is_image
 from flamenco_p2p.rules.frames.image_slices import is_range_file
+from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.store.reads.files import PAGE, JobResult, JobWithFiles, UndeliveredResults
 from flamenco_p2p.system.background import repeat
 from flamenco_p2p.transfers.context import TransferContext, TransferPart

@@ -30,8 +30,9 @@ from flamenco_p2p.files.blobs.workspaces import InputMissing, manifest_files, pu
 from flamenco_p2p.files.images import ImageState, check_image
 from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, place_results, require_files
 from flamenco_p2p.rules.files.file_names import validate_file_path
-from flamenco_p2p.rules.frames.blender_arguments import is_image, is_video
+from flamenco_p2p.rules.frames.blender_arguments import is_image
 from flamenco_p2p.rules.frames.image_slices import is_range_file
+from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.store.reads.files import FileReads, Holders
 from flamenco_p2p.system.background import background

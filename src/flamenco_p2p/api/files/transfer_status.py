@@ -20,7 +20,7 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.files.folders import open_folder
 from flamenco_p2p.files.output_folder import folder_of_frames
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, local_path
-from flamenco_p2p.rules.frames.blender_arguments import is_video
+from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.wire.files import transferred_files as wire
 from flamenco_p2p.wire.json import BadBody
 

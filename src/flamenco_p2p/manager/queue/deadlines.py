@@ -25,6 +25,7 @@ from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, format_task_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState
 from flamenco_p2p.farm.text import count_noun
+from flamenco_p2p.farm.workers import Takes
 from flamenco_p2p.manager.context import ManagerPart, find_job, find_task
 from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.queue.waiting_jobs import local_time
@@ -96,7 +97,11 @@ class Deadlines(ManagerPart):
         """Return whether a job is about to be measured, and none of its set has been."""
         others = rules.outlooks_in_set(job, self._live_state.jobs.values())
         is_new = all(one.state is DeadlineState.MEASURING for one in others)
-        is_held = own.start_s or own.after or self._is_outranked(job)
+        state = self._live_state
+        has_machine = any(
+            state.availability_of(one).takes is not Takes.NOTHING for one in state.awake_workers()
+        )
+        is_held = own.start_s or own.after or self._is_outranked(job) or not has_machine
         return is_new and rules.is_measured_now(job) and not is_held
 
     def _is_outranked(self, job: Job) -> bool:

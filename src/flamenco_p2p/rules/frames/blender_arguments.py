@@ -37,7 +37,6 @@ _OPTIONS: Final = {
 
 VIDEO_FRAMES: Final = " (farm frames)"
 """Ends the name of the folder in which the frames of a scene's own video wait for it."""
-_VIDEO: Final = re.compile(r"\.(avi|dv|dvd|flv|mkv|mov|mp4|mpe?g|ogg|ogv|vob|webm)$", re.IGNORECASE)
 _DIGITS: Final = re.compile("[0-9]{1,18}")
 _EXTENSION: Final = re.compile(r"\.[A-Za-z]\w{0,3}$")
 _VIEW_SUFFIX: Final = re.compile("(?![0-9]|.*[0-9]{4}).*")  # with a longer number, it is a pass
@@ -193,10 +192,6 @@ def expected_image_paths(pattern: str, frames: Iterable[int]) -> dict[int, str]:
 
 def is_image(path: str) -> bool:
     return _IMAGE_EXTENSION.search(path) is not None
-
-
-def is_video(path: str) -> bool:
-    return _VIDEO.search(path) is not None
 
 
 def is_frame_of_video(path: str) -> bool:

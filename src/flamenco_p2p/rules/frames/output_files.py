@@ -13,6 +13,8 @@ from typing import Any, Final, NamedTuple
 DEFAULT_FRAME_DIGITS: Final = 4  # appended by Blender to a name without "#"
 _LAST_HASHES: Final = re.compile(r"(#+)(?=[^#/\\]*$)")  # those in folder names are literal
 
+_VIDEO: Final = re.compile(r"\.(avi|dv|dvd|flv|mkv|mov|mp4|mpe?g|ogg|ogv|vob|webm)$", re.IGNORECASE)
+
 
 class OutputFiles(NamedTuple):
     frames: dict[str, int]  # by path; a frame has a file for each view
@@ -36,11 +38,15 @@ def output_files(settings: Mapping[str, Any], frames: Collection[int]) -> Output
         for pattern in [path for at, path in patterns if at == first] or [usual]:
             found.frames[frame_path(pattern, frame)] = frame
     for name in str(settings.get("other_files", "")).splitlines():
-        if _LAST_HASHES.search(name):
+        if _LAST_HASHES.search(name) and not is_video(name):
             found.passes.extend(frame_path(f"{root}/{name}", frame) for frame in frames)
         else:
             found.videos.append(f"{root}/{name}")
     return found
+
+
+def is_video(path: str) -> bool:
+    return _VIDEO.search(path) is not None
 
 
 def without_existing(

@@ -18,6 +18,7 @@ import { Component, row, withCode } from '../lib/component.js';
 import { isOnNodesMachine, route } from '../lib/browser/route.js';
 import { counted, formatDuration, formatSize, formatTime, timeAgo } from '../lib/format.js';
 import { publish } from '../lib/farm/topics.js';
+import { titleOf } from '../lib/jobs/summary.js';
 import { taskNumber } from '../lib/jobs/tasks.js';
 
 /** @typedef {import('../lib/farm/farm.js').Worker} Worker */
@@ -132,8 +133,8 @@ function recentHistory(worker) {
   return html`<section class="lately"><h2>In the last ${SPANS[hours] ?? `${hours} hours`} <span class="small dim">${comparison(history)}</span></h2>
     <time-bar .history=${history}></time-bar>
     <ul>${ownEfforts.slice(0, MAX_JOBS).map(
-      (/** @type {any[]} */ [, job, seconds, tries, failed]) => html`<li><a class="ellipsis" href=${`/jobs/${timeline.jobs[job].id}`}>${timeline.jobs[job].name}</a>
-        <span class="small dim">${formatDuration(seconds)}, ${counted(tries, 'attempt')}</span> ${failed ? html`<span class="small fails">${failed} failed</span>` : ''}</li>`,
+      (/** @type {any[]} */ [, job, seconds, , failed]) => html`<li><a class="ellipsis" href=${`/jobs/${timeline.jobs[job].id}`}>${titleOf(farm.jobs.get(timeline.jobs[job].id) ?? timeline.jobs[job])}</a>
+        <span class="small dim">${formatDuration(seconds)}</span> ${failed ? html`<span class="small fails">${counted(failed, 'attempt')} failed</span>` : ''}</li>`,
     )}</ul></section>`;
 }
 
@@ -203,8 +204,8 @@ function machineUse(name, machine) {
     };
     void runAction([name], send(values), () => text, send(before));
   };
-  return html`<section><h2>Renders for others</h2>
-    <div class="tags" role="group" aria-label="Renders for others">${repeat(CHOICES, ([id]) => `${machine.node} ${id}`, ([id, word, title, text]) => html`<button title=${title}
+  return html`<section><h2>When it renders</h2>
+    <div class="tags" role="group" aria-label="When it renders">${repeat(CHOICES, ([id]) => `${machine.node} ${id}`, ([id, word, title, text]) => html`<button title=${title}
       aria-pressed=${String(id === present)} @click=${() => set({ use: id }, `${name} ${text}.`)}>${word}</button>`)}</div>
     ${present === 'idle' ? html`<p><label>Nobody has touched it for <select aria-label="Nobody has touched it for"
       @change=${(/** @type {any} */ event) => set({ away_after: event.target.value }, `${name} counts as unused after ${event.target.selectedOptions[0].text}.`)}>

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import re
 import signal
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
@@ -47,6 +48,7 @@ _EVALUATES: Final = " frames, as this one needs them."  # ends a line of scripts
 _FRAME_BEGINS: Final = "The frame itself begins."  # the same
 _PREVIEW: Final = "Preview: "  # begins a line of scripts/render_calls
 _RANGE: Final = "Picture of a range: "  # scripts/range_rendering; its file and range follow as JSON
+_EARLIER_FRAME: Final = re.compile(r"Progress: begins earlier frame (-?\d+)")
 _PROGRESS: Final = "Progress: "  # begins a line of scripts/frame_server
 _FINISHED: Final = "This frame of the batch is finished: "  # by a Batch; its files follow as JSON
 _HOLDS: Final = "Holds: {"  # by scripts/held_frames
@@ -82,6 +84,7 @@ class BlenderRun:
         self._program = ""
         self._is_rendering = False
         self._needs_frames_before = self._has_earlier_frames = self._is_evaluating = False
+        self._earlier_frame: int | None = None  # the one that is being evaluated, if known
         self._times_preparation = False
         self._progress_logged_s = steady_s()
 
@@ -238,8 +241,7 @@ class BlenderRun:
         self._is_rendering = self._is_rendering or line == _FILE_IS_OPEN
         self._time_opening(line)
         self._needs_frames_before |= line == _NEEDS_FRAMES_BEFORE
-        if line.endswith(_EVALUATES) or line == _FRAME_BEGINS:
-            self._note_evaluating(is_evaluating=line != _FRAME_BEGINS)
+        self._note_evaluating(line)
         if line.startswith(_FILE_OPENS_AGAIN):
             self._is_rendering = False
             self._context.resident_blender.warnings_of_file.clear()
@@ -255,10 +257,15 @@ class BlenderRun:
         finally:
             await self._context.log(f"pid={self._context.resident_blender.pid} > {line}")
 
-    def _note_evaluating(self, *, is_evaluating: bool) -> None:
+    def _note_evaluating(self, line: str) -> None:
+        if earlier := _EARLIER_FRAME.fullmatch(line):
+            self._earlier_frame = int(earlier[1])
+        if not (is_evaluating := line.endswith(_EVALUATES)) and line != _FRAME_BEGINS:
+            return
         if is_evaluating != self._is_evaluating:
             self._context.frame_progress(FrameProgress(0.0, is_evaluating=is_evaluating))
         self._has_earlier_frames, self._is_evaluating = True, is_evaluating
+        self._earlier_frame = None
 
     def _time_opening(self, line: str) -> None:
         stopwatch = self._context.stopwatch
@@ -345,7 +352,8 @@ class BlenderRun:
         if status != 0:
             why, done = _failure_text(status, output), output.finished
             if self._is_evaluating:
-                raise CommandFailed(IN_AN_EARLIER_FRAME + why)
+                why, frame = IN_AN_EARLIER_FRAME + why, self._earlier_frame
+                raise CommandFailed(why if frame is None else with_frame(why, frame))
             is_midway = 0 < done < len(self._numbers)
             raise CommandFailed(with_frame(why, self._numbers[done]) if is_midway else why)
         if known := output.failure_reason():

@@ -14,14 +14,15 @@ from flamenco_p2p import clock
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.farm.deadlines import PROBE_TASKS, Deadline, DeadlineOutlook, DeadlineState
-from flamenco_p2p.farm.decisions import RaiseLevel
+from flamenco_p2p.farm.decisions import RaiseLevel, SetSleepSchedule, SetWorkerStatus
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import SetConditions
 from flamenco_p2p.farm.job_reports import JobSummary
 from flamenco_p2p.farm.jobs import Assignment, ConditionsChange, JobSpec, SetMember
 from flamenco_p2p.farm.levels import DEADLINES
-from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
+from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
+from flamenco_p2p.farm.workers import SleepSchedule
 from flamenco_p2p.manager.jobs import control
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
 from flamenco_p2p.manager.queue.deadlines import Deadlines
@@ -243,6 +244,23 @@ async def test_a_paused_job_is_in_danger(evening: Evening) -> None:
         evening.now_ms += 60_000
         await manager.deadlines.check(evening.now_ms)
     assert (await evening.until("late")).sentence.endswith("The job is paused.")
+
+
+async def test_a_job_is_late_at_once_if_all_machines_sleep_beyond_its_deadline(
+    evening: Evening,
+) -> None:
+    minute = evening.now_ms // 60_000
+    night = SleepSchedule(
+        is_active=True, start=(minute - 5) % 1440, end=(minute + 300) % 1440, time_zone="UTC"
+    )
+    for decision in (
+        SetSleepSchedule(worker=evening.worker, schedule=night),
+        SetWorkerStatus(worker=evening.worker, status=WorkerStatus.ASLEEP),
+    ):
+        await evening.farm.replica.propose(decision)
+    await evening.submit(1)
+    await evening.check()
+    assert (await evening.summary()).deadline.sentence.endswith("Its turn comes too late.")
 
 
 async def test_a_late_set_is_measured_and_warns_once(evening: Evening) -> None:

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME
+from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, with_frame
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Failure
 from flamenco_p2p.rules.errors import MAX_MESSAGE_LENGTH, group_errors, normalize_message
@@ -90,6 +90,11 @@ def test_an_error_in_an_earlier_frame_that_is_not_of_the_job_is_a_cause() -> Non
     group, _ = group_errors([*LATER, failure(9, "The disk is full.")])
     assert not group.is_consequence
     assert group.text.startswith("Blender crashed (signal 6: aborted). This happened in an earlier")
+
+
+def test_the_earlier_frame_in_which_blender_crashed_is_named() -> None:
+    [group] = group_errors([failure(6, with_frame(LATER[0].message, 4))])
+    assert group.text.endswith("This happened in an earlier frame that is needed: frame 4.")
 
 
 def test_the_advice_for_a_crash_fits_the_machines_that_had_it() -> None:

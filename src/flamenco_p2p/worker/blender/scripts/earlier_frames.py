@@ -111,6 +111,8 @@ def play(scene: Any, frames: Iterable[int], render_frames: Callable[[Any, int, i
     `scene.frame_set` is not enough: it simulates what the viewport shows.
     """
     for frame in frames:
+        sys.stderr.write(f"Progress: begins earlier frame {frame}\n")  # in case it crashes there
+        sys.stderr.flush()
         with _other_engine(scene, _NoPicture), suppress(RuntimeError):
             render_frames(scene, frame, frame)
         # Blender has gone back to the frame that it showed. An assignment would mark the scene.

@@ -351,16 +351,20 @@ def encode(edit: Any, scene: Any, request: dict[str, Any]) -> str:
             use_video_format(edit.render, *choice)
         path = video_path(scene, edit.render, request)
         edit.render.filepath = escape_braces(path)
-        is_new = not Path(path).exists()
+        # Blender puts the frames' numbers in place of a "#", which is part of the name here.
+        saved = Path(edit.render.frame_path()) if "#" in Path(path).name else Path(path)
+        is_new = not saved.exists()
         try:
             bpy.ops.render.render(animation=True, scene=edit.name)
         except RuntimeError:
             if written or choice == formats[-1]:
                 raise  # the format is not the cause
             if is_new:
-                Path(path).unlink(missing_ok=True)
+                saved.unlink(missing_ok=True)
             _end_if_format_is_overridden(request["overrides"])
             continue
+        if saved != Path(path):
+            saved.replace(path)
         had_format = kind in MOVIES or (not container and request["video"] == "scene")
         if choice is not None and had_format:
             sys.stdout.write(f"Remark: {FORMAT_CHANGED.format(choice[1])}\n")
