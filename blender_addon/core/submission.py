@@ -233,6 +233,9 @@ def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
         noun = "frame" if not output.video and all(one in paths for one in others) else "file"
         of_farm = len({*found} - {*others})
         raise FramesExist([str(Path(output.folder, one)) for one in others], noun, of_farm)
+    if found and not request.replace and "overwrite" not in request.settings:
+        # The job's type lacks that setting, so its results replace only what is released.
+        look(names=[*paths], replace=True, passes=passes)
     return request
 
 

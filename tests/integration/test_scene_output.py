@@ -11,6 +11,12 @@ from urllib.request import urlopen
 import pytest
 from PIL import Image
 
+from blender_addon.core.answers import Submission
+from blender_addon.core.background import ProgressReporter
+from blender_addon.core.farm_client import FarmClient
+from blender_addon.core.find_node import DATA_DIR, own_node
+from blender_addon.core.scene_output import SceneOutput
+from blender_addon.core.submission import JobRequest, request_for_missing, submit_scene
 from tests.integration.api.requests import eventually
 from tests.integration.studio import NO_VIDEO, copy_known_blenders, patiently
 from tests.integration.terminal import LIMIT_S, Farm
@@ -226,6 +232,28 @@ def test_a_video_of_other_frames_leaves_that_of_the_scene_alone(farm: Farm, name
     assert "replaced" not in said.stdout + said.stderr
     assert (file.parent / f"{whole}.mkv").read_text() == "the artist's film"
     assert (file.parent / f"{part}.mkv").exists()
+
+
+def test_a_still_replaces_the_one_before_it(farm: Farm) -> None:
+    """Its job type has no setting `overwrite`, like those of studios."""
+    file = scene(farm.folder / "film", "//render/")
+    submit = "submit", str(file), "--still", "--output", "scene", "--wait"
+    farm.run(*submit)
+    assert "1 frame is replaced" in farm.run(*submit, "--override", "size=200%").stderr
+    [picture] = (file.parent / "render").iterdir()
+    with Image.open(picture) as image:
+        assert image.width == 32
+    output = SceneOutput(str(picture.parent), str(picture.parent / "####"), ".png")
+    settings = {"frames": picture.stem.lstrip("0"), "render_output_path": output.pattern}
+    settings |= {"render_output_root": output.folder, "blendfile": str(file), "format": "PNG"}
+    from_panel = JobRequest(
+        blendfile=str(file), saved_by=(3, 4), name="shot", etag="", job_type="render-image",
+        settings=settings, output=output,
+    )  # fmt: skip
+    client = FarmClient(own_node({DATA_DIR: str(farm.data_dir)}))
+    size = picture.stat().st_size
+    submit_scene(client, request_for_missing(client, from_panel), ProgressReporter(Submission()))
+    eventually(lambda: picture.stat().st_size != size, LIMIT_S)
 
 
 def test_a_hash_in_the_whole_name_of_a_video_is_no_number(farm: Farm) -> None:

@@ -14,6 +14,8 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
+from msgspec import structs
+
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library.node_submission import find_existing_output
 from flamenco_p2p.library.target import TargetNode
@@ -88,6 +90,9 @@ class OldFiles:
             overwrites=bool(self._settings.get("overwrite")),
         )
         found = await find_existing_output(target, wanted)
+        if found.existing and not found.others and "overwrite" not in self._settings:
+            # The job's type lacks that setting, so its results replace only what is released.
+            await find_existing_output(target, structs.replace(wanted, replace=True))
         return sorted({folder / name for name in found.others})
 
     def question(self, others: Sequence[Path]) -> str:
