@@ -109,6 +109,7 @@ class Job:
     noun: str = "frame"
     settings: Mapping[str, Any] = field(default_factory=dict)
     metadata: Mapping[str, str] = field(default_factory=dict)
+    overrides: Mapping[str, Any] = field(default_factory=dict)
     at_work: tuple[str, ...] = ()
     left_s: int | None = None  # estimated
     tasks: tuple[Task, ...] = ()
@@ -301,6 +302,7 @@ def read_job(raw: Json) -> Job:
         failed=int(tally.get("failed") or 0),
         settings=raw.get("settings") or {},
         metadata=raw.get("metadata") or {},
+        overrides=raw.get("overrides") or {},
         at_work=tuple(str(row.get("name")) for row in raw.get("at_work") or ()),
         left_s=eta.get("likely_s"),
         needs_card=bool(device.get("gpu")) and not device.get("cpu_allowed"),

@@ -31,7 +31,8 @@ from .when_done import Plan, read_plans
 
 VIEWED_FOR_S = 3.0  # the panel counts as visible for this long after it was drawn
 VIEWED_PAUSE_S, HIDDEN_PAUSE_S = 1.0, 5.0
-SLOW_REFRESH_EVERY_S = 15.0  # for job types, tags, graphics cards and lost results
+SLOW_REFRESH_EVERY_S = 15.0  # for job types, tags and graphics cards
+RESULTS_EVERY_S = 4.0
 SEARCH_EVERY_S = 60.0
 PICTURE_DELAY_S = 6.0  # a picture arrives later than its frame
 MAX_DETAILED_WORKERS = 12
@@ -97,6 +98,7 @@ class Watch:
         self._results = Results()
         self._viewed_s = self._refreshed_s = float("-inf")
         self._slow_refreshed_s = self._searched_s = float("-inf")
+        self._results_due_s = float("-inf")
         self._lock = threading.Lock()
         self._wake = threading.Event()
         self._closed = threading.Event()
@@ -180,16 +182,15 @@ class Watch:
         known = self.view if client.node == self.view.node else View(job_types=self.view.job_types)
         own_name = _own_name(client.node, cluster)
         job_types, tags, cards = known.job_types, known.tags, known.cards
-        is_slow_due = time.monotonic() - self._slow_refreshed_s > SLOW_REFRESH_EVERY_S
-        if is_slow_due or not job_types:
+        if time.monotonic() - self._slow_refreshed_s > SLOW_REFRESH_EVERY_S or not job_types:
             job_types = read_job_types(raw := client.job_types())
             if job_types != known.job_types:
                 save_job_types(self.cache_file, raw)
             tags, cards = client.tags(), client.cards(cluster)
             self._slow_refreshed_s = time.monotonic()
         jobs = self._results.update(client, self._load_jobs(client, known))
-        if is_slow_due and jobs and client.node.is_here:
-            jobs = (_with_lost_results(client, jobs[0]), *jobs[1:])
+        if jobs and client.node.is_here:
+            jobs = (self._with_lost_results(client, jobs[0]), *jobs[1:])
         return View(
             node=client.node,
             looking=False,
@@ -220,6 +221,17 @@ class Watch:
         if jobs and self.is_submitting() and not (known and known.has_ended):  # else an older set
             jobs[0] = with_expected_jobs(jobs[0])
         return tuple(jobs)
+
+    def _with_lost_results(self, client: FarmClient, job: Job) -> Job:
+        """The node looks at each file, so this is asked only for the panel, and rarely if slow."""
+        began_s = time.monotonic()
+        is_due = began_s >= self._results_due_s and began_s - self._viewed_s <= VIEWED_FOR_S
+        if is_due and job.status == "completed" and not job.members and job.total <= MAX_TASKS:
+            with suppress(FarmError):  # an older node
+                job = replace(job, lost_results=client.lost_results(job.id))
+            took_s = time.monotonic() - began_s
+            self._results_due_s = began_s + max(RESULTS_EVERY_S, 50 * took_s)
+        return job
 
     def _note_stopped_jobs(self, before: View) -> None:
         """Note jobs that ended or got stuck, once `view` has them: their popup draws from it."""
@@ -303,7 +315,9 @@ def _row(client: FarmClient, jobs: list[Job], known: Job | None, *, newest: bool
 
 def _with_details(client: FarmClient, job: Job, known_job: Job | None, *, newest: bool) -> Job:
     """Return a listed job with its details, which are requested only once after it has ended."""
-    state_of = attrgetter("status", "ended", "steps", "total", "speed_up", "holds_up", "dismissed")
+    state_of = attrgetter(
+        "status", "ended", "steps", "total", "speed_up", "holds_up", "dismissed", "overrides"
+    )
     if (
         known_job is not None
         and job.has_ended
@@ -332,13 +346,6 @@ def _with_details(client: FarmClient, job: Job, known_job: Job | None, *, newest
     if known_job is not None and state_of(job) == state_of(known_job):
         full = replace(full, lost_results=known_job.lost_results)
     return replace(full, picture=_picture(client, full, known_job)) if newest else full
-
-
-def _with_lost_results(client: FarmClient, job: Job) -> Job:
-    if job.status == "completed" and not job.members and job.total <= MAX_TASKS:
-        with suppress(FarmError):  # an older node, or a slow disk
-            return replace(job, lost_results=client.lost_results(job.id))
-    return job
 
 
 def _picture(client: FarmClient, job: Job, known_job: Job | None) -> Picture | None:

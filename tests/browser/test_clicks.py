@@ -141,7 +141,7 @@ def test_a_click_lets_processors_render_a_job_that_waits_for_a_graphics_card(
         job = farm.submit("raytraced", "1", gpu=True)
         page.goto(farm.url)
         waiting = page.locator(".attention li", has_text="raytraced")
-        expect(waiting).to_contain_text("no machine that is on has a suitable graphics card")
+        expect(waiting).to_contain_text("no available machine has a suitable graphics card")
         assert farm.job(job)["status"] == "queued"
         waiting.get_by_role("button", name="Render on CPUs").click()
         eventually(lambda: farm.job(job)["status"] == "completed")
@@ -182,7 +182,7 @@ def test_a_click_starts_the_node_at_login(page: Page, farm: Farm) -> None:
 def test_a_click_decides_when_a_machine_renders_for_others(page: Page, farm: Farm) -> None:
     anna = farm.workers()["anna"]["id"]
     page.goto(f"{farm.url}/machines/{anna}")
-    choices = page.get_by_role("group", name="When it renders")
+    choices = page.get_by_role("group", name="Renders", exact=True)
     expect(choices.get_by_role("button", name="While nobody uses it")).to_have_attribute(
         "aria-pressed", "true"
     )

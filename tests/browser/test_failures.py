@@ -175,7 +175,7 @@ def test_the_rest_of_a_job_is_rendered_by_another_blender_with_one_click(
     bert = farm.worker("bert", "blender", "misc", "ffmpeg", blenders=having("5.0.1"))
     page.goto(node.url)
     item = page.locator(".attention li")
-    expect(item).to_contain_text("No machine that is on has the Blender from which its other")
+    expect(item).to_contain_text("No available machine has the Blender from which its other")
     item.get_by_role("button", name="Render the rest with another Blender").click()
     expect(page.get_by_text("another Blender: only what is missing")).to_be_visible()
     work(node, bert, lambda _: False)

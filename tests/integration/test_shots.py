@@ -18,6 +18,7 @@ from blender_addon.core.watch import Watch
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.submit import job_settings
 from flamenco_p2p.system.node_search import read_token
+from tests.integration.api.requests import eventually
 from tests.integration.studio import NO_VIDEO, ONE_TRY, P2P, patiently, save_scenes
 from tests.integration.terminal import LIMIT_S, Farm
 from tests.projects.shots import make_film, paint, save_templates
@@ -365,14 +366,15 @@ def test_a_finished_job_tells_that_a_frame_was_emptied_or_deleted(farm: Farm, fi
     watch = Watch(
         submitter=job["submitter"], cache_file=folder / "types", software="test", find=lambda: here
     )
-    assert watch.refresh().jobs[0].lost_results == ""
     frame = next(folder.glob("*.png"))
     for lose in (lambda: frame.write_bytes(b""), frame.unlink):
         lose()
         assert ask(farm, "GET", changes).json()["lost_results"] == "results are missing"
-    watch.refresh_soon()
-    for _ in range(2):  # it stays between two checks
-        assert watch.refresh().jobs[0].lost_results == "In its folder, results are missing."
+    assert watch.refresh().jobs[0].lost_results == ""  # no panel shows it
+    eventually(lambda: watch.keep_fresh() or watch.view.jobs[0].lost_results, LIMIT_S)
+    watch.close()
+    watch.wait_closed(LIMIT_S)
+    assert watch.refresh().jobs[0].lost_results == "In its folder, results are missing."
 
 
 def test_a_frame_that_a_job_has_rendered_is_no_change_of_the_frames_it_skipped(

@@ -204,7 +204,9 @@ def _deliver_as(
     for number in range(MAX_ALTERNATIVE_NAMES):
         target = subfolder / _alternative_name(name, number)
         place = f"{parent}/{target.name}" if parent else target.name
-        existing = _existing_at(target, blob, records.delivered(folder, place))
+        existing = _existing_at(target, blob, own := records.delivered(folder, place))
+        if existing is _Existing.THEIRS and own and _is_empty(target):
+            existing = _Existing.OURS  # as after a failed copy: nothing is lost
         if existing is _Existing.THEIRS:
             # The records lack later deliveries if they were restored from a backup.
             if records.is_of_others(folder, place) or not _is_result(target, source, blob, earlier):
@@ -327,14 +329,17 @@ def _existing_at(target: Path, blob: Blob, ours: Collection[Blob]) -> _Existing:
         if error.errno in _NO_SUCH_NAME:
             return _Existing.NOTHING
         raise
-    if stat.S_ISREG(status.st_mode) and ours and blob.size and not status.st_size:
-        return _Existing.OURS  # it has been emptied, as by a failed copy: nothing is lost
     if not stat.S_ISREG(status.st_mode) or status.st_size not in {b.size for b in (blob, *ours)}:
         return _Existing.THEIRS
     existing = Blob(sha256_of(str(target)), status.st_size)
     if existing == blob:
         return _Existing.THIS
     return _Existing.OURS if existing in ours else _Existing.THEIRS
+
+
+def _is_empty(target: Path) -> bool:
+    status = target.lstat()
+    return stat.S_ISREG(status.st_mode) and not status.st_size
 
 
 def _is_result(target: Path, source: str, blob: Blob, earlier: Collection[Blob]) -> bool:

@@ -143,6 +143,8 @@ def earlier_results(job: Job, before: Sequence[str], since: Sequence[str]) -> Ea
     """
     if job.spec.type not in (_RENDERS_FRAMES, BAKES_FIRST):  # other types name tasks differently
         return SOME_ARE_EARLIER
+    if "bake" in before:  # frames that are rendered again would still come from it
+        return SOME_ARE_EARLIER
     if not (frames := _frames_in(before) - _frames_in(since)):
         return None if all(map(_RENDERED_FRAMES.fullmatch, before)) else SOME_ARE_EARLIER
     text = format_frames(frames)

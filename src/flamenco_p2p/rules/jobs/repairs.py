@@ -36,10 +36,10 @@ _TEXTURE_SIZES: Final = (2048, 1024, 512)  # one after the other, while memory r
 _SAMPLE_PROPERTIES: Final = ("cycles.samples", "eevee.taa_render_samples")
 _SAMPLES: Final = re.compile(r"([0-9]+) ?(%?)")
 _SENTENCES: Final = {
-    RepairKind.BLENDER: "No machine that is on has the Blender from which its other frames come.",
-    RepairKind.CPU: "The scene is set to GPU Compute, and no machine that is on has a suitable "
+    RepairKind.BLENDER: "No available machine has the Blender from which its other frames come.",
+    RepairKind.CPU: "The scene is set to GPU Compute, and no available machine has a suitable "
     "graphics card.",
-    RepairKind.DENOISER: "The scene is denoised, and no machine that is on has a Blender that can "
+    RepairKind.DENOISER: "The scene is denoised, and no available machine has a Blender that can "
     "do it.",
 }
 _ABSENT: Final = (WorkerStatus.OFFLINE, WorkerStatus.ERROR)

@@ -370,6 +370,8 @@ def _not_awake_reason(work: str, context: FarmContext, workers: list[WorkerEligi
         )
     elif any(states[one.id] is MachineState.NOT_RESPONDING for one in gone):
         remedy = "Check power and network, or wake a machine by hand"
+    elif gone and all(states[one.id] is MachineState.NOT_RENDERING for one in gone):
+        remedy = "Restart flamenco-p2p on a machine that was stopped, or wake one that is asleep"
     remedy += f": {join_names(names)}."
     if scheduled := [(context.wakes[one.id], one.name) for one in workers if one.until_ms]:
         soonest = min(scheduled)[0]

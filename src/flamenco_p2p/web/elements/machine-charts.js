@@ -105,7 +105,7 @@ class TimeBar extends Component {
     if (!history) return;
     const when = (/** @type {number} */ start, /** @type {number} */ end) => `${formatTime(history.since + start * 1000)} – ${formatTime(history.since + end * 1000)}`;
     if (span) canvas.title = `${history.jobs[span[1]].name}\n${when(span[2], span[3])}, ${formatDuration(span[3] - span[2])}${span[4] ? ', failed' : ''}`;
-    else canvas.title = rest ? `${rest[3] ? 'asleep' : 'off or not responding'}\n${when(rest[1], rest[2])}` : '';
+    else canvas.title = rest ? `${rest[3] ? 'asleep' : 'off, stopped or not responding'}\n${when(rest[1], rest[2])}` : '';
   }
 
   /** @param {PointerEvent} event */

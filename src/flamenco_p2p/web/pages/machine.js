@@ -204,8 +204,8 @@ function machineUse(name, machine) {
     };
     void runAction([name], send(values), () => text, send(before));
   };
-  return html`<section><h2>When it renders</h2>
-    <div class="tags" role="group" aria-label="When it renders">${repeat(CHOICES, ([id]) => `${machine.node} ${id}`, ([id, word, title, text]) => html`<button title=${title}
+  return html`<section><h2>Renders</h2>
+    <div class="tags" role="group" aria-label="Renders">${repeat(CHOICES, ([id]) => `${machine.node} ${id}`, ([id, word, title, text]) => html`<button title=${title}
       aria-pressed=${String(id === present)} @click=${() => set({ use: id }, `${name} ${text}.`)}>${word}</button>`)}</div>
     ${present === 'idle' ? html`<p><label>Nobody has touched it for <select aria-label="Nobody has touched it for"
       @change=${(/** @type {any} */ event) => set({ away_after: event.target.value }, `${name} counts as unused after ${event.target.selectedOptions[0].text}.`)}>
