@@ -51,7 +51,7 @@ class View:
     """The farm as shown in the panel."""
 
     node: Node | None = None  # the one that answers
-    looking: bool = True  # no request was sent yet
+    looking: bool = True  # the first answers are awaited
     problem: str = ""  # why there is no answer
     remedy: str = ""
     farm: str = ""
@@ -104,6 +104,7 @@ class Watch:
         self._closed = threading.Event()
         self._ended = threading.Event()
         self._started = False
+        self._is_away = False  # no node answered the last request
         self._last_submitted = ""
 
     def keep_fresh(self) -> None:
@@ -178,7 +179,11 @@ class Watch:
 
     def _load_view(self) -> View:
         """Return the farm's present state. Raises `FarmError` if no node answers."""
+        was_away, self._is_away = self._is_away, True
         client, cluster = self._connect()
+        self._is_away = False
+        if was_away:  # the other requests wait while a node that has just started seeks its manager
+            self._show(replace(self.view, looking=True, problem="", remedy=""))
         known = self.view if client.node == self.view.node else View(job_types=self.view.job_types)
         own_name = _own_name(client.node, cluster)
         job_types, tags, cards = known.job_types, known.tags, known.cards

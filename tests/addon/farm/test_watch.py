@@ -289,6 +289,19 @@ def test_an_incompatible_farm_is_reported_as_a_problem(tmp_path: Path) -> None:
             server.shutdown()
 
 
+def test_a_node_that_has_started_is_not_called_missing_while_its_answers_wait(
+    watch: Watch, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    find, watch.find, watch.search = watch.find, lambda: None, tuple
+    assert "No node is running" in watch.refresh().problem
+    watch.find, shown, job_types = find, [], FarmClient.job_types
+    monkeypatch.setattr(
+        FarmClient, "job_types", lambda client: shown.append(watch.view) or job_types(client)
+    )
+    assert watch.refresh().node is not None
+    assert [(one.looking, one.problem) for one in shown] == [(True, "")]
+
+
 def test_job_types_are_cached(watch: Watch, node: str, tmp_path: Path) -> None:
     known = watch.refresh().job_types
     assert load_job_types(tmp_path / "types.json") == known

@@ -57,7 +57,7 @@ function nodeUnreachable(here) {
   const left = Math.max(0, Math.ceil((at - Date.now()) / 1000));
   const waits = stayHere || hasUnsavedInput();
   if (waits) void checkOtherNode(node);
-  else if (!left) location.assign(sameViewOn(node));
+  else if (!left) void moveTo(node);
   return bannerLine(
     `${here} does not answer, but the farm is still running.`,
     true,
@@ -85,6 +85,9 @@ async function findOtherNode() {
   searching = false;
   publish('connection');
 }
+
+/** Open this view on a node, unless it has gone since it was found: the browser's error page would stay. @param {FarmNode} node */
+const moveTo = (node) => firstToAnswer([node]).then(() => otherNode && location.assign(sameViewOn(node)), () => (otherNode = null));
 
 /** Stop offering a node that no longer answers, while the page stays here. @param {FarmNode} node */
 async function checkOtherNode(node) {
