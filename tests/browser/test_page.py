@@ -437,6 +437,15 @@ def test_the_page_moves_to_another_node_with_its_settings_when_its_own_dies(
     machines = open_tab(desk, allowed="Failed to load resource", script=stay)
     machines.goto(f"{farm.urls[own]}/machines")
     expect(machines.locator(".data-status")).to_contain_text("You are connected to")
+    left, asked = open_tab(desk, allowed="Failed to load resource"), []
+    left.goto(f"{farm.urls[own]}/machines")
+    expect(left.locator(".data-status")).to_contain_text("You are connected to")
+
+    def goes_after_its_first_answer(held: HeldRequest) -> None:
+        asked.append(held)
+        (held.break_off if asked[1:] else held.pass_on)()
+
+    intercept(left, f"{farm.urls[other]}/api/v3/version", goes_after_its_first_answer)
     farm.kill(own)
     expect(page.locator("farm-status")).to_contain_text("reconnecting")
     skip_time(page, 4)
@@ -450,3 +459,5 @@ def test_the_page_moves_to_another_node_with_its_settings_when_its_own_dies(
     expect(machines.locator("farm-banner")).to_contain_text("the farm is still running")
     intercept(machines, "*/api/v3/version", lambda held: held.break_off())
     expect(machines.locator("farm-banner")).to_contain_text("Reconnecting…")
+    eventually(lambda: left.evaluate("true") and asked[2:])  # it searches anew
+    assert not left.url.startswith(farm.urls[other])

@@ -21,7 +21,7 @@ from flamenco_p2p.farm.workers import Absence
 from flamenco_p2p.features.power.records import WhenDone
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
-from flamenco_p2p.rules.workers.presence import SIGNED_OFF, absence_of
+from flamenco_p2p.rules.workers.presence import AWAY_STATUSES, absence_of
 
 log = logging.getLogger(__name__)
 
@@ -92,7 +92,7 @@ class PresenceWatch(ManagerPart):
     def _show_responding(self, nodes: Set[NodeId | None]) -> None:
         state = self._live_state
         changed, state.responding = state.responding ^ nodes, nodes
-        stopped = (one for one in state.workers.values() if one.status in SIGNED_OFF)
+        stopped = (one for one in state.workers.values() if one.status in AWAY_STATUSES)
         if workers := [one.id for one in stopped if one.node in changed]:
             self._bus.publish([events.AvailabilityChanged(worker=id_) for id_ in workers])
 

@@ -27,7 +27,8 @@ MIN_WORKER_SILENCE_MS: Final = 25_000  # Flamenco's worker reports every ten sec
 _MAX_NAMED: Final = 3
 _FRAMES: Final = re.compile(r"render-(\d[\d,-]*)")
 _INTERNAL: Final = re.compile(r"-slice-|^test-\d+-samples-")  # tasks that people did not ask for
-SIGNED_OFF: Final = (WorkerStatus.OFFLINE, WorkerStatus.NEW)
+_SIGNED_OFF: Final = (WorkerStatus.OFFLINE, WorkerStatus.NEW)
+AWAY_STATUSES: Final = (*_SIGNED_OFF, WorkerStatus.ERROR)
 
 
 class Others(Enum):
@@ -56,7 +57,7 @@ def absence_of(
         is_late = has_tasks and timeout_ms and silent_ms > limit_ms
         # Temporary nodes are only listed while they are connected.
         contact = Contact.SILENT if is_late or worker.is_temporary else Contact.RESPONDS
-    if contact is Contact.RESPONDS or worker.status in SIGNED_OFF:
+    if contact is Contact.RESPONDS or worker.status in _SIGNED_OFF:
         return None
     if contact is Contact.UNKNOWN:
         return before
@@ -82,9 +83,9 @@ def presence_of(
     `repeated`: those at which another machine makes a second attempt. `is_on`: its node responds.
     """
     use = availability or Availability()
-    if worker.status in SIGNED_OFF and is_on:
+    if is_on and absence is None and worker.status in AWAY_STATUSES:
         return MachinePresence(MachineState.NOT_RENDERING, "on, but not rendering")
-    if worker.status in SIGNED_OFF:
+    if worker.status in _SIGNED_OFF:
         return MachinePresence(MachineState.OFF, "off")
     if absence is not None or worker.status is WorkerStatus.ERROR:
         absence = absence or Absence(Contact.SILENT)

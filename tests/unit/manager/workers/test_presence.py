@@ -7,9 +7,9 @@ from pathlib import Path
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import Contact, NodeView
-from flamenco_p2p.farm.decisions import ChangeSettings
+from flamenco_p2p.farm.decisions import ChangeSettings, SetWorkerStatus
 from flamenco_p2p.farm.ids import NodeId, WorkerId
-from flamenco_p2p.farm.statuses import FarmStatus, JobStatus
+from flamenco_p2p.farm.statuses import FarmStatus, JobStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Availability, Takes
 from flamenco_p2p.features.power.records import PowerPlan, PowerState, WhenDone
 from flamenco_p2p.rules.settings.farm_settings import FARM_PAUSED
@@ -22,7 +22,10 @@ LEADER = NodeView(id=NodeId(b"l" * 16), name="leader", role="leader", online=Tru
 
 def said(farm: SmallFarm, worker: WorkerId, contact: Contact, after_s: int = 5) -> str:
     state = farm.manager.live_state
-    farm.nodes[:] = [LEADER, NodeView(id=BOX, name="box", contact=contact)]
+    farm.nodes[:] = [
+        LEADER,
+        NodeView(id=BOX, name="box", contact=contact, online=contact is Contact.RESPONDS),
+    ]
     farm.manager.presence.look(state.seen_ms[worker] + 1000 * after_s)
     return state.presence(state.worker(worker)).text
 
@@ -50,6 +53,17 @@ async def test_a_frame_waits_for_a_silent_machine_but_not_for_an_ended_program(
     await farm.manager.housekeeping.run_once(clock.now_ms())
     assert await farm.gets(other) == task
     assert said(farm, box, Contact.SILENT) == "off: flamenco-p2p has ended there"
+
+
+async def test_a_machine_that_is_back_is_on_before_its_worker_has_started(farm: SmallFarm) -> None:
+    box = await farm.worker("box", node=BOX)
+    for status, while_away in (
+        (WorkerStatus.ERROR, "not responding"),
+        (WorkerStatus.OFFLINE, "off"),
+    ):
+        await farm.replica.propose(SetWorkerStatus(worker=box, status=status))
+        assert said(farm, box, Contact.SILENT) == while_away
+        assert said(farm, box, Contact.RESPONDS) == "on, but not rendering"
 
 
 async def test_no_time_is_promised_while_the_other_machines_are_busy(farm: SmallFarm) -> None:
