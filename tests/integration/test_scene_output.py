@@ -256,6 +256,12 @@ def test_a_still_replaces_the_one_before_it(farm: Farm) -> None:
     eventually(lambda: picture.stat().st_size != size, LIMIT_S)
 
 
+def test_a_job_type_without_frames_cannot_save_where_the_scene_says(farm: Farm) -> None:
+    file = scene(farm.folder / "film", "//render/")
+    said = farm.run("submit", str(file), "--type=single-image-render", "--output=scene", expect=2)
+    assert "cannot save where the scene says" in " ".join(said.stderr.split())
+
+
 def test_a_hash_in_the_whole_name_of_a_video_is_no_number(farm: Farm) -> None:
     more = 'scene.render.image_settings.file_format = "FFMPEG"'
     file = scene(farm.folder / "film", "//render/Spot #2.mkv", more=more)

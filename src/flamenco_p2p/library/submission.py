@@ -156,6 +156,12 @@ class Submitter:
         job = await asyncio.to_thread(job_builder.base_job, resolved, scene, job_type)
         if scene is None:
             return job
+        keys = {setting.key for setting in job_type.settings}
+        if request.scene_output and not keys >= {"frames", "render_output_path"}:
+            raise Refused(
+                f"Jobs of the type “{job_type.name}” cannot save where the scene says.",
+                remedy="Give a folder as the output, or use another job type.",
+            )
         name_in_paths = _combine(job, job_type, combination) if combination else job["name"]
         answer = await scene.evaluate(
             job_type=job_type,

@@ -16,7 +16,7 @@ from flamenco_p2p.farm.decisions import SetWorkerStatus
 from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
-from flamenco_p2p.farm.job_decisions import AssignTask, ProlongAttempt
+from flamenco_p2p.farm.job_decisions import AssignTask, HandBackTasks, ProlongAttempt
 from flamenco_p2p.farm.jobs import Assignment, BatchTask, Tally
 from flamenco_p2p.farm.levels import (
     BATCHES,
@@ -51,6 +51,7 @@ from flamenco_p2p.store.reads.farm import RejectionReason
 from flamenco_p2p.wire.tasks import KEEP_RUNNING, MayKeepRunning, TaskUpdate
 
 _ASSIGNED_AGAIN = "assigned again: its machine has restarted, or has missed the assignment"
+_RESTARTED = "Its machine has restarted"
 _NOT_CLAIMED = MayKeepRunning(
     may_keep_running=False,
     status_change_requested=False,
@@ -86,7 +87,7 @@ class Dispatch(ManagerPart):
             self._claims.withdraw_reserved(worker.id)
             return worker.requested
         if missed := [one for one in leases if one.task not in running]:
-            return await self._assign_again(missed[0])
+            return await self._assign_again(*missed)
         if self._settings.now.is_paused or self._is_absent(worker):
             self._claims.withdraw_reserved(worker.id)
             return None
@@ -265,8 +266,16 @@ class Dispatch(ManagerPart):
 
     # --- assigning
 
-    async def _assign_again(self, lease: Claim) -> Assignment | None:
-        """Assign a worker's present task again: it may have restarted, or missed the answer."""
+    async def _assign_again(self, lease: Claim, *others: Claim) -> Assignment | None:
+        """Assign a worker's present task again: it may have restarted, or missed the answer.
+
+        Its `others` return to the queue: it would begin them only afterwards.
+        """
+        for one in others:
+            with suppress(Refused):
+                await self._proposer.propose(
+                    HandBackTasks(worker=one.worker, attempt=one.attempt, activity=_RESTARTED)
+                )
         lease.note_only_first_task()
         lease.started_ms = clock.now_ms() - lease.steps_ms  # the attempt keeps its saved frames
         lease.frame, lease.suspended_ms, lease.unseen_ms = None, None, 0

@@ -133,6 +133,14 @@ async def test_a_worker_that_missed_one_of_its_tasks_gets_it_again(farm: SmallFa
     assert await farm.gets(anna) == TaskKey(job, 2)
 
 
+async def test_a_worker_that_has_restarted_keeps_only_one_of_its_tasks(farm: SmallFarm) -> None:
+    await farm.job(Task(), Task())
+    anna, bert = await farm.worker("anna"), await farm.worker("bert")
+    first = await farm.gets(anna)
+    beside = await farm.manager.dispatch.task_beside(anna, first)
+    assert {await farm.gets(anna), await farm.gets(bert)} == {first, beside.task}
+
+
 async def test_a_task_that_begins_again_after_a_restart_is_timed_from_then(farm: SmallFarm) -> None:
     await farm.job(Task())
     anna = await farm.worker("anna")
