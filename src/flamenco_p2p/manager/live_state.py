@@ -160,12 +160,18 @@ class LiveState:
             return MachinePresence(MachineState.OFF, down_text(action))
         job = self.jobs.get(leases[0].task.job) if leases and absence else None
         repeated = self.repeated_tasks() if job else ()
+        has_several_jobs = len({one.task.job for one in leases}) > 1
+
+        def name(lease: Claim) -> str:
+            of = self.jobs.get(lease.task.job) if has_several_jobs else None
+            return lease.name if of is None else f"{of.spec.name}/{lease.name}"
+
         return presence_of(
             worker, absence, self.availability.get(worker.id),
-            running=[one.name for one in leases if one.suspended_ms is None],
-            held=[one.name for one in leases if one.suspended_ms is not None],
+            running=[name(one) for one in leases if one.suspended_ms is None],
+            held=[name(one) for one in leases if one.suspended_ms is not None],
             others=self._others_for(job) if job else Others.NONE,
-            repeated=[one.name for one in leases if one.task in repeated],
+            repeated=[name(one) for one in leases if one.task in repeated],
             is_on=worker.node in self.responding,
         )  # fmt: skip
 

@@ -345,10 +345,10 @@ def _check_broadcast(facts: DoctorFacts) -> Iterator[Finding]:
 def _echo_finding(echo: BroadcastEcho, name: str, port: str, remedy: str) -> Finding:
     where = f"{echo.interface.name} ({echo.interface.address})"
     if echo.heard:
-        return Finding(name, "ok", f"Messages to all machines on {where} arrive.")
+        return Finding(name, "ok", f"This machine hears its own discovery messages on {where}.")
     why = f": {echo.error}" if echo.error else ""
     return Finding(
-        name, "warning", f"Messages to all machines on {where} do not arrive{why}.",
+        name, "warning", f"Discovery messages on {where} do not arrive{why}.",
         remedy.format(port=port),
     )  # fmt: skip
 

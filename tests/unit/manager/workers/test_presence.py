@@ -66,6 +66,15 @@ async def test_a_machine_that_is_back_is_on_before_its_worker_has_started(farm: 
         assert said(farm, box, Contact.RESPONDS) == "on, but not rendering"
 
 
+async def test_frames_of_two_jobs_are_not_listed_as_those_of_one(farm: SmallFarm) -> None:
+    for name in ("render-10", "render-4"):
+        await farm.job(Task(name=name))
+    box = await farm.worker("box", node=BOX)
+    await farm.manager.dispatch.long_poll(box, running={await farm.gets(box)})
+    assert len(farm.manager.live_state.claims.leases_of(box)) == 2
+    assert said(farm, box, Contact.SILENT).startswith("not responding; its work moves")
+
+
 async def test_no_time_is_promised_while_the_other_machines_are_busy(farm: SmallFarm) -> None:
     await farm.job(Task(name="render-3"), Task())
     await farm.gets(box := await farm.worker("box", node=BOX))
