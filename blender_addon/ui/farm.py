@@ -18,6 +18,9 @@ def draw(layout, width, view):
     if view.node is not None:
         if view.disconnected:
             draw_text(layout.column(align=True), width, view.disconnected, "ERROR")
+        if view.is_paused:
+            text = "The whole farm is paused. Resume it on its page"
+            draw_text(layout.column(align=True), width, text, "PAUSE")
         busy = sum(one.busy for one in view.workers)
         row = layout.row()
         text = workers_text(view.workers) + (f", {busy} rendering" if busy else "")

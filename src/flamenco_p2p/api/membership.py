@@ -61,6 +61,7 @@ def render_cluster(request: web.Request) -> wire.Cluster:
         disconnected=farm.missing_nodes.why_disconnected(),
         locked=farm.lock.connector.locked,
         has_provider=farm.manager.settings.has_provider,
+        paused=farm.manager.settings.now.is_paused,
         now=rfc3339(clock.now_ms()),
     )
 

@@ -107,7 +107,7 @@ class Cluster(Struct, frozen=True, kw_only=True):
     machine can join through the answering node, and which setting changes that; "" if they can.
     `disconnected`: says that the others are missing as this machine has no network; else "".
     `locked`: only admitted machines and links may use the farm.
-    `has_provider`: the farm asks for machines when tasks wait.
+    `has_provider`: the farm asks for machines when tasks wait. `paused`: no job gets machines.
     """
 
     farm: str
@@ -127,6 +127,7 @@ class Cluster(Struct, frozen=True, kw_only=True):
     disconnected: str = ""
     locked: bool = False
     has_provider: bool = False
+    paused: bool = False
     now: Timestamp
 
 

@@ -44,6 +44,12 @@ def test_the_farm_is_found_without_configuration(watch: Watch, farm: Farm) -> No
     assert view.workers == (Worker("BOX-2", "awake", state="ready", text="ready"),)
 
 
+def test_a_paused_farm_is_shown_without_a_job(watch: Watch, farm: Farm) -> None:
+    for is_paused in (True, False):
+        farm.ask("PATCH", "/api/p2p/v1/settings", {"farm_paused": is_paused})
+        assert watch.refresh().is_paused is is_paused
+
+
 def test_only_the_artists_own_jobs_are_shown_the_newest_first(watch: Watch, farm: Farm) -> None:
     for name, artist in (("old", ME), ("new", ME), ("other", "bert@studio")):
         farm.submit(name=name, submitter=artist)
