@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Final
 
 from msgspec import Meta, Struct
 
 from flamenco_p2p.farm.holds import HoldReport
 
 _Seconds = Annotated[float, Meta(ge=0)]
+
+# These end the remarks about errors after which Blender has rendered all the same.
+MAYBE_INCOMPLETE: Final = "Something may be missing in the frames."
+MAYBE_WRONG: Final = "Frames may look wrong."  # after a failure of the file's Python code
 
 
 class TaskTimes(Struct, frozen=True, omit_defaults=True):
@@ -38,3 +42,7 @@ class Completion(Struct, frozen=True, omit_defaults=True):
     remarks: str = ""
     holds: HoldReport | None = None
     skipped: int = 0
+
+
+def tells_of_errors(remarks: str) -> bool:
+    return MAYBE_INCOMPLETE in remarks or MAYBE_WRONG in remarks

@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence, Set
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text, split_frame
+from flamenco_p2p.farm.completion import MAYBE_WRONG
 from flamenco_p2p.farm.ids import UUID, WorkerId
 from flamenco_p2p.farm.job_reports import ErrorGroup, Failure, RepairKind
 from flamenco_p2p.farm.text import end_sentence, join_names
@@ -187,6 +188,20 @@ def group_errors(
         for words, members in by_message.items()
     ]
     return sorted(groups, key=lambda one: (one.is_consequence, -one.count, -one.last_ms, one.words))
+
+
+def group_remarks(remarks: Iterable[tuple[str, str]]) -> list[str]:
+    """Return the remarks of machines; similar failures of scripts once, and where they happened."""
+    groups: dict[str, tuple[str, set[str]]] = {}
+    for machine, remark in remarks:
+        is_of_script = remark.endswith(MAYBE_WRONG)
+        key = re.sub("[0-9]+", "#", remark) if is_of_script else remark
+        _, machines = groups.setdefault(key, (remark, set()))
+        machines.update([machine] if machine and is_of_script else [])
+    return [
+        f"{remark} This happened on {join_names(sorted(machines))}." if machines else remark
+        for remark, machines in groups.values()
+    ]
 
 
 def cause_in(message: str) -> str:

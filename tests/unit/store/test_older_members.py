@@ -206,7 +206,7 @@ def test_a_completion_is_stored_and_sent_once_all_members_know_it(
         (read,) = run_query(farm, lambda reads: TaskHistory(reads).attempts(TaskKey(job, 1)))
         assert (read.message, read.completion) == (said, expected)
         remarks = run_query(farm, lambda reads: TaskHistory(reads).completion_remarks(job))
-        assert remarks == [expected.remarks]
+        assert remarks == [(anna, expected.remarks)]
         sent = [
             one
             for part in collect_changes(farm.reader, 0)

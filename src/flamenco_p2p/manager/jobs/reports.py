@@ -30,7 +30,12 @@ from flamenco_p2p.manager.work.one_blender import with_processors
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
-from flamenco_p2p.rules.errors import describe_failure, group_errors, tasks_to_describe
+from flamenco_p2p.rules.errors import (
+    describe_failure,
+    group_errors,
+    group_remarks,
+    tasks_to_describe,
+)
 from flamenco_p2p.rules.frames.holds import hold_summary
 from flamenco_p2p.rules.jobs import waiting_reasons
 from flamenco_p2p.rules.jobs.approval import NOT_APPROVED, PAUSE, PendingPause
@@ -93,7 +98,8 @@ class JobReports(ManagerPart):
         if is_script and job.spec.checkout is not None:
             remarks.append(await self._remark_on_files(job))
         if job.status is JobStatus.COMPLETED or is_script:
-            remarks += await self._history.completion_remarks(job.id)
+            said = await self._history.completion_remarks(job.id)
+            remarks += group_remarks((self._worker_name(by) if by else "", one) for by, one in said)
         return list(dict.fromkeys(filter(None, remarks)))
 
     async def _remark_on_files(self, job: Job) -> str:

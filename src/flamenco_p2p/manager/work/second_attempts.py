@@ -19,6 +19,7 @@ from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.activity import STOPPED_REPORTING
+from flamenco_p2p.farm.completion import tells_of_errors
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskChanged
 from flamenco_p2p.farm.files import OutputFile
@@ -247,7 +248,10 @@ class SecondAttempts(ManagerPart):
         Returns False if more frames are needed to know.
         """
         job, key = second.task.job, (second.task.job, second.first)
-        choices = {frame: self._choose(second, frame) for frame in second.frames}
+        errors = await self._own_errors(second)
+        choices = {frame: self._choose(second, frame, errors) for frame in second.frames}
+        if any(errors) and {*choices.values()} != {rules.Choice.SAME}:
+            self._distrust(job, second.first if errors[0] else second.worker)
         unknown = [frame for frame, choice in choices.items() if choice is rules.Choice.UNKNOWN]
         if unknown and self._bad_frames[key] >= rules.BAD_FRAMES:
             choices |= dict.fromkeys(unknown, rules.Choice.SECOND)
@@ -256,8 +260,8 @@ class SecondAttempts(ManagerPart):
             faults = await self._frame_checks.faults(job)
             why = ". ".join(f"Frame {one} was {faults.get(one, 'wrong')}" for one in wrong)
             self._bad_frames[key] += len(wrong)
-            if self._bad_frames[key] >= rules.BAD_FRAMES and second.first is not None:
-                self._frame_checks.distrust(job, second.first)
+            if self._bad_frames[key] >= rules.BAD_FRAMES:
+                self._distrust(job, second.first)
             await self._use(second, why)
             return True
         if unknown and now_ms - second.last_report_ms < DECISION_TIMEOUT_MS:
@@ -268,12 +272,33 @@ class SecondAttempts(ManagerPart):
             self._frame_checks.accept(job, frame, fault)
         return True
 
+    async def _own_errors(self, second: SecondAttempt) -> tuple[bool, bool]:
+        """Return whether each of the two attempts had errors while the other's worker never had.
+
+        An open Blender may report a missing file only with its first frame.
+        """
+        attempts = await self._history.attempts(second.task)
+        said = [one.completion.remarks for one in attempts if one.worker == second.first]
+        in_first = any(map(tells_of_errors, said))
+        if in_first == tells_of_errors(completion_of(second.result).remarks):
+            return False, False
+        other = second.worker if in_first else second.first
+        in_job = await self._history.completion_remarks(second.task.job)
+        if any(by == other and tells_of_errors(remarks) for by, remarks in in_job):
+            return False, False
+        return in_first, not in_first
+
+    def _distrust(self, job: JobId, worker: WorkerId | None) -> None:
+        if worker is not None:
+            self._bad_frames[job, worker] = max(self._bad_frames[job, worker], rules.BAD_FRAMES)
+            self._frame_checks.distrust(job, worker)
+
     def _difference(self, second: SecondAttempt) -> str:
         workers = self._live_state.workers
         names = [workers[one].name for one in (second.first, second.worker) if one in workers]
         return f"rendered differently by {' and '.join(names)}"
 
-    def _choose(self, second: SecondAttempt, frame: int) -> rules.Choice:
+    def _choose(self, second: SecondAttempt, frame: int, errors: tuple[bool, bool]) -> rules.Choice:
         job, checks = second.task.job, self._frame_checks
         before = checks.frame(job, frame)
         look = read_look(second.pictures.get(frame, b""))
@@ -284,7 +309,7 @@ class SecondAttempts(ManagerPart):
             before.look, look,
             by_others=checks.neighbours(job, frame, (*first, second.worker), others=True),
             by_first=checks.neighbours(job, frame, first),
-            by_second=checks.neighbours(job, frame, {second.worker}),
+            by_second=checks.neighbours(job, frame, {second.worker}), has_errors=errors,
         )  # fmt: skip
 
     async def _use(self, second: SecondAttempt, why: str, heard_ms: int = 0) -> None:

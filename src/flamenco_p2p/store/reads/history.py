@@ -76,10 +76,12 @@ class TaskHistory(Reads):
         return db.execute(HISTORY["stray_attempts"]).fetchall()
 
     @query
-    def completion_remarks(self, db: sqlite3.Connection, job: JobId) -> list[str]:
-        """Return what finished tasks say is missing in their results."""
+    def completion_remarks(
+        self, db: sqlite3.Connection, job: JobId
+    ) -> list[tuple[WorkerId | None, str]]:
+        """Return what finished tasks say is missing in their results, each with its worker."""
         rows = db.execute(HISTORY["remarks"], (job,))
-        return [remarks for row in rows if (remarks := stored_completion(*row).remarks)]
+        return [(by, said) for by, *row in rows if (said := stored_completion(*row).remarks)]
 
     @query
     def copies(self, db: sqlite3.Connection, job: Job) -> tuple[int, float]:

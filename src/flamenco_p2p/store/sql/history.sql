@@ -10,7 +10,7 @@ SELECT attempt_id, epoch, worker_id, started_ms, ended_ms, outcome, message, com
   FROM attempts WHERE job_id = ? AND task_no = ? ORDER BY started_ms, attempt_id
 -- name: remarks
 -- An imported task has no attempt; its activity is the message of the one that completed it.
-SELECT coalesce(completion, ''), coalesce(message, activity)
+SELECT attempts.worker_id, coalesce(completion, ''), coalesce(message, activity)
   FROM tasks LEFT JOIN attempts
     ON attempts.job_id = tasks.job_id AND attempts.task_no = tasks.task_no
    AND attempts.epoch = tasks.epoch AND outcome = 'completed'

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from msgspec import Struct
 
+from flamenco_p2p.farm.completion import MAYBE_INCOMPLETE, MAYBE_WRONG
 from flamenco_p2p.farm.devices import DENOISER, FEATURES
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.rules.errors import error_in, is_out_of_memory, quote_error
@@ -52,7 +53,6 @@ _LINES_KEPT: Final = 20
 
 _Message = str | Callable[[re.Match[str]], str]
 
-MAYBE_INCOMPLETE: Final = "Something may be missing in the frames."
 SAVED_ELSEWHERE: Final = (
     "Files outside the job's folders stay on the machine that has rendered them: {0}"
 )
@@ -240,7 +240,7 @@ class BlenderOutput:
             in_driver, self._driver_failed = self._driver_failed, False
             if self._file_read:
                 where = "A driver" if in_driver else "Python code"
-                sentence = f"{where} in the file failed: {line}. Frames may look wrong."
+                sentence = f"{where} in the file failed: {line}. {MAYBE_WRONG}"
                 return BlenderIssue(sentence, Effect.WARNING)
         return None
 

@@ -55,6 +55,7 @@ class Machine:
     def __init__(self, farm: SmallFarm, worker: WorkerId, spoils=None) -> None:
         self.farm, self.worker, self.spoils = farm, worker, spoils
         self.rendered: list[int] = []
+        self.remark = ""  # with the frame's number for `{}`
 
     async def begins(self) -> Assignment | None:
         answer = await self.farm.manager.dispatch.long_poll(self.worker)
@@ -76,6 +77,7 @@ class Machine:
                 attempt=format_id(given.attempt),
                 task_status=TaskStatus.COMPLETED,
                 activity="Completed",
+                remarks=(self.remark.format(frame),) if self.remark else (),
             ),
         )
         manager = self.farm.manager
@@ -149,6 +151,45 @@ async def test_black_frames_up_to_the_end_of_a_job_are_replaced(
     while any([await machine.renders() for machine in (good, bad)]):
         pass
     assert set(await owners(farm, job, 12)) == {good.worker}
+
+
+@pytest.mark.parametrize("bad_one", [0, 1])
+async def test_calm_frames_with_errors_do_not_replace_lively_ones_without(
+    farm: SmallFarm, machines: Sequence[WorkerId], bad_one: int
+) -> None:
+    """A script reads data that only one machine has; on the other one, nothing moves."""
+    job = await farm.job(*[Task()] * 12, checkout=CHECKOUT)
+    both = [Machine(farm, one, None if n == bad_one else garbage) for n, one in enumerate(machines)]
+    both[bad_one].remark = "Python code in the file failed: no step_{}.txt. Frames may look wrong."
+    while any([await machine.renders() for machine in both]):
+        pass
+    assert set(await owners(farm, job, 12)) == {machines[1 - bad_one]}
+    assert await farm.reads.blocked_workers(job) == [(machines[bad_one], "blender")]
+
+
+async def test_an_error_that_both_machines_have_had_does_not_protect_garbage(
+    farm: SmallFarm, machines: Sequence[WorkerId]
+) -> None:
+    job = await farm.job(*[Task()] * 12, checkout=CHECKOUT)
+    good, bad = Machine(farm, machines[0]), Machine(farm, machines[1])
+    good.remark = bad.remark = "A texture is missing: a. Something may be missing in the frames."
+    await bad.renders()
+    bad.remark, bad.spoils = "", garbage  # its open Blender does not repeat the error
+    while any([await machine.renders() for machine in (good, bad)]):
+        pass
+    assert set((await owners(farm, job, 12))[1:]) == {good.worker}
+
+
+async def test_a_failure_of_a_script_is_told_once_with_its_machine(
+    farm: SmallFarm, machines: Sequence[WorkerId]
+) -> None:
+    job = await farm.job(*[Task()] * 6, checkout=CHECKOUT)
+    anna, berta = (Machine(farm, one) for one in machines)
+    berta.remark = "Python code in the file failed: no step {}. Frames may look wrong."
+    while any([await machine.renders() for machine in (anna, berta)]):
+        pass
+    [remark] = (await farm.manager.job_reports.details(job)).remarks
+    assert remark == f"{berta.remark.format(2)} This happened on berta."
 
 
 async def test_a_film_that_ends_black_stays_so(
