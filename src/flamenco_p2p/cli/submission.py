@@ -229,7 +229,7 @@ class _OutputFolder(click.Path):
     "whole_folders",
     multiple=True,
     type=click.Path(exists=True, file_okay=False, resolve_path=False, path_type=Path),
-    help="Copy this folder with everything in it, for scripts and nodes that build paths.",
+    help="Copy this folder with everything in it, for scripts and nodes that build relative paths.",
 )
 @click.option(
     "--with-addons/--without-addons",

@@ -135,6 +135,13 @@ def test_frames_are_found_whatever_the_case_of_their_names(
     assert {*found} == {f"{tmp_path}/wave_1.png", f"{tmp_path}/wave_2.png"}
 
 
+def test_a_chosen_folder_outside_needs_relative_paths_in_scripts(tmp_path: Path) -> None:
+    shot = Shot(tmp_path)
+    shot.tracer.add(shot.texture.parent.as_posix())
+    [problem] = folder_problems(shot.tracer, [f"{tmp_path}/project"], problems.outside_project)
+    assert "relative to the .blend" in problem.remedy
+
+
 def test_a_folder_that_the_artist_chose_is_copied_whatever_its_size(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
