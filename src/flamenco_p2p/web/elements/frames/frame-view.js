@@ -214,6 +214,8 @@ function sourceOf(frame) {
   return maker === undefined ? null : { job: route.id, task: maker, frame, at: isSaved ? at : -1, preview: at ? thumbnailUrl(route.id, frame, at) : '' };
 }
 
+const elsewhere = () => (farm.cluster?.nodes.some(({ online }) => !online) ? ' They may be on a machine that is not connected.' : '');
+
 /** @param {number | null} frame */
 function whyNoPicture(frame) {
   const { tasks } = farm;
@@ -221,10 +223,10 @@ function whyNoPicture(frame) {
   if (frame === null) {
     if (tasks.thumbnails.size && !shownFrame().followsNewest) return 'This task renders no frame.';
     if (tasks.thumbnails.size) return 'Loading…'; // which of them is the newest
-    return firstProgress() || (farm.jobs.get(route.id)?.tally.done ? 'There are no pictures of these frames.' : 'No frame rendered yet.');
+    return firstProgress() || (farm.jobs.get(route.id)?.tally.done ? `This machine has no previews of these frames.${elsewhere()}` : 'No frame rendered yet.');
   }
   const state = stateOf(frame);
-  if (state?.status === 'completed') return `Frame ${frame} has no preview. Click to see it in full size.`;
+  if (state?.status === 'completed') return `Frame ${frame} has no preview here. Click to see it in full size.`;
   if (state?.status !== 'active') return `There is no picture of frame ${frame}.`;
   const work = workOn(taskId(route.id, state.task));
   const progress = frameText(work);
