@@ -92,7 +92,8 @@ def _location_lines(job: Job, job_files: JobFiles) -> Iterator[str]:
     )
     if job_files.home:
         folder = f", into {job_files.folder}" if job_files.folder else ""
-        count = f"; {outputs.delivered} of {outputs.files} so far" * bool(outputs.files)
+        is_behind = outputs.delivered < outputs.files
+        count = f"; {outputs.delivered} of {outputs.files} so far" * is_behind
         yield f"Its results are delivered to {job_files.home.name}{folder}{count}."
     elif outputs.files and outputs.delivered == outputs.files:
         had_folder = job.storage and job.storage.files and job.storage.files.home

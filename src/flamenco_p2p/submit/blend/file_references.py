@@ -44,6 +44,7 @@ _OUTPUT_PATH: Final = re.compile(rb"""\brender\.filepath\s*=\s*[rf]?(["'])//[^"'
 _FRAMES: Final = "render"  # the folder to which jobs save their frames, if none is chosen
 _FOLDER_NAME: Final = re.compile(r"\w[\w -]*(?:/[\w -]+)*")
 _FILE_NAME: Final = re.compile(r"[^:*?<>|]*\.[A-Za-z]\w{0,7}")
+_WILDCARDS: Final = re.compile(r"\w[\w /-]*(?:/\*|\*[\w /*-]*\.[A-Za-z]\w{0,7})")  # as for glob
 _IMAGE_SOURCES: Final = {
     1: ReferenceKind.FILE, 2: ReferenceKind.FRAMES, 3: ReferenceKind.FILE, 6: ReferenceKind.TILES,
 }  # fmt: skip
@@ -259,7 +260,7 @@ def _script(blend: Blend, text: BlendFileBlock) -> Iterator[Finding]:
     for line in lines:
         for match in _LITERAL.finditer(_OUTPUT_PATH.sub(b"", line)):
             path = match[2].decode(errors="surrogateescape")
-            if path.startswith("//") and path.strip("/"):
+            if (path.startswith("//") and path.strip("/")) or _WILDCARDS.fullmatch(path):
                 yield FileReference(path, ReferenceKind.BUILT, sure=False)
             elif _FILE_NAME.fullmatch(path):
                 yield FileReference(path, sure=False)

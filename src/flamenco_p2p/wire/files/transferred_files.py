@@ -139,7 +139,7 @@ class JobFiles(Struct, frozen=True, kw_only=True):
             return ""
         text = f"{waiting} of its {outputs.files} results are not delivered yet"
         if home.online:
-            return f"{text}. If that lasts, `flamenco-p2p status` on {home.name} says why."
+            return f"{text}. On {home.name}, `flamenco-p2p files` shows downloads and problems."
         remedy = FETCH_REMEDY.format(job=short_id(job))
         machine = home.name or "their machine"  # it may have rendered them, too
         return f"{text}, as far as is known: {machine} cannot be reached. {remedy}"

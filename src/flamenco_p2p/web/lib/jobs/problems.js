@@ -2,10 +2,10 @@
 /** What goes wrong in jobs: failures, remarks, undelivered files and stuck tasks. */
 
 import { cachedGet, polledGet, refetch, request } from '../farm/api.js';
-import { summaryOf } from './summary.js';
+import { lastActive, summaryOf } from './summary.js';
 import { counted } from '../format.js';
 import { runAction } from '../farm/actions.js';
-import { farm } from '../farm/farm.js';
+import { farm, now } from '../farm/farm.js';
 import { runningWork } from '../machines/machines.js';
 import { taskLabel, taskNumber } from './tasks.js';
 
@@ -63,6 +63,7 @@ export function newRemarks({ remarks = [], warnings = [] } = {}) {
 /* Where the files of a job are, and why its frames are not in their folder. */
 
 const PAUSE_MS = 3000;
+const USUAL_DELIVERY_MS = 5000;
 
 /** @param {any} files */
 const isDelivering = (files) => Boolean(files?.home) && files.outputs.delivered < files.outputs.files;
@@ -77,7 +78,8 @@ export function deliveryProblem(job) {
   const { home, outputs, trouble } = data;
   const missing = outputs.files - outputs.delivered;
   const late = `${counted(missing, 'file')} not delivered yet`;
-  const mayLast = job.status === 'completed' && farm.cluster?.nodes.some((node) => !node.online); // else they are on their way
+  const isSlow = now() - Date.parse(lastActive(job)) > USUAL_DELIVERY_MS;
+  const mayLast = job.status === 'completed' && (isSlow || farm.cluster?.nodes.some((node) => !node.online));
   const reason = trouble || (!home.online ? `${late}, as far as is known: ${home.name || 'the submitting machine'} cannot be reached.` : mayLast ? `${late}.` : '');
   return reason ? { reason, missing } : null;
 }
