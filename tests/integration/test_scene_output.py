@@ -265,7 +265,7 @@ def test_a_job_type_without_frames_cannot_save_where_the_scene_says(farm: Farm) 
 def test_files_that_a_script_finds_by_a_pattern_are_copied(farm: Farm) -> None:
     code = "glob(abspath('//meas/*.csv')), folder.glob('runs/t_*.txt')"
     file = scene(farm.folder / "film", "//render/", more=f"bpy.data.texts.new('a').write({code!r})")
-    for name in ("meas/a.csv", "meas/b.csv", "runs/t_1.txt", "runs/other.txt"):
+    for name in ("meas/a.csv", "meas/b.csv", "meas/a.png", "runs/t_1.txt", "runs/other.txt"):
         (file.parent / name).parent.mkdir(exist_ok=True)
         (file.parent / name).write_text(name)
     assert farm.answer("submit", str(file), "--check")["files"] == 4

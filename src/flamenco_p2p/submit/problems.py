@@ -115,7 +115,7 @@ def outside_project(folder: str, count: int, used_by: str) -> Problem:
     files = "A file is" if count == 1 else f"{count} files are"
     sentence = f"{files} outside of the project, in “{folder}”."
     remedy = "No action is needed: the farm copies these files, too."
-    if used_by in ("job", "script"):  # as with --with-folder; paths in code are not adapted
+    if used_by.startswith(("job", "script")):  # as with --with-folder; code is not adapted
         remedy = (
             "The farm copies these files, too. A script finds the copies only by a path that is "
             "relative to the .blend, as with bpy.path.abspath('//../data')."

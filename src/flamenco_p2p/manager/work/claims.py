@@ -82,6 +82,7 @@ class Claim(Struct, eq=False):
 
     # From its confirmation on, as far as this node knows:
     name: str = ""
+    has_seen_sign_on: bool = False  # of its worker, which may have restarted
     confirmed_s: float = math.inf  # by the steady clock
     started_ms: int = 0  # moved forward by suspensions
     unseen_ms: int = 0  # of its run time, before the confirmation; its machine may have slept

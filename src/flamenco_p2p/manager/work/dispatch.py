@@ -269,9 +269,10 @@ class Dispatch(ManagerPart):
     async def _assign_again(self, lease: Claim, *others: Claim) -> Assignment | None:
         """Assign a worker's present task again: it may have restarted, or missed the answer.
 
-        Its `others` return to the queue: it would begin them only afterwards.
+        After a restart, its `others` return to the queue: it would begin them only afterwards.
+        Chunks with saved frames wait, as these belong to their attempt.
         """
-        for one in others:
+        for one in [one for one in others if one.has_seen_sign_on and not one.steps_done]:
             with suppress(Refused):
                 await self._proposer.propose(
                     HandBackTasks(worker=one.worker, attempt=one.attempt, activity=_RESTARTED)

@@ -84,6 +84,7 @@ class SecondAttempts(ManagerPart):
     _offers: Counter[AttemptId] = field(default_factory=Counter)  # of second ones, for slow ones
     _bad_frames: Counter[tuple[JobId, WorkerId | None]] = field(default_factory=Counter)
     _false_alarms: Counter[JobId] = field(default_factory=Counter)
+    _had_errors: set[tuple[JobId, WorkerId | None]] = field(default_factory=set)
 
     def _running(self) -> list[SecondAttempt]:
         return [one for one in self._claims.extras.values() if isinstance(one, SecondAttempt)]
@@ -95,6 +96,7 @@ class SecondAttempts(ManagerPart):
         self._rendered.clear()
         self._bad_frames.clear()
         self._false_alarms.clear()
+        self._had_errors.clear()
 
     # --- for workers
 
@@ -248,10 +250,12 @@ class SecondAttempts(ManagerPart):
         Returns False if more frames are needed to know.
         """
         job, key = second.task.job, (second.task.job, second.first)
-        errors = await self._own_errors(second)
-        choices = {frame: self._choose(second, frame, errors) for frame in second.frames}
-        if any(errors) and {*choices.values()} != {rules.Choice.SAME}:
-            self._distrust(job, second.first if errors[0] else second.worker)
+        choices = {frame: self._choose(second, frame) for frame in second.frames}
+        erring = await self._only_one_with_errors(second)
+        if spoilt := [frame for frame in second.frames if self._is_spoilt(second, frame, erring)]:
+            right = rules.Choice.FIRST if erring == second.worker else rules.Choice.SECOND
+            choices |= dict.fromkeys(spoilt, right)
+            self._distrust(job, erring)
         unknown = [frame for frame, choice in choices.items() if choice is rules.Choice.UNKNOWN]
         if unknown and self._bad_frames[key] >= rules.BAD_FRAMES:
             choices |= dict.fromkeys(unknown, rules.Choice.SECOND)
@@ -272,21 +276,33 @@ class SecondAttempts(ManagerPart):
             self._frame_checks.accept(job, frame, fault)
         return True
 
-    async def _own_errors(self, second: SecondAttempt) -> tuple[bool, bool]:
-        """Return whether each of the two attempts had errors while the other's worker never had.
+    async def _only_one_with_errors(self, second: SecondAttempt) -> WorkerId | None:
+        """Return the worker whose attempt had errors, if the other one has had none in the job.
 
         An open Blender may report a missing file only with its first frame.
         """
-        attempts = await self._history.attempts(second.task)
-        said = [one.completion.remarks for one in attempts if one.worker == second.first]
-        in_first = any(map(tells_of_errors, said))
-        if in_first == tells_of_errors(completion_of(second.result).remarks):
-            return False, False
-        other = second.worker if in_first else second.first
-        in_job = await self._history.completion_remarks(second.task.job)
-        if any(by == other and tells_of_errors(remarks) for by, remarks in in_job):
-            return False, False
-        return in_first, not in_first
+        job, attempts = second.task.job, await self._history.attempts(second.task)
+        said = [
+            (one.worker, one.completion.remarks) for one in attempts if one.epoch == second.epoch
+        ]
+        said.append((second.worker, completion_of(second.result).remarks))
+        here = {by for by, remarks in said if tells_of_errors(remarks)}
+        self._had_errors |= {(job, by) for by in here}  # replaced or unused, it is listed nowhere
+        if len(here) != 1:
+            return None
+        in_job = await self._history.completion_remarks(job)
+        ever = {by for by, remarks in in_job if tells_of_errors(remarks)}
+        other = second.first if second.worker in here else second.worker
+        return None if other in ever or (job, other) in self._had_errors else here.pop()
+
+    def _is_spoilt(self, second: SecondAttempt, frame: int, by: WorkerId | None) -> bool:
+        """Return whether the errors of one of the two workers have spoilt its picture."""
+        before = self._frame_checks.frame(second.task.job, frame)
+        look = read_look(second.pictures.get(frame, b""))
+        if by is None or before is None or look is None:
+            return False
+        looks = (look, before.look) if by == second.worker else (before.look, look)
+        return rules.errors_have_spoilt(*looks)
 
     def _distrust(self, job: JobId, worker: WorkerId | None) -> None:
         if worker is not None:
@@ -298,7 +314,7 @@ class SecondAttempts(ManagerPart):
         names = [workers[one].name for one in (second.first, second.worker) if one in workers]
         return f"rendered differently by {' and '.join(names)}"
 
-    def _choose(self, second: SecondAttempt, frame: int, errors: tuple[bool, bool]) -> rules.Choice:
+    def _choose(self, second: SecondAttempt, frame: int) -> rules.Choice:
         job, checks = second.task.job, self._frame_checks
         before = checks.frame(job, frame)
         look = read_look(second.pictures.get(frame, b""))
@@ -309,7 +325,7 @@ class SecondAttempts(ManagerPart):
             before.look, look,
             by_others=checks.neighbours(job, frame, (*first, second.worker), others=True),
             by_first=checks.neighbours(job, frame, first),
-            by_second=checks.neighbours(job, frame, {second.worker}), has_errors=errors,
+            by_second=checks.neighbours(job, frame, {second.worker}),
         )  # fmt: skip
 
     async def _use(self, second: SecondAttempt, why: str, heard_ms: int = 0) -> None:

@@ -126,6 +126,8 @@ class WorkerSessions(ManagerPart):
         await self._proposer.propose(decision, request=request)
         now_ms = clock.now_ms()
         self._live_state.mark_seen(worker, now_ms)
+        for lease in self._claims.leases_of(worker):
+            lease.has_seen_sign_on = True
         await self.imported.hand_over(worker)
         await self._sleep_scheduler.apply_schedule(worker, clock.now_ms())
         known = self._live_state.worker(worker)

@@ -188,6 +188,19 @@ class Neighbours(NamedTuple):
         return not find_fault(look, *self)
 
 
+def errors_have_spoilt(with_errors: FrameLook, without: FrameLook) -> bool:
+    """Return whether the errors that Blender has reported explain why two pictures differ.
+
+    Neighbours cannot tell that: without its data a scene may stand still, and then fits best.
+    """
+    is_sound = not is_black(without) and without.invalid <= with_errors.invalid + _FEW
+    return is_sound and not _are_same(with_errors, without)
+
+
+def _are_same(one: FrameLook, other: FrameLook) -> bool:
+    return one.size == other.size and max(band_differences(one, other)) < _NOISE
+
+
 def choose_picture(
     first: FrameLook,
     second: FrameLook,
@@ -195,20 +208,17 @@ def choose_picture(
     by_others: Neighbours,
     by_first: Neighbours,
     by_second: Neighbours,
-    has_errors: tuple[bool, bool] = (False, False),
 ) -> Choice:
     """Return which picture of a frame is right, after two machines have rendered it.
 
-    Errors that Blender has reported with only one come first: without its data, a scene may stand
-    still, and then fits best. A faulty machine may make the same garbage each time. So neighbours
-    from third machines (`by_others`) count most, and then those from the picture's own machine.
+    A faulty machine may make the same garbage each time. So the neighbours from third machines
+    (`by_others`) count most, and then those from the picture's own machine.
     """
     if abs(first.invalid - second.invalid) > _FEW:
         return Choice.FIRST if first.invalid < second.invalid else Choice.SECOND
-    if first.size == second.size and max(band_differences(first, second)) < _NOISE:
+    if _are_same(first, second):
         return Choice.SAME
     for fits in (
-        (not has_errors[0], not has_errors[1]),
         (by_others.fit(first), by_others.fit(second)),
         (by_first.fit(first), by_second.fit(second)),
         (not is_black(first), not is_black(second)),

@@ -32,7 +32,7 @@ _NOUNS: Final = {
     b"CA": "camera", b"CF": "cache file", b"GR": "collection", b"IM": "image", b"LA": "light",
     b"LI": "library", b"MA": "material", b"MC": "movie clip", b"ME": "mesh", b"NT": "node group",
     b"OB": "object", b"SC": "scene", b"SO": "sound", b"TE": "texture", b"VF": "font",
-    b"VO": "volume", b"WO": "world",
+    b"TX": "script", b"VO": "volume", b"WO": "world",
 }  # fmt: skip
 
 

@@ -24,6 +24,7 @@ LARGE_BYTES: Final = 1_000_000_000
 MAX_IN_FOLDER: Final = 20_000
 MAX_UNASKED: Final = 1_000  # files in a folder into which a scene only seems to build paths
 
+_WILDCARD_AND_END: Final = re.compile(r"\*[\w .-]+$")  # as in “*.csv”
 _LEVELS_ABOVE: Final = 3
 _MAX_SEARCHED: Final = 20_000  # files and folders
 
@@ -85,20 +86,23 @@ class FileFinder:
             return
         if rest and os.path.isdir(f"{folder}/{rest}"):  # noqa: PTH112
             folder, rest = f"{folder}/{rest}", ""
-        start = VARIABLE.split(rest)[0]
-        most = MAX_IN_FOLDER if start else MAX_UNASKED
+        start, *later = VARIABLE.split(rest)
+        end = later[-1] if _WILDCARD_AND_END.search(rest) else ""
+        is_named = bool(start or end)
+        most = MAX_IN_FOLDER if is_named else MAX_UNASKED
         if any(is_inside(folder, each) for each in self._whole_folders):
             return
         if os.path.dirname(folder) == folder:  # noqa: PTH120
             return  # the root of a disk: the text is a separator, or continues a path
-        files = list(islice(_files_that_start(folder, start), most))
-        is_all = len(files) < most and (start or _size_of(files) < LARGE_BYTES)
+        seen = list(islice(_files_that_start(folder, start), most))
+        files = [one for one in seen if one.endswith(end)]
+        is_all = len(seen) < most and (is_named or _size_of(files) < LARGE_BYTES)
         if is_all:
-            self.searches.add(Search.of("names", folder, f"{re.escape(start)}.*"))
+            self.searches.add(Search.of("names", folder, f"{re.escape(start)}.*{re.escape(end)}"))
         if not files:
             return
         is_script = named.slot is None  # nothing in the scene refers to it
-        if (shown and not start) or (not is_all and (shown or is_script)):
+        if (shown and not is_named) or (not is_all and (shown or is_script)):
             self._problems.append(problems.built_path(folder, used_by, copied=bool(is_all)))
         if is_all:
             yield from files

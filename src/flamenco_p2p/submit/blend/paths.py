@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-VARIABLE: Final = re.compile("[{%#<*?[]")  # begins a place for a number or a wildcard: “f_{n}.ply”
+VARIABLE: Final = re.compile("[{%#<*]")  # begins a place for a number or a wildcard: “f_{n}.ply”
 _OF_A_NODE: Final = frozenset({"node.json", "raft.db"})
 # The folder of a project contains one of these.
 MARKERS: Final = (".blender_project", ".git", ".svn", ".hg", ".subversion")

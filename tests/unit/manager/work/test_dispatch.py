@@ -8,12 +8,13 @@ import msgspec
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.decisions import AnyDecision, Applied
+from flamenco_p2p.farm.decisions import AnyDecision, Applied, SignOnWorker
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
 
@@ -138,6 +139,15 @@ async def test_a_worker_that_has_restarted_keeps_only_one_of_its_tasks(farm: Sma
     anna, bert = await farm.worker("anna"), await farm.worker("bert")
     first = await farm.gets(anna)
     beside = await farm.manager.dispatch.task_beside(anna, first)
+    assert await farm.gets(anna) is not None  # as if both answers were late
+    assert await farm.gets(bert) is None
+    sessions = farm.manager.worker_sessions
+    restart = SignOnWorker(
+        worker=anna, name="anna", address="", software="1", task_types=("blender",),
+        can_restart=False,
+    )  # fmt: skip
+    await sessions.sign_on(restart, clock.fresh_request_id())
+    await sessions.record_status(anna, WorkerStatus.AWAKE, clock.fresh_request_id())
     assert {await farm.gets(anna), await farm.gets(bert)} == {first, beside.task}
 
 

@@ -180,6 +180,17 @@ async def test_an_error_that_both_machines_have_had_does_not_protect_garbage(
     assert set((await owners(farm, job, 12))[1:]) == {good.worker}
 
 
+async def test_black_frames_do_not_replace_those_with_a_harmless_error(
+    farm: SmallFarm, machines: Sequence[WorkerId]
+) -> None:
+    job = await farm.job(*[Task()] * 12, checkout=CHECKOUT)
+    good, bad = Machine(farm, machines[0]), Machine(farm, machines[1], black)
+    good.remark = "Python code in the file failed: no printer. Frames may look wrong."
+    while any([await machine.renders() for machine in (good, bad)]):
+        pass
+    assert set(await owners(farm, job, 12)) == {good.worker}
+
+
 async def test_a_failure_of_a_script_is_told_once_with_its_machine(
     farm: SmallFarm, machines: Sequence[WorkerId]
 ) -> None:
