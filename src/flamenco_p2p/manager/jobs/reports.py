@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Set
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -163,8 +164,6 @@ class JobReports(ManagerPart):
         # Of a worker's several tasks, one of this job counts.
         leases = sorted(self._claims.leases.values(), key=lambda one: one.task.job == job.id)
         ended = self._provider.demand.ended_workers()  # nobody can wake these
-        wakes_at_ms = await self._sleep_scheduler.wake_times(workers, clock.now_ms())
-        now = local_time(job, clock.now_ms())
         return waiting_reasons.FarmContext(
             workers=tuple(one for one in workers if one.id not in ended),
             task_of_worker={
@@ -197,16 +196,24 @@ class JobReports(ManagerPart):
             is_disconnected=state.is_disconnected,
             is_locked_out=any(one.contact is Contact.LOCKED_OUT for one in state.absent.values()),
             wakeable=frozenset(id_ for id_, one in state.availability.items() if one.is_asleep),
-            wakes={
-                id_: waiting_reasons.WakeTime(at_ms, time_text(local_time(job, at_ms), now))
-                for id_, at_ms in wakes_at_ms.items()
-            },
+            wakes=await self._wake_times(job, workers),
             missing_variables={
                 (task.type, platform): self._settings.missing_variables(task.commands, platform)
                 for task in tasks
                 for platform in {worker.platform for worker in workers}
             },
         )
+
+    async def _wake_times(
+        self, job: Job, workers: list[Worker]
+    ) -> dict[WorkerId, waiting_reasons.WakeTime]:
+        if not (times := await self._sleep_scheduler.wake_times(workers, clock.now_ms())):
+            return {}
+        now = await asyncio.to_thread(local_time, job, clock.now_ms())  # may read its time zone
+        return {
+            id_: waiting_reasons.WakeTime(at_ms, time_text(local_time(job, at_ms), now))
+            for id_, at_ms in times.items()
+        }
 
     async def attempts(self, key: TaskKey) -> list[Attempt]:
         """Return all attempts at a task, oldest first."""
