@@ -32,7 +32,7 @@ from .when_done import Plan, read_plans
 VIEWED_FOR_S = 3.0  # the panel counts as visible for this long after it was drawn
 VIEWED_PAUSE_S, HIDDEN_PAUSE_S = 1.0, 5.0
 SLOW_REFRESH_EVERY_S = 15.0  # for job types, tags and graphics cards
-RESULTS_EVERY_S = 4.0
+RESULTS_EVERY_S = 4.0  # how often the newest job's results are looked for in its folder
 SEARCH_EVERY_S = 60.0
 PICTURE_DELAY_S = 6.0  # a picture arrives later than its frame
 MAX_DETAILED_WORKERS = 12

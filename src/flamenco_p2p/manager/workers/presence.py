@@ -29,7 +29,7 @@ LOOK_INTERVAL_S: Final = 1.0
 _LONG_AGO_MS: Final = 1  # before any attempt's start, so that none of its time counts
 
 MAX_ENTRIES: Final = 400  # in the history of each worker
-AWAY: Final = frozenset({WorkerStatus.OFFLINE, WorkerStatus.ERROR})
+AWAY: Final = frozenset({WorkerStatus.OFFLINE, WorkerStatus.ERROR})  # in the history, unlike NEW
 
 
 class PresenceWatch(ManagerPart):

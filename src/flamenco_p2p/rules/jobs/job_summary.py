@@ -40,7 +40,7 @@ _NUMBERS: Final = ("no", "one", "two", "three", "four", "five", "six", "seven", 
 
 _EARLIER: Final = "from before the last change of overrides"
 SOME_ARE_EARLIER: Final = EarlierResults(sentence=f"Some of its results are {_EARLIER}.")
-_RENDERED_FRAMES: Final = re.compile(r"render-(\d[\d,-]*)")
+FRAMES_IN_TASK_NAME: Final = re.compile(r"render-(\d[\d,-]*)")
 _MAX_RANGES: Final = 8
 
 MAX_GROUPS: Final = 40
@@ -146,7 +146,7 @@ def earlier_results(job: Job, before: Sequence[str], since: Sequence[str]) -> Ea
     if "bake" in before:  # frames that are rendered again would still come from it
         return SOME_ARE_EARLIER
     if not (frames := _frames_in(before) - _frames_in(since)):
-        return None if all(map(_RENDERED_FRAMES.fullmatch, before)) else SOME_ARE_EARLIER
+        return None if all(map(FRAMES_IN_TASK_NAME.fullmatch, before)) else SOME_ARE_EARLIER
     text = format_frames(frames)
     ranges = text.split(",")
     listed = ", ".join(ranges[:_MAX_RANGES]) + (" and more" if ranges[_MAX_RANGES:] else "")
@@ -155,7 +155,7 @@ def earlier_results(job: Job, before: Sequence[str], since: Sequence[str]) -> Ea
 
 
 def _frames_in(tasks: Iterable[str]) -> set[int]:
-    named = filter(None, map(_RENDERED_FRAMES.fullmatch, tasks))
+    named = filter(None, map(FRAMES_IN_TASK_NAME.fullmatch, tasks))
     return {frame for one in named for frame in parse_frames(one[1])}
 
 

@@ -22,10 +22,10 @@ from flamenco_p2p.farm.workers import (
     Takes,
     Worker,
 )
+from flamenco_p2p.rules.jobs.job_summary import FRAMES_IN_TASK_NAME
 
 MIN_WORKER_SILENCE_MS: Final = 25_000  # Flamenco's worker reports every ten seconds during a task
 _MAX_NAMED: Final = 3
-_FRAMES: Final = re.compile(r"render-(\d[\d,-]*)")
 _INTERNAL: Final = re.compile(r"-slice-|^test-\d+-samples-")  # tasks that people did not ask for
 _SIGNED_OFF: Final = (WorkerStatus.OFFLINE, WorkerStatus.NEW)
 AWAY_STATUSES: Final = (*_SIGNED_OFF, WorkerStatus.ERROR)
@@ -136,7 +136,7 @@ def _absent(
 
 def _tasks_do(names: Sequence[str], verb: str) -> str:
     """Return "frame 3 moves" or "frames 3, 5-8 move"."""
-    frames = [found[1] for name in names if (found := _FRAMES.fullmatch(name))]
+    frames = [found[1] for name in names if (found := FRAMES_IN_TASK_NAME.fullmatch(name))]
     if len(frames) == len(names) <= _MAX_NAMED:
         text = ",".join(frames).replace(",", ", ")
         return f"frame {text} {verb}s" if text.isdigit() else f"frames {text} {verb}"
