@@ -76,7 +76,7 @@ def job_text(job: Job) -> str:
 def progress_text(job: Job) -> str:
     """Return "102 of 120 frames, 2 failed", or "120 frames" when the job is done."""
     count = counted(job.total, job.noun)
-    if job.status == "completed":
+    if job.status == "completed" and len(job.members) >= job.set_size:
         return count
     is_idle = job.state in ("waiting", "paused")
     rest = "later steps remain" if is_idle and job.done == job.total > 0 else ""
@@ -92,7 +92,7 @@ def ended_text(job: Job) -> str:
     if job.status == "failed":
         return f"{job.title} has failed: {job.why or job.reason or progress_text(job)}"
     if job.status == "completed":
-        return f"{job.title} is done"
+        return f"{job.title} is {job.state or 'done'}"
     if job.deadline.is_in_danger:
         return f"{job.title} is behind schedule."
     return status_bar_text(job)

@@ -34,6 +34,11 @@ def leading(jobs: Sequence[Job]) -> Job:
     return min(reversed(jobs), key=rank)
 
 
+def pictured(jobs: Sequence[Job]) -> Job:
+    """Return the job whose newest frame stands for the set."""
+    return next((job for job in jobs if job.done), jobs[0])
+
+
 def first_late(jobs: Sequence[Job]) -> Job:
     """Return the job whose deadline the row shows. An offer of samples is for that job alone."""
     return next((job for job in reversed(jobs) if job.deadline.is_in_danger), jobs[0])
@@ -53,7 +58,8 @@ def set_row(jobs: Sequence[Job], lead: Job) -> Job:
         members=tuple(jobs),
         noun="job",
         done=sum(job.status == "completed" for job in jobs),
-        total=len(jobs) if lead.status == "completed" else max(len(jobs), lead.set_size),
+        total=max(len(jobs), lead.set_size),
+        state="partly done" if lead.state == "done" and len(jobs) < lead.set_size else lead.state,
         steps=sum(job.steps for job in jobs),
         failed=failed,
         failures=f"{failed} failed" if failed else "",
@@ -69,11 +75,9 @@ def set_row(jobs: Sequence[Job], lead: Job) -> Job:
 
 def with_expected_jobs(row: Job) -> Job:
     """Return the row of a set that is being submitted: it has not ended with its first jobs."""
-    if len(row.members) >= row.set_size:
+    if len(row.members) >= row.set_size or not row.has_ended:
         return row
-    if row.has_ended:
-        row = replace(row, status="under-construction", state="being submitted")
-    return replace(row, total=row.set_size)
+    return replace(row, status="under-construction", state="being submitted")
 
 
 def set_warnings(jobs: Sequence[Job]) -> tuple[str, ...]:

@@ -78,8 +78,7 @@ def submit_set(
 
 def _as_set(name: str, requests: Sequence[JobRequest]) -> Sequence[JobRequest]:
     shared = {"id": str(uuid.uuid4()), "name": name, "size": len(requests)}
-    members = [replace(one, set={**shared, "labels": one.recipe["labels"]}) for one in requests]
-    return members if requests[1:] else requests
+    return [replace(one, set={**shared, "labels": one.recipe["labels"]}) for one in requests]
 
 
 def _for_missing_frames(client: FarmClient, requests: Sequence[JobRequest]) -> list[JobRequest]:

@@ -16,7 +16,7 @@ from operator import attrgetter
 from pathlib import Path
 from typing import Any
 
-from .answers import NO_CONNECTION, Job, Picture, Tag, Worker, read_picture
+from .answers import NO_CONNECTION, Deadline, Job, Picture, Tag, Worker, read_picture
 from .background import start_thread
 from .connecting import Farm, find_farms, find_programs
 from .errors import FarmError, NodeNotResponding, NodeUnreachable, RequestRefused
@@ -26,7 +26,7 @@ from .formatting import current_job
 from .job_types import JobType, load_job_types, read_job_types, save_job_types
 from .open_folder import frames_folder
 from .remote_node import RESULTS_FOLDER, Results
-from .set_rows import grouped, leading, set_row, set_warnings, with_expected_jobs
+from .set_rows import grouped, leading, pictured, set_row, set_warnings, with_expected_jobs
 from .when_done import Plan, read_plans
 
 VIEWED_FOR_S = 3.0  # the panel counts as visible for this long after it was drawn
@@ -284,7 +284,9 @@ class Watch:
             job_types=self.view.job_types,
             tags=self.view.tags,
             jobs=tuple(
-                job if job.has_ended else replace(job, state=NO_CONNECTION, why="", repair=None)
+                job
+                if job.has_ended
+                else replace(job, state=NO_CONNECTION, why="", repair=None, deadline=Deadline())
                 for job in self.view.jobs
             ),
             is_frozen=isinstance(error, NodeNotResponding),
@@ -313,7 +315,7 @@ def _row(client: FarmClient, jobs: list[Job], known: Job | None, *, newest: bool
         return _with_details(client, jobs[0], known, newest=newest)
     if known is None or not known.has_ended or known.missing or known.members != tuple(jobs):
         lead = _with_details(client, leading(jobs), None, newest=False)
-        row = _with_files(client, set_row(jobs, lead))
+        row = with_files(client, set_row(jobs, lead))
         if row.has_ended and not row.metadata.get(RESULTS_FOLDER):
             row = _with_files_of_members(client, row, known)
         if newest and row.has_ended and not row.missing:  # once: lists of jobs have no warnings
@@ -321,7 +323,7 @@ def _row(client: FarmClient, jobs: list[Job], known: Job | None, *, newest: bool
                 row = replace(row, warnings=set_warnings([client.job(one.id) for one in jobs]))
     else:
         row = known
-    shown = next((one.id for one in jobs if one.done), row.id)
+    shown = pictured(jobs).id
     return replace(row, picture=_picture(client, replace(row, id=shown), known)) if newest else row
 
 
@@ -336,7 +338,7 @@ def _with_details(client: FarmClient, job: Job, known_job: Job | None, *, newest
         and state_of(job) == state_of(known_job)
         and not known_job.missing
         and (not newest or _is_final(known_job.picture))
-        and (not known_job.trouble or known_job.trouble == _with_files(client, job).trouble)
+        and (not known_job.trouble or known_job.trouble == with_files(client, job).trouble)
     ):
         return replace(known_job, version=job.version, scene=job.scene)
     try:
@@ -355,7 +357,7 @@ def _with_details(client: FarmClient, job: Job, known_job: Job | None, *, newest
             full = replace(full, why=client.first_error(job.id)[0])
         elif full.state == "waiting" and not full.why:  # it has begun, and lost its machines
             full = replace(full, why=client.why(job.id))
-        full = _with_files(client, replace(full, why=f"{full.why} {full.holds_up}".strip()))
+        full = with_files(client, replace(full, why=f"{full.why} {full.holds_up}".strip()))
     except RequestRefused:  # the job has just been deleted
         return job
     if known_job is not None and state_of(job) == state_of(known_job):
@@ -387,7 +389,7 @@ def _with_files_of_members(client: FarmClient, row: Job, known: Job | None) -> J
     asked = row.members[1:]
     if known is not None and known.has_ended and known.members == row.members:
         asked = tuple(one for one in asked if one.id in known.lacking)
-    lacking = [one for one in (_with_files(client, one) for one in asked) if one.missing]
+    lacking = [one for one in (with_files(client, one) for one in asked) if one.missing]
     return replace(
         row,
         missing=row.missing + sum(one.missing for one in lacking),
@@ -396,7 +398,7 @@ def _with_files_of_members(client: FarmClient, row: Job, known: Job | None) -> J
     )
 
 
-def _with_files(client: FarmClient, job: Job) -> Job:
+def with_files(client: FarmClient, job: Job) -> Job:
     try:
         files = client.files(job.id)
     except RequestRefused:  # an older node

@@ -97,8 +97,6 @@ def _check_engine(scene):
         yield Finding(f"Every machine needs the render engine {engine}", hint=True)
     elif uses_gpu(scene) and not scene.flamenco_p2p.allow_cpu and _has_other_workers():
         yield Finding("Only graphics cards render this scene, if the farm has any", hint=True)
-    elif engine != "CYCLES" and _has_other_workers():
-        yield Finding("Every machine needs a graphics card for this engine", hint=True)
 
 
 def uses_gpu(scene):
@@ -234,6 +232,9 @@ class Checks:
     @property
     def is_done(self):
         return self._finished_s > float("-inf")
+
+    def restart(self):
+        self._check, self._finished_s = None, float("-inf")
 
     def run_slice(self, scene):
         """Continue the check for a moment; return whether the findings have changed."""

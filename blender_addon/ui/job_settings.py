@@ -262,6 +262,8 @@ def update_shown(scene, job_type, given):
     # A new folder's name is not known yet, so only the place where it will be is shown.
     new_folder = texts.get(OUTPUT_PATH, "").partition("{timestamp}")[0]
     texts[OUTPUT] = new_folder if output is None else output.shown_path
+    if not bpy.data.filepath and (output is None or scene.render.filepath.startswith("//")):
+        texts[OUTPUT] = ""  # it depends on where the file will be saved
     texts[SKIPS] = "" if output is None or output.overwrite else "yes"
     places = {} if output is None else output.node_folders
     texts[DISTANT_PASSES] = ", ".join(named for named, place in places.items() if not place)

@@ -23,7 +23,8 @@ from ..core.growing_image import is_one_image
 from ..core.open_folder import newest_frame, open_folder
 from ..core.remedies import ALLOW_CPU, DISMISS, REQUEUE, remedy_for
 from ..core.remote_node import RESULTS_FOLDER
-from ..core.set_rows import first_late, leading
+from ..core.set_rows import first_late, leading, pictured
+from ..core.watch import with_files
 from . import widgets
 from .job_settings import OUTPUT_PATH, VIDEO_FOLDER
 from .session import session
@@ -203,8 +204,10 @@ def _change_job(operator, request, *arguments, alone=False, then=None, **body):
 def _warn_of_changed_files(job, _result):
     def changes():
         with suppress(FarmError):  # an older node
-            if current.client.files(job).get("way") == "peer":
-                return current.client.changes(job), current.client.waits_for_jobs(job)
+            for one in jobs:
+                is_copied = current.client.files(one).get("way") == "peer"
+                if is_copied and (causes := current.client.changes(one)):
+                    return causes, current.client.waits_for_jobs(one)
         return (), False
 
     def warn(result):
@@ -218,6 +221,9 @@ def _warn_of_changed_files(job, _result):
             show_message(f"{text}. To render the present files, submit it again", "WARNING")
 
     current = session()
+    members = row.members if (row := current.watch.view.job(job)) else ()
+    unfinished = [one for one in members if one.status != "completed"]
+    jobs = [one.id for one in unfinished or members] or [job]
     current.run_in_background("compares a job's files", changes, warn)
 
 
@@ -407,13 +413,15 @@ class FLAMENCO_P2P_OT_show_frame(bpy.types.Operator):
 
     def execute(self, _context):
         """Find the frame in the output folder, or else load the farm's picture of it."""
-        current, job, folder = session(), self.job, self.folder
-        pictures = Path(bpy.app.tempdir)
-        listed = current.watch.view.job(job)
-        known = listed.settings if listed and not listed.members else {}
-        pattern = str(known.get(OUTPUT_PATH, ""))
+        current, pictures = session(), Path(bpy.app.tempdir)
 
-        def find():
+        def find(job, folder):
+            listed = current.watch.view.job(job)
+            if listed and listed.members:  # each job of a set may have its own folder
+                listed = with_files(current.client, pictured(listed.members))
+                job, folder = listed.id, listed.folder
+            known = listed.settings if listed else {}
+            pattern = str(known.get(OUTPUT_PATH, ""))
             if folder and not known.get(VIDEO_FOLDER):
                 results = []
                 if known and not listed.metadata.get(RESULTS_FOLDER):  # a node delivers them
@@ -427,7 +435,9 @@ class FLAMENCO_P2P_OT_show_frame(bpy.types.Operator):
             path.write_bytes(current.client.newest_picture(job))
             return str(path) if path.stat().st_size else ""
 
-        current.run_in_background("looks for a frame", find, _show_image)
+        current.run_in_background(
+            "looks for a frame", partial(find, self.job, self.folder), _show_image
+        )
         return {"FINISHED"}
 
 

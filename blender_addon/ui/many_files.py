@@ -13,7 +13,7 @@ from ..core.sets import submit_files
 from .saved_file import current_profile
 from .scene_properties import OUTPUTS, chosen_conditions
 from .session import preferences, session
-from .submitting import save, wait_for_submission
+from .submitting import refuse_second_submission, save, wait_for_submission
 from .widgets import draw_text
 
 
@@ -37,10 +37,6 @@ class FLAMENCO_P2P_OT_submit_files(bpy.types.Operator):
     missing_ok: BoolProperty(name="Without Missing Files", options={"SKIP_SAVE"})
     output: EnumProperty(name="Output", items=OUTPUTS, default="NEW")
 
-    @classmethod
-    def poll(cls, _context):
-        return bpy.ops.flamenco_p2p.submit_job.poll()
-
     def invoke(self, context, _event):
         self.filename = ""  # else Blender fills in the open file, and no selection would mean that
         context.window_manager.fileselect_add(self)
@@ -61,6 +57,7 @@ class FLAMENCO_P2P_OT_submit_files(bpy.types.Operator):
         return result
 
     def _start(self, chosen):
+        refuse_second_submission()
         current, folder = session(), Path(bpy.path.abspath(self.directory))
         paths = [folder / one.name for one in self.files if one.name] or [folder]
         is_chosen = any(map(Path(bpy.data.filepath).is_relative_to, paths))
@@ -93,6 +90,6 @@ class FLAMENCO_P2P_OT_submit_files(bpy.types.Operator):
 def draw(layout, width):
     current = session()
     if current.files_summary:
-        draw_text(layout.column(align=True), width, current.files_summary, "INFO")
+        draw_text(layout.column(align=True), width, f"Last try: {current.files_summary}", "INFO")
     for problem in current.file_problems:
         draw_text(layout.column(align=True), width, f"Last try: {problem}", "ERROR")

@@ -99,7 +99,8 @@ def _draw_findings(layout, width, current):
         text = column.column(align=True)
         draw_text(text, width, f"Last try: {error}", "CANCEL")
         if isinstance(error, FramesExist):
-            column.operator("flamenco_p2p.replace_frames", text="Replace")
+            # The submission asks again, about the files that are there by now.
+            draw_button(column, "flamenco_p2p.submit_job", "Replace", **current.submitted_with)
     draw_text(column.column(align=True), width, current.warning, "ERROR")
     if moved := moved_files():
         text = "Use Them and Render" if moved[1:] else "Use It and Render"
@@ -189,7 +190,8 @@ def _draw_output(layout, width, scene, *, in_popover):
         row.operator("flamenco_p2p.copy_path").path = path
         row.operator("flamenco_p2p.open_folder").folder = path
         makes_video = job_type is not None and job_type.setting(VIDEO_FOLDER) is not None
-        if makes_video and not scene.render.is_movie_format:
+        skips = job_settings.shown_value(scene, job_settings.SKIPS)  # then there may be none
+        if makes_video and not (scene.render.is_movie_format or skips):
             draw_text(column, width, "With a preview video beside the frames", "FILE_MOVIE")
     is_shared = saved_file.preflight is not None and saved_file.preflight.way == "shared"
     if not is_shared and (distant := job_settings.shown_value(scene, job_settings.DISTANT_PASSES)):
@@ -315,6 +317,7 @@ class FLAMENCO_P2P_OT_open_panel(bpy.types.Operator):
         if self.output:
             context.scene.flamenco_p2p.output = self.output
         job_settings.mark_stale()  # nothing is evaluated while no panel is visible
+        checks.restart()
         self._began_s = time.monotonic()
         self._timer = context.window_manager.event_timer_add(POLL_S, window=context.window)
         context.window_manager.modal_handler_add(self)

@@ -35,10 +35,6 @@ class FLAMENCO_P2P_OT_render_image(bpy.types.Operator):
     bl_idname = "flamenco_p2p.render_image"
     bl_label = "Render Image on the Farm"
 
-    @classmethod
-    def poll(cls, _context):
-        return bpy.ops.flamenco_p2p.submit_job.poll()
-
     def invoke(self, _context, _event):
         """Start the submission; the image is shown once the farm has it."""
         return self._submit("INVOKE_DEFAULT")
@@ -91,13 +87,20 @@ def _show(scene, client, job):
         show_message(str(work.error), "ERROR")
     elif work.done and work.result.status == "completed":
         Finished.files = work.progress.files
-        if whole_image(Finished.files):
+        if whole_image(Finished.files) and _is_as_submitted(scene, work.result):
             yield from _render(scene, Finished)
         else:
             yield from _show_file(job)
     work.stop()
     session().watch.refresh_soon()
     session().run_in_background("tidies up", partial(shutil.rmtree, folder, ignore_errors=True))
+
+
+def _is_as_submitted(scene, job):
+    """Else the compositor and the stamps would make another image, and save it as another frame."""
+    wanted = job.settings.get("scene", scene.name), str(job.settings.get("frames"))
+    is_same_file = session().job_of_file == job.id and not bpy.data.is_dirty
+    return is_same_file and wanted == (scene.name, str(scene.frame_current))
 
 
 def _render(scene, engine):

@@ -141,7 +141,10 @@ def _finding(problem):
     if problem.found_at:
         label = ""  # one button is for all of them
     arguments = {"path": problem.path} if label == "Copy It" else {}
-    return Finding(problem.short_sentence, label, operator, arguments, hint=not problem.blocks)
+    # Blender as a Python module always reports changes.
+    when = "At the last save: " if bpy.data.is_dirty and bpy.app.binary_path else ""
+    sentence = f"{when}{problem.short_sentence}"
+    return Finding(sentence, label, operator, arguments, hint=not problem.blocks)
 
 
 saved_file = SavedFile()
@@ -149,7 +152,7 @@ saved_file = SavedFile()
 
 @bpy.app.handlers.persistent
 def mark_changed(*_):
-    saved_file.changed = True
+    saved_file.changed, saved_file.preflight = True, None
     session().submission_error = None  # it was about the file as it was before
     session().stale = True
 

@@ -25,7 +25,7 @@ from ..core.sets import submit_set
 from ..core.submission import JobRequest, placeholders_text, request_for_missing, submit_scene
 from . import combinations, job_settings
 from .checks import check_camera, unsaved_images_warning
-from .job_settings import scene_output
+from .job_settings import OUTPUT_ROOT, scene_output
 from .saved_file import current_profile
 from .scene_properties import chosen_conditions, output_for_scripts
 from .session import session
@@ -34,6 +34,7 @@ from .widgets import DIALOG_WIDTH, click, draw_text, show_message
 
 TEST_FIRST = "test_first"  # setting of job types that render test frames first
 TEST_SIZE = "test_percentage"
+BUSY = "Another job is being submitted"
 PROGRESS_EVERY_S = 0.25
 DRAWN_S = 0.05  # until Blender shows that the click has arrived
 QUITTING_S = 600.0  # for the rest of a set
@@ -56,6 +57,9 @@ def request_for(scene, *, name="", job_type="", settings=None, test=False, sourc
     if known.name == chosen.job_type:
         job_settings.apply_job_type(scene)
         chosen_values = job_settings.chosen_values(scene, known)
+    elif known.setting(OUTPUT_ROOT) and (shown := job_settings.current_job_type(scene)):
+        root = job_settings.chosen_values(scene, shown).get(OUTPUT_ROOT)
+        chosen_values = {OUTPUT_ROOT: root} if root else {}
     chosen_values |= settings or {}
     name = " ".join(name.split()) or chosen.job_name
     if test:
@@ -110,6 +114,12 @@ def save():
         bpy.ops.wm.save_mainfile()
     except RuntimeError as error:
         raise FarmError(f"The file could not be saved: {error}") from error
+
+
+def refuse_second_submission():
+    """Not in `poll`: a button that gets disabled under the pointer stays so until that moves."""
+    if session().submitting is not None:
+        raise FarmError(BUSY)
 
 
 def wait_for_submission(operator, context):
@@ -173,13 +183,6 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
     )
 
     @classmethod
-    def poll(cls, _context):
-        if session().submitting is not None:
-            cls.poll_message_set("Another job is being submitted")
-            return False
-        return True
-
-    @classmethod
     def description(cls, _context, properties):
         if properties.test:
             return (
@@ -194,8 +197,8 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
     def invoke(self, context, _event):
         """Start the submission; the panel shows its progress."""
         current = session()
-        if current.waiting_text:  # the last click is still being handled
-            self.report({"INFO"}, current.waiting_text)
+        if busy := BUSY if current.submitting else current.waiting_text:
+            self.report({"INFO"}, busy)
             return {"CANCELLED"}
         given = [name for name in ARGUMENTS if self.properties.is_property_set(name)]
         current.submitted_with = {name: getattr(self, name) for name in given}
@@ -243,6 +246,7 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         """Save, and start the submission. Raises `FarmError`."""
         current = session()
         client = current.client
+        refuse_second_submission()
         save()
         waiting_tests = replaced_tests(current.watch.view.jobs, request)
         unsaved = unsaved_images_warning()  # the menu's entries submit without showing the panel

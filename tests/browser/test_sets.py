@@ -121,7 +121,7 @@ def test_the_browser_notifies_once_when_the_whole_set_has_ended(open_tab, desk, 
     page.goto(node.url)
     expect(page.locator(".tile")).to_contain_text("0 of 4 jobs")
     renders(worker)
-    expect(page.locator(".tile")).to_have_attribute("data-state", "incomplete")
+    expect(page.locator(".tile")).to_have_attribute("data-state", "partly done")
     for job in submit_set(farm, "chair", whole, 4, variant=["blue", "grey"])[1]:
         farm.set_job(job, "failed").says(204)
     expect(page.locator(".attention li")).to_contain_text("1 of 4 jobs, 2 failed")

@@ -137,11 +137,11 @@ def test_a_machine_stays_off_since_the_same_time(page: Page, node: NodeInAThread
     anna = farm.worker("anna")
     anna.call("POST", "/worker/sign-off").says(204)
     page.goto(f"{node.url}/machines/{anna.id}")
-    since = page.locator("machine-view").get_by_text("off since").inner_text()
+    since = page.locator("machine-view").get_by_text("off, stopped at").inner_text()
     node.farm.manager.live_state.reset_timeouts(clock.now_ms() + 7_200_000)  # as a new manager
     anna.asked_for("asleep")
     expect(page.get_by_role("button", name="Cancel")).to_be_visible()
-    assert page.locator("machine-view").get_by_text("off since").inner_text() == since
+    assert page.locator("machine-view").get_by_text("off, stopped at").inner_text() == since
 
 
 def test_an_idle_machine_sleeps_at_once_and_says_so_once(page: Page, node: NodeInAThread) -> None:

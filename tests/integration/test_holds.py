@@ -44,8 +44,8 @@ def test_a_shot_on_twos_is_rendered_once_for_each_picture(
     farm: Studio, tmp_path: Path, way: str
 ) -> None:
     save_scene(tmp_path / "shot.blend", stepped(1, 3, 5, 7) + file_outputs("PNG"))
-    assert "3 of 8 frames were holds; saved " in submit(farm, tmp_path, 8, "--way", way)
-    assert "3 of 8 frames were holds" in farm.run("jobs", "shot")
+    assert "3 of 8 frames were copied as holds; saved " in submit(farm, tmp_path, 8, "--way", way)
+    assert "3 of 8 frames were copied as holds" in farm.run("jobs", "shot")
     job = f"/jobs/{farm.by_name()['shot']['id']}"
     patiently(lambda: len(farm.own(f"{job}/stills")["stills"]) == 8)
     farm.ask("POST", f"/api/p2p/v1{job}/frames", {"frames": "1-8"}).says(200)
@@ -55,7 +55,7 @@ def test_a_shot_on_twos_is_rendered_once_for_each_picture(
 
 def test_the_switch_renders_every_frame(farm: Studio, tmp_path: Path) -> None:
     save_scene(tmp_path / "shot.blend")
-    assert "were holds" not in submit(farm, tmp_path, 4, "--no-holds")
+    assert "were copied as holds" not in submit(farm, tmp_path, 4, "--no-holds")
 
 
 def test_a_set_says_what_each_job_has_saved(farm: Studio, tmp_path: Path) -> None:
@@ -63,7 +63,11 @@ def test_a_set_says_what_each_job_has_saved(farm: Studio, tmp_path: Path) -> Non
     # Without a video: that of the first job may close the Blender with the second one's picture.
     options = "--each=samples=1,2", "--frames=1-4", "--holds", "--wait", *NO_VIDEO
     said = farm.run("submit", scene, *options)
-    assert said.count("of 4 frames were holds") + said.count("of 4 frames was a hold") == 2
+    assert (
+        said.count("of 4 frames were copied as holds")
+        + said.count("of 4 frames was copied as a hold")
+        == 2
+    )
 
 
 def test_a_late_difference_replaces_the_copies(farm: Studio, tmp_path: Path) -> None:

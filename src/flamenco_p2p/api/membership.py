@@ -44,7 +44,7 @@ def render_cluster(request: web.Request) -> wire.Cluster:
     manager = None if view.manager is None else format_id(view.manager)
     managers = (wire.ManagerNode(id=n.id, name=n.name, url=n.url) for n in nodes if n.id == manager)
     return wire.Cluster(
-        farm=view.farm,
+        farm=farm.manager.settings.now.manager_name or view.farm,
         farm_id=None if view.farm_id is None else format_id(view.farm_id),
         generation=format_id(view.generation),
         depth=view.depth,
@@ -109,6 +109,7 @@ async def fetch_networks(farm: Farm) -> wire.Networks:
                 is_trusted=farm.cluster.trusts(fingerprint),
             )
             for interface, fingerprint in nearby.seen
+            if not interface.network.is_loopback
         )
     )  # fmt: skip
 

@@ -62,6 +62,7 @@ async def get_flamenco_openapi() -> web.Response:
 async def _entries(request: web.Request, limit: int) -> list[wire.JournalLine]:
     query = replace(read_journal_query(request.query, limit), quotes=not only_looks(request))
     farm = request.app[FARM]
+    query = replace(query, titled=farm.manager.live_state.versions.titled(query.search))
 
     def with_version(entry: JournalEntry) -> JournalEntry:
         title = farm.manager.live_state.title(JobId(entry.about), entry.name)

@@ -140,7 +140,9 @@ class Farm(Struct, frozen=True, kw_only=True):
 
     @property
     def name(self) -> str:
-        return self.manager.settings.now.manager_name or self.config.farm
+        return (
+            self.manager.settings.now.manager_name or self.cluster.view().farm or self.config.farm
+        )
 
 
 FARM: Final = web.AppKey("farm", Farm)

@@ -17,7 +17,7 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.farm_requests import call_node
 from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
 from flamenco_p2p.cli.jobs.progress import JobProgress, display
-from flamenco_p2p.cli.jobs.watch import follow_until_delivered
+from flamenco_p2p.cli.jobs.watch import follow_until_delivered, has_other_status
 from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
 from flamenco_p2p.cli.summary import why_waiting
 from flamenco_p2p.cli.tables import print_table
@@ -131,7 +131,7 @@ def report_set(target: TargetNode, done: SubmittedSet, *, wait: bool, as_json: b
         try:
             is_complete = asyncio.run(_wait(members, done, quiet=as_json))
         except KeyboardInterrupt:
-            print_note("The jobs continue; `flamenco-p2p jobs` lists them.")
+            print_note("The jobs stay on the farm; `flamenco-p2p jobs` lists them.")
             click.get_current_context().exit(EXIT_INTERRUPTED)
         listed = call_node(members.current, FarmClient.jobs) if as_json else ()
         latest = {as_record(one, Job).id: one for one in listed}
@@ -175,17 +175,22 @@ async def _holds_sentence(members: Members, job: str) -> str:
 
 async def _wait(members: Members, done: SubmittedSet, *, quiet: bool) -> bool:
     """Follow one job after the other, as the farm renders them; return whether all completed."""
-    started_s, statuses = clock.steady_s(), Counter[str]()
+    started_s, ended = clock.steady_s(), dict[int, JobProgress]()
+    due = list(range(len(done.jobs)))
     with display(quiet=quiet) as screen:
-        for number, one in enumerate(done.jobs, 1):
-            job = JobProgress(one.job.id, f"[{number}/{len(done.jobs)}] {one.job.name}")
-            await follow_until_delivered(members, job, one.output, screen)
-            statuses[job.status] += 1
-            if job.status == "failed":
-                log = f"flamenco-p2p log {short_id(job.id)}"
-                screen.message(f"{one.job.name} has failed. Its log: {log}")
-            elif not quiet and (gain := await _holds_sentence(members, job.id)):
-                screen.message(f"{one.job.name}: {gain}")
+        while due:
+            for at in due:
+                one, place = done.jobs[at], f"[{at + 1}/{len(done.jobs)}]"
+                job = ended[at] = JobProgress(one.job.id, f"{place} {one.job.name}")
+                await follow_until_delivered(members, job, one.output, screen)
+                if job.status == "failed":
+                    log = f"flamenco-p2p log {short_id(job.id)}"
+                    screen.message(f"{one.job.name} has failed. Its log: {log}")
+                elif not quiet and (gain := await _holds_sentence(members, job.id)):
+                    screen.message(f"{one.job.name}: {gain}")
+            # People may have requeued some while the later ones rendered.
+            due = [at for at, job in ended.items() if await has_other_status(members, job)]
+    statuses = Counter(job.status for job in ended.values())
     if not quiet:
         counts = ", ".join(f"{count_noun(n, 'job')} {status}" for status, n in statuses.items())
         text = f"{done.name}: {counts} after {duration(clock.steady_s() - started_s)}."

@@ -58,6 +58,7 @@ from flamenco_p2p.library.results import result_folder
 from flamenco_p2p.library.set_submission import override_paths_in, plan, shown_in, submit_each
 from flamenco_p2p.library.shot_files import names_many
 from flamenco_p2p.library.submission import Submitted, Submitter, with_local_paths
+from flamenco_p2p.library.target import local_node_token
 from flamenco_p2p.rules.files.transfer_mode import USUAL_REASON
 from flamenco_p2p.rules.frames.overrides import parse_overrides
 from flamenco_p2p.rules.jobs.status import SCHEDULABLE
@@ -215,7 +216,8 @@ class _OutputFolder(click.Path):
     "--check",
     "only_check",
     is_flag=True,
-    help="Only check FILE and the files that it uses; exit status 1 if the job could not render.",
+    help="Only check FILE and the files that it uses; exit status 1 if one is missing, or if "
+    "the job could not render.",
 )
 @click.option(
     "--missing-ok/--no-missing-ok",
@@ -381,6 +383,7 @@ class Terminal(Submitter):
             raise Refused("There is nothing to check.", remedy="Give a .blend file.")
         self.can_ask = False
         requests = [one.request for one in await plan(self, request)] if request.each else [request]
+        is_refused = False
         after = await self.awaited_jobs(request)
         programs = await job_builder.own_blenders(self.target)
         try:
@@ -388,6 +391,13 @@ class Terminal(Submitter):
         except Refused as refusal:  # its files can be checked without Blender
             self.warn(str(refusal))
             blender = ()
+        token = await asyncio.to_thread(local_node_token, self.target)
+        if blender and token and not request.each:
+            try:
+                await plan(self, request)  # as it needs a node, files are also checked without it
+            except Refused as refusal:
+                self.warn(str(refusal))
+                is_refused = True
         profile = await find_profile(blender, scene.path)
         output = request.settings.get("render_output_root") or default_output_root(scene.path)
         wanted = PreflightWanted(
@@ -412,7 +422,8 @@ class Terminal(Submitter):
             self.show_problems(result.problems, len(result.problems))
             files = f"{count_text(result.files, 'file')}, {size_text(result.size_bytes)}"
             print_line(f"{files}, saved by Blender {result.saved_by}. {result.why}")
-        return not any(problem.blocks for problem in result.problems)
+        is_blocked = not request.missing_ok and any(one.blocks for one in result.problems)
+        return not (is_refused or is_blocked)
 
     async def _show_search(self) -> None:
         for seconds in itertools.count(1):

@@ -9,7 +9,7 @@ from typing import Final
 from flamenco_p2p import routes
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.activity import ALL_FAIL_ALIKE, FAILED
+from flamenco_p2p.farm.activity import ALL_FAIL_ALIKE, FAILED, in_frames
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import JobState, Repair
 from flamenco_p2p.farm.statuses import JobStatus
@@ -44,6 +44,8 @@ _NORMAL_REASONS: Final = frozenset({"soon", "running", "dependencies", "complete
 
 def state_text(job: Job) -> str:
     """Return a job's state; its status if the node is too old to know it."""
+    if job.delete_requested_at:
+        return "being deleted permanently"
     return "deleted" if job.binned_at else str(job.summary.state or job.status)
 
 
@@ -58,8 +60,9 @@ def activity_text(job: Job) -> str:
     was_started = job.activity.startswith((JobAction.RUN.value, JobAction.REQUEUE.value, "Frame"))
     has_stopped = job.status in (JobStatus.CANCELED, JobStatus.PAUSED)
     goes_on = job.status in SCHEDULABLE and job.activity.startswith(_STOPS)
+    is_outdated = job.status in ENDED_STATUSES and job.activity.startswith(JobAction.PAUSE.value)
     is_over = job.status == JobStatus.COMPLETED or (was_started and has_stopped) or goes_on
-    return "" if is_over else job.activity
+    return "" if is_over or is_outdated else in_frames(job.activity)
 
 
 def progress_text(job: Job) -> str:
@@ -73,7 +76,8 @@ def progress_text(job: Job) -> str:
 
 
 def set_state_text(whole: ListedSet) -> str:
-    return str(job_sets.set_state([job.summary.state for job in whole.jobs]))
+    state = job_sets.set_state([job.summary.state for job in whole.jobs])
+    return "partly done" if state == JobState.DONE and len(whole.jobs) < whole.size else str(state)
 
 
 def set_progress_text(whole: ListedSet) -> str:

@@ -128,7 +128,7 @@ def _worker_row(worker: Worker, work: str) -> dict[str, str | Text]:
         "renders with": _cycles_devices_text(worker),
         "tags": ", ".join(one.name for one in worker.tags or ()),
         "sleeps": _sleep_times(times) if times and times.is_active else "",
-        "seen": "" if is_silent else output.ago(worker.last_seen or ""),
+        "seen": "" if is_silent or worker.status == "error" else output.ago(worker.last_seen or ""),
     }
 
 

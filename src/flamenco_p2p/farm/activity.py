@@ -70,4 +70,9 @@ def _without_details(text: str) -> str:
 
 def stop_text(activity: str) -> str:
     """Return the activity of a stopped job in the words of artists."""
-    return _without_details(activity).replace(ALL_FAIL_ALIKE, "All frames tried so far fail alike")
+    return in_frames(_without_details(activity))
+
+
+def in_frames(activity: str) -> str:
+    """Return a stored activity in the words that people are shown."""
+    return activity.replace(ALL_FAIL_ALIKE, "All frames tried so far fail alike")

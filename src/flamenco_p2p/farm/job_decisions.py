@@ -368,11 +368,15 @@ class RestoreLostResults(Decision, frozen=True, kw_only=True, tag="ReclaimResult
 
 
 class HandBackTasks(Decision, frozen=True, kw_only=True):
-    """Requeue a worker's tasks, or only one `attempt`, without counting a failure."""
+    """Requeue a worker's tasks, or only one `attempt`, without counting a failure.
+
+    `heard_ms`: when the attempts have ended, if that was before now; from `EARLIER_END` on.
+    """
 
     worker: WorkerId
     activity: str
     attempt: AttemptId | None = None
+    heard_ms: int | UnsetType = UNSET
 
 
 class ProlongAttempt(Decision, frozen=True, kw_only=True):

@@ -298,6 +298,7 @@ class Failure(Struct, frozen=True, kw_only=True):
     worker: WorkerId
     ended_ms: int
     message: str
+    is_requeued: bool = False  # its task, since
 
 
 class ErrorGroup(Struct, frozen=True, kw_only=True):

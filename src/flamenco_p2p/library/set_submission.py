@@ -55,12 +55,12 @@ async def submit_set(
 ) -> SubmittedSet:
     """Submit jobs; if one is refused, the others still go.
 
-    `is_part`: others are up to date. Only then does a single job get a set, or `name` would go on
-    meaning the earlier set alone.
+    A single job gets a set for its labels. Also if it `is_part`, as the others are up to date:
+    `name` would go on meaning the earlier set alone.
     """
     done = SubmittedSet(name, [], [])
     shared = {"id": str(uuid4()), "name": name, "size": len(planned)}
-    is_set = is_part or len(planned) > 1
+    is_set = is_part or len(planned) > 1 or any(one.labels for one in planned)
     ids: dict[str, str] = {}
     for at, one in enumerate(planned):
         if lost := [earlier for earlier in one.after if earlier not in ids]:

@@ -96,6 +96,7 @@ class Shots:
         parse_frames(self._request.settings.get("frames", "1"))  # no fault of any file
         self.name = normalize_name(self._request.name) or common_name([*files])
         self.summary = ""  # of what is out of date
+        self.caveats: list[str] = []  # to the summary
         self._is_many = len(files) > 1
         self._blenders = KeptBlenders()
         self._unfinished: set[str] = set()  # ids, among the jobs that are up to date
@@ -132,9 +133,10 @@ class Shots:
                 if any(job.job_id in self._unfinished for job in shot.current)
             ]:
                 names = join_names(waiting, 3)
-                submitter.warn(f"Earlier jobs of {names} are not finished yet.")
-            for note in filter(None, map(_other_scenes_note, self.shots)):
-                submitter.warn(note)
+                self.caveats.append(f"Earlier jobs of {names} are not finished yet.")
+            self.caveats += filter(None, map(_other_scenes_note, self.shots))
+            for caveat in self.caveats:
+                submitter.warn(caveat)
         await asyncio.to_thread(self._refuse_same_outputs)
         await asyncio.to_thread(self._let_readers_wait)
         if request.each:

@@ -48,7 +48,7 @@ class _Child(Submitter):
                     settings = {**shot.request.settings, "scene": scene}
                     shot.planned = await plan(self, replace(shot.request, settings=settings))
             done = await shots.submit()
-            failed, notice = done.failed, shots.summary
+            failed, notice = done.failed, " ".join([shots.summary, *shots.caveats])
         except FarmError as error:
             failed = [("", error)]
         self._report(

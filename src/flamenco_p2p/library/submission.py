@@ -140,9 +140,13 @@ class Submitter:
             submitted = Submitted(await self.send_job(job))
         else:
             wanted = planned.wanted
-            others = await self._make_room(wanted, job["settings"]) if request.scene_output else []
+            others, note = (
+                await self._make_room(wanted, job["settings"]) if request.scene_output else ([], "")
+            )
             async with backed_up(others):
                 done = await self.submit_files(wanted, may_lack_files=request.missing_ok is None)
+            if note:
+                self.inform(note)
             data = await self.call(lambda farm: farm.job_now(done.job_id or ""))
             submitted = Submitted(data, done.output or "", done.why, len(others))
         await self._warn_of_ignored_fields(job, submitted)
@@ -220,15 +224,15 @@ class Submitter:
         addons = (structs.replace(one, copy=bool(chosen.get(one.module))) for one in profile.addons)
         return structs.replace(profile, addons=tuple(addons))
 
-    async def _make_room(self, wanted: SubmissionWanted, settings: AnyJson) -> list[Path]:
-        """Let the job replace the farm's files where its scene saves; return the other files."""
+    async def _make_room(
+        self, wanted: SubmissionWanted, settings: AnyJson
+    ) -> tuple[list[Path], str]:
+        """Let the job replace the farm's files in its scene's output; return others, and a note."""
         old, node = await asyncio.to_thread(OldFiles, wanted, settings), await self.node()
         if others := await old.release(node):  # also without old files, for the preview video
             self.ask(old.question(others), abort=True)
             await old.release(node, keep=set(others))
-        if old.paths:
-            self.inform(old.note(len(others)))
-        return others
+        return others, old.note(len(others)) if old.paths else ""
 
     async def submit_files(self, wanted: SubmissionWanted, *, may_lack_files: bool) -> Submission:
         """Submit a .blend with its files; return the completed submission. Raises `Refused`.
@@ -242,12 +246,14 @@ class Submitter:
         if blocking and not wanted.missing_ok:
             if (goes_on := self._goes_on.get(blocking)) is None:
                 goes_on = self.ask("Submit the job anyway?")
-            if goes_on is None and (goes_on := may_lack_files and _lacks_only_files(first)):
-                self.show_missing_accepted()
+            if is_unasked := goes_on is None:
+                goes_on = may_lack_files and _lacks_only_files(first)
             self._goes_on[blocking] = bool(goes_on)
             if goes_on:
                 submission = await self.send_files(structs.replace(wanted, missing_ok=True))
                 self._show_new(submission.problems)
+                if is_unasked and submission.job_id:
+                    self.show_missing_accepted()
             elif first.error and self.missing_ok_hint and _lacks_only_files(first):
                 remedy = f"Correct this, or {self.missing_ok_hint}."
                 raise Refused(first.error.message, remedy=remedy)

@@ -9,11 +9,12 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Sequence, Set
+from itertools import chain
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text, split_frame
 from flamenco_p2p.farm.completion import MAYBE_WRONG
-from flamenco_p2p.farm.ids import UUID, WorkerId
+from flamenco_p2p.farm.ids import UUID, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import ErrorGroup, Failure, RepairKind
 from flamenco_p2p.farm.text import end_sentence, join_names
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
@@ -36,6 +37,7 @@ _MAX_RANGES: Final = 8
 _MAX_NAMES: Final = 3
 
 _MEMORY_MESSAGES: Final = r"out of memory|memoryerror|bad_alloc"
+_CRASHED: Final = "blender crashed"
 _GPU_MESSAGES: Final = r"\b(?:cuda|optix|oneapi|hip|gpus?|graphics card)\b"
 _MISSING_FILE: Final = r"no such file|file is missing|cannot find the (?:file|path)|not there"
 LIKELY_MEMORY: Final = ", most likely because the machine ran out of memory"
@@ -144,7 +146,7 @@ _REMEDIES: Final = {
     r"nothing was heard of it|it is frozen|it was silent for|it stalled": (
         "Read the end of its log, and check that the machine is still on."
     ),
-    r"blender crashed": _ByMachines(
+    _CRASHED: _ByMachines(
         "Render a failed frame in Blender itself, to see whether the scene is the cause.",
         "Only that machine has had this. If the frame renders in Blender elsewhere, update "
         "Blender and the graphics driver there; if not, the scene is the cause.",
@@ -182,12 +184,28 @@ def group_errors(
     workers = defaultdict[str, set[WorkerId]](set)  # also those that met it in an earlier frame
     for members in by_message.values():
         workers[cause_in(members[0].message)].update(one.worker for one in members)
+    # Systems and devices word the same crash differently.
+    crashes = [some for words, some in by_message.items() if _CRASHED in words.lower()]
+    crashed_on = defaultdict[TaskKey, set[WorkerId]](set)
+    for one in chain.from_iterable(crashes):
+        crashed_on[one.task].add(one.worker)
+    for members in crashes:
+        workers[cause_in(members[0].message)].update(*(crashed_on[one.task] for one in members))
     machines = {cause: sorted(filter(None, map(name_of, some))) for cause, some in workers.items()}
     groups = [
         _error_group(words, members, causes, machines[cause_in(members[0].message)])
         for words, members in by_message.items()
     ]
-    return sorted(groups, key=lambda one: (one.is_consequence, -one.count, -one.last_ms, one.words))
+    return sorted(
+        groups,
+        key=lambda one: (
+            one.example.is_requeued,
+            one.is_consequence,
+            -one.count,
+            -one.last_ms,
+            one.words,
+        ),
+    )
 
 
 def group_remarks(remarks: Iterable[tuple[str, str]]) -> list[str]:

@@ -52,7 +52,8 @@ async def fetch_timeline(request: web.Request, farm: Farm) -> web.Response:
 async def _timeline(manager: Manager, span_ms: int) -> machines.Timeline:
     now_ms = clock.now_ms()
     since_ms, until_ms = now_ms - span_ms, now_ms + round(span_ms * FUTURE_FRACTION)
-    spans, efforts, speeds = await manager.job_reports.timeline.since(since_ms, now_ms)
+    absent = dict(manager.live_state.absent_since_ms)
+    spans, efforts, speeds = await manager.job_reports.timeline.since(since_ms, now_ms, absent)
     jobs = await manager.job_reports.timeline.job_names({effort.job for effort in efforts})
     workers = list(manager.live_state.workers.values())
     planned_sleep = await manager.sleep_scheduler.planned_sleep(workers, now_ms, until_ms)

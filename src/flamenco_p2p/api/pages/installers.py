@@ -27,7 +27,10 @@ from flamenco_p2p.system.networks import url_for_others
 from flamenco_p2p.wire.machines import Machines
 
 TITLE: Final = "Render on this machine, too"
-_NEXT_STEP: Final = "<p>Once it runs, it finds this farm by itself and renders with it.</p>"
+_NEXT_STEP: Final = (
+    "<p>Once it runs, it finds this farm by itself and renders with it. If the farm is locked, "
+    "let it in on the farm's page first.</p>"
+)
 _KEEP: Final = (
     "Download the file. If the browser calls it an <i>insecure download</i>, choose <b>Keep</b>: "
     "it says so of programs from any address without HTTPS."

@@ -49,7 +49,7 @@ from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import is_or_has, join_names, list_some
 from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.library.lookup import ListedSet, find_job, find_job_or_set, find_tag_id, jobs_in
-from flamenco_p2p.rules.frames.overrides import describe_overrides, parse_overrides
+from flamenco_p2p.rules.frames.overrides import describe_overrides, input_paths, parse_overrides
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.settings.farm_settings import FARM_PAUSED
 from flamenco_p2p.wire.jobs import FramesWanted, Job, JobBlocklistEntry, JobStatusChange
@@ -168,7 +168,8 @@ def frames(*, job: Job, numbers: str) -> None:
 def requeue(*, jobs: tuple[str, ...], tasks: tuple[str, ...], elsewhere: bool) -> None:
     """Requeue JOB, to render it again.
 
-    A failed or canceled job renders what is missing; a completed job renders all frames.
+    A failed or canceled job renders what is missing; a completed job renders all frames. Any other
+    job retries what has failed, and is resumed, which approves its test frames.
     """
     if elsewhere and not tasks:
         raise Refused("Which task?", remedy="Name it: --elsewhere --task JOB/NUMBER.")
@@ -257,7 +258,13 @@ def override(*, job: Job, assignments: tuple[str, ...], remove_all: bool) -> Non
     elif overrides:
         print_line(f"The rest of {label(job)} is rendered with {describe_overrides(overrides)}.")
     else:
-        print_line(f"{label(job)} is rendered as its file says.")
+        print_line(f"The rest of {label(job)} is rendered as its file says.")
+    if changes.keys() - {"samples", "size", "device"}:
+        print_note(
+            "Blender checks names and values at the next frame, which fails if one is wrong."
+        )
+    if job.storage and job.storage.files and any(sure for _, sure in input_paths(changes).values()):
+        print_note("Machines have only the files that were submitted. For others, submit it again.")
     if (assignments or remove_all) and job.status == "active":
         _note_silent_machines(
             "What is rendered there lacks this change, and may be rendered again after its return."
@@ -469,7 +476,9 @@ def _set_outcome(old: ListedSet, after: dict[str, AnyJson]) -> str:
         return f"The {label(old)} is deleted. Restore it: flamenco-p2p restore {old.id}"
     if {job.priority for job in jobs} != {job.priority for job in old.jobs}:
         return f"The {label(old)} has priority {jobs[0].priority}."
-    return f"The {label(old)} has {set_progress_text(replace(old, jobs=jobs))}."
+    every = as_record(list(after.values()), list[Job])
+    kept = [job for job in every if job.set and job.set.id == old.id and not job.binned_at]
+    return f"The {label(old)} has {set_progress_text(replace(old, jobs=kept))}."
 
 
 def _outcome_text(old: Job, after: AnyJson | None) -> str:

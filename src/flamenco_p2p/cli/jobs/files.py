@@ -133,8 +133,9 @@ def _print_disk_usage(usage: NodeFiles) -> None:
 def fetch(*, job: str, folder: Path | None) -> None:
     """Download the results of JOB to FOLDER.
 
-    The default is a folder with the job's name. Results that are there already are skipped; other
-    files are never replaced. Each job of a set gets a folder inside.
+    The default is a folder with the job's name. Results that are there already are skipped. Those
+    that were rendered again replace their earlier download; other files are never replaced.
+    Each job of a set gets a folder inside.
     """
     try:
         found = call_farm(lookup.find_job_or_set, job)

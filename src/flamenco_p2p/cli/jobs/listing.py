@@ -21,6 +21,7 @@ from flamenco_p2p.cli.farm_requests import (
     task_id,
 )
 from flamenco_p2p.cli.jobs.conditions import condition_lines
+from flamenco_p2p.cli.jobs.reports import hindered_machines
 from flamenco_p2p.cli.options import complete_job, complete_job_type, farm_options, job_argument
 from flamenco_p2p.cli.output import (
     ago,
@@ -64,6 +65,7 @@ from flamenco_p2p.wire.jobs import Job, JobsQueryResult
 from flamenco_p2p.wire.tasks import JobTasksSummary
 
 _ORDERS: Final = ("oldest", "newest", "priority")
+_WITHOUT_MACHINE: Final = (TaskStatus.QUEUED, TaskStatus.PAUSED)  # they name their last one
 _COLUMNS: Final = ("job", "name", "status", "progress", "priority", "type", "changed")
 
 
@@ -113,7 +115,7 @@ def jobs(*, job: str | None, tag: str | None, deleted: bool, **filters: str | in
     found = call_farm(FarmClient.jobs, query)
     matches = select(found, Job, wanted.fits)[:limit] if wanted else found
     listed = as_result({"jobs": matches}, JobsQueryResult).jobs
-    is_filtered = bool(query.keys() - {"order", "bin"})  # a part of a set does not stand for it
+    is_filtered = bool(query.keys() - {"order"})  # a part of a set does not stand for it
     rows = [_row(one) for one in (listed if is_filtered else fold_sets(listed))]
     no_jobs = "There are no jobs. Submit one: flamenco-p2p submit FILE.blend"
     print_table(_COLUMNS, rows, "There are no such jobs." if query else no_jobs)
@@ -294,13 +296,14 @@ def tasks(*, job: Job, statuses: tuple[str, ...], after: int) -> None:
             task.name,
             coloured(task.status),
             f"{task.steps_completed}/{task.steps_total}",
-            task.worker.name,
+            "" if task.status in _WITHOUT_MACHINE else task.worker.name,
             ago(task.updated),
         )
         for task in job_tasks[:limit]
     ]
     columns = ("no", "task", "status", "steps", "machine", "changed")
     print_table(columns, rows, f"The job has no {'such ' if statuses or after else ''}tasks.")
+    print_lines(*hindered_machines(one.worker.id for one in job_tasks if one.status == "active"))
     if len(job_tasks) > len(rows):
         print_note(f"There are more tasks. Add --after {rows[-1][0]} or --status, or use a pipe.")
 

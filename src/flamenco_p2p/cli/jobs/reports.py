@@ -37,7 +37,6 @@ from flamenco_p2p.rules.jobs.job_sets import set_state
 from flamenco_p2p.wire.files.transferred_files import JobFiles
 from flamenco_p2p.wire.job_reports import WaitingReason
 from flamenco_p2p.wire.jobs import Job
-from flamenco_p2p.wire.workers import WorkerSummary
 
 _LACKS_PROGRAM: Final = ("no-type", "no-blender", "no-device")
 
@@ -117,9 +116,15 @@ def errors(*, name: str) -> None:
     if not answer.errors:
         details = call(routes.FETCH_JOB_DETAILS, job.id)
         remarks = (*(f"At submission: {one}" for one in details.warnings), *details.remarks)
+        files = as_record(call_farm(FarmClient.job_files, job.id), JobFiles)
+        obstacles = [*filter(None, (job.summary.failure, files.trouble))]
         but = ", but remarks:" if remarks else "."
-        print_line(f"There are no errors in {label(job)}{but}")
-        for remark in remarks:
+        print_line(
+            f"Nothing has failed in {label(job)}, but:"
+            if obstacles
+            else f"There are no errors in {label(job)}{but}"
+        )
+        for remark in (*obstacles, *remarks):
             print_line(f"  {remark}")
     for error in answer.errors:
         workers = ", ".join(f"{one.name} ({one.count})" for one in error.workers)
@@ -162,13 +167,15 @@ def running() -> None:
     workers = call(routes.FETCH_WORKERS, query={"search": ""}).workers
     has_silent = any(state_of(one) == "not responding" for one in workers)
     print_table(columns, rows, f"Nothing is running{' on machines that respond' * has_silent}.")
-    print_lines(*_lost_machines(workers).values())
-
-
-def _lost_machines(workers: Iterable[WorkerSummary]) -> dict[str, str]:
-    """Return a sentence for each machine that has gone within `worker_timeout`, by worker."""
     gone = (one for one in workers if state_of(one) in ("not responding", "off"))
-    return {one.id: presence_line(one) for one in gone if one.status == "awake"}
+    print_lines(*(presence_line(one) for one in gone if one.status == "awake"))
+
+
+def hindered_machines(ids: Iterable[str]) -> list[str]:
+    """Return why these machines do not go on with the work that they have."""
+    wanted = set(ids)
+    workers = call(routes.FETCH_WORKERS, query={"search": ""}).workers if wanted else ()
+    return [presence_line(one) for one in workers if one.id in wanted]
 
 
 @click.command()
@@ -197,8 +204,7 @@ def attempts(*, task: str) -> None:
     columns = ("no", "machine", "outcome", "took", "started", "message")
     print_table(columns, rows, "There are no attempts yet.")
     if found.status == "active" and tries:
-        workers = call(routes.FETCH_WORKERS, query={"search": ""}).workers
-        print_lines(_lost_machines(workers).get(tries[-1].worker.id, ""))
+        print_lines(*hindered_machines([tries[-1].worker.id]))
 
 
 @click.command()

@@ -56,11 +56,11 @@ async def follow_until_delivered(
         await follow(members, job, display)
         members.current = members.named[0]  # only that node knows why it cannot deliver
         await wait_for_results(members, job.id, output, display.notice, print_note)
-        if not await _has_other_status(members, job):
+        if not await has_other_status(members, job):
             return
 
 
-async def _has_other_status(target: Connectable, job: JobProgress) -> bool:
+async def has_other_status(target: Connectable, job: JobProgress) -> bool:
     with suppress(FarmError):  # the job or the farm has gone since
         async with target.connect() as farm:
             now = await farm.call(routes.FETCH_JOB, job.id, fresh=True)

@@ -263,7 +263,7 @@ async def _invitation(farm: Farm, key: bytes) -> wire.Invitation:
     access = await farm.manager.access.locked_access()
     farms, _, _ = await farm.reads.identity()
     return wire.Invitation(
-        name=farm.manager.settings.now.manager_name or farm.cluster.view().farm,
+        name=farm.name,
         locks=tuple(sorted(access.locks)), keys=tuple(access.permanent_keys() | {key}),
         farms=tuple(farm_id for farm_id, _ in farms),
         outside=key in access.machines and access.machines[key].outside,

@@ -48,7 +48,7 @@ from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.queue.deadlines import late_remark
 from flamenco_p2p.rules.queue.waiting import time_text
 from flamenco_p2p.rules.workers.presence import use_text
-from flamenco_p2p.store.reads.history import Timeline
+from flamenco_p2p.store.reads.history import MAX_TASKS_TO_NAME, Timeline
 from flamenco_p2p.wire.job_reports import JobDetails, render_details
 from flamenco_p2p.wire.jobs import render_blocklist
 
@@ -98,7 +98,8 @@ class JobReports(ManagerPart):
         is_script = job.spec.type == RUNS_SCRIPT  # people can stop it before more work is lost
         if is_script and job.spec.checkout is not None:
             remarks.append(await self._remark_on_files(job))
-        if job.status is JobStatus.COMPLETED or is_script:
+        # The add-on asks every second.
+        if job.status is JobStatus.COMPLETED or is_script or job.tally.total <= MAX_TASKS_TO_NAME:
             said = await self._history.completion_remarks(job.id)
             remarks += group_remarks((self._worker_name(by) if by else "", one) for by, one in said)
         return list(dict.fromkeys(filter(None, remarks)))
@@ -270,9 +271,13 @@ class Repairs(ManagerPart):
         errors = []
         for group in groups:
             concerned = [failed[no] for no in tasks_to_describe(group) if no in failed]
+            if is_past := group.example.is_requeued:  # a later failure has another cause
+                concerned = []
             names, frames = [one.name for one in concerned], [one.frames for one in concerned]
             # Tasks that are tried again by themselves need no repair.
-            is_final = (bool(concerned) or was_stopped(job)) and not group.is_consequence
+            is_final = (bool(concerned) or was_stopped(job)) and not (
+                group.is_consequence or is_past
+            )
             repair = repair_of_failure(group.example.message, job) if is_final else None
             if job.status is JobStatus.COMPLETED or _has_only(group, completed):
                 group = structs.replace(group, remedy="")

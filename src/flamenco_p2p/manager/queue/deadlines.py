@@ -44,6 +44,7 @@ from flamenco_p2p.rules.queue.sample_search import Finding, Shot, Timing, middle
 from flamenco_p2p.store.reads.deadlines import DeadlineReads
 
 _LONGEST_PAUSE_MS: Final = 60_000
+_RESTART_MS: Final = 10_000  # for so long, a job without machines may only see their restart
 _RECENT_TASKS: Final = 300  # machines may have become slower
 _JUST_BEGUN_MS: Final = 5000
 _PROBE_PRIORITY: Final = 1000
@@ -56,14 +57,16 @@ _FAR_S: Final = 100 * 365 * 24 * 3600
 class Deadlines(ManagerPart):
     _forecast: Forecast
     _checked: dict[JobId, tuple[int, object]] = field(default_factory=dict)  # when, in which state
-    _endless: set[JobId] = field(default_factory=set)  # at their last check
+    _endless: dict[JobId, int] = field(default_factory=dict)  # since when
 
     async def check(self, now_ms: int) -> None:
         jobs = self._live_state.jobs
         self._checked = {job: last for job, last in self._checked.items() if job in jobs}
-        self._endless &= self._checked.keys()
-        for job in [one for one in jobs.values() if one.conditions.done_by_ms]:
-            if (known := rules.outlook_of(job)) and self._is_due(job, known, now_ms):
+        self._endless = {job: at for job, at in self._endless.items() if job in self._checked}
+        watched = [one for one in jobs.values() if rules.outlook_of(one)]
+        farm = self._farm_state() if watched else None
+        for job in watched:
+            if (known := rules.outlook_of(job)) and self._is_due(job, known, farm, now_ms):
                 with suppress(Conflict, Unknown):  # it has changed meanwhile
                     await self._update(job, known, now_ms)
         probed = {task.job for task in self._claims.leases if task.no in PROBE_TASKS}
@@ -74,12 +77,22 @@ class Deadlines(ManagerPart):
                     await self._drop_probes(job_id, tasks, TaskState.WAITING, *_UNSUCCESSFUL)
                     self._checked.pop(job_id, None)
 
-    def _is_due(self, job: Job, known: DeadlineOutlook, now_ms: int) -> bool:
+    def _farm_state(self) -> object:
+        """Return what changes the outlook of all jobs at once."""
+        state = self._live_state
+        there = (one for one in state.awake_workers() if one not in state.absent)
+        return (
+            self._settings.now.is_paused,
+            {one: state.availability_of(one).takes for one in there},
+            {job.id: job.priority for job in state.jobs.values() if is_schedulable(job)},
+        )
+
+    def _is_due(self, job: Job, known: DeadlineOutlook, farm: object, now_ms: int) -> bool:
         progress = job.tally.done if known.state is DeadlineState.MEASURING else None
-        absent = frozenset(self._live_state.absent)
-        state = job.conditions, job.priority, job.status, known.samples, progress, absent
+        state = job.conditions, job.priority, job.status, known.samples, progress, farm
         last_ms, last_state = self._checked.get(job.id, (0, None))
-        pause_ms = min(_LONGEST_PAUSE_MS, abs(known.done_by_ms - now_ms) // 100)
+        is_unsure = job.id in self._endless and known.state is not DeadlineState.LATE
+        pause_ms = _pause_ms(known, now_ms, _RESTART_MS if is_unsure else _LONGEST_PAUSE_MS)
         least_ms = job.tally.total // 1000 * 1000  # each check reads all tasks
         if abs(now_ms - last_ms) < max(least_ms, pause_ms if state == last_state else 0):
             return False
@@ -128,11 +141,13 @@ class Deadlines(ManagerPart):
         queue, own, estimate = await self._forecast.place_of(job)
         start_s = await asyncio.to_thread(end_with, queue, own, 0.0) if own else inf
         if own is None or start_s == inf:
-            was_endless = job.id in self._endless  # once may be a restart of the machines
-            self._endless.add(job.id)
-            is_sure = was_endless and not (is_in_review(job) and left_s > 0)
+            was_endless = job.id in self._endless
+            lasts_ms = now_ms - self._endless.setdefault(job.id, now_ms)
+            is_sure = was_endless and lasts_ms >= _pause_ms(known, now_ms, _RESTART_MS)
+            is_sure |= self._settings.now.is_paused
+            is_sure &= not (is_in_review(job) and left_s > 0)
             return outlook(state=DeadlineState.LATE, why=estimate.why) if is_sure else None
-        self._endless.discard(job.id)
+        self._endless.pop(job.id, None)
         if start_s > left_s > 0 and not job.tally.active and not self._is_early(job, own):
             end_s = (
                 await asyncio.to_thread(end_with, queue, own, own.pace.usual) if own.pace else inf
@@ -188,7 +203,6 @@ class Deadlines(ManagerPart):
             tried={one.samples for one in probes},
             chunk=max(len(one.frames) for one in frames),
             start_s=median_low([one.start_s for one in probes if one.start_s] or [0.0]),
-            # A frame that is rendered again is never a copy.
             rendered=rendered_share(structs.replace(job, steps_done=0), held),
         )  # fmt: skip
         own = own._replace(at_once=1.0)  # the times of probes are shares of a machine already
@@ -196,8 +210,8 @@ class Deadlines(ManagerPart):
         whole = own._replace(steps=len(shot.frames), tasks=len(frames), running_s=())
 
         def play(frame_s: float, anew: bool) -> float:  # noqa: FBT001 -- a callback
-            if anew:
-                return end_with(queue, whole, frame_s * shot.rendered)
+            if anew:  # a frame that is rendered again is never a copy
+                return end_with(queue, whole, frame_s)
             return end_with(queue, rest, frame_s * rendered_share(job, held))
 
         was_on_time = known.state is DeadlineState.ON_TIME
@@ -284,6 +298,10 @@ class Deadlines(ManagerPart):
             activity=f"All frames are rendered with {count_noun(samples, 'sample')}",
         )  # fmt: skip
         await self._proposer.propose(decision, request=request)
+
+
+def _pause_ms(outlook: DeadlineOutlook, now_ms: int, longest_ms: int) -> int:
+    return min(longest_ms, abs(outlook.done_by_ms - now_ms) // 100)
 
 
 def _instant_ms(now_ms: int, after_s: float) -> int:

@@ -12,7 +12,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.job_reports import FarmForecast, JobEstimate, PriorityOutlook
-from flamenco_p2p.farm.jobs import Job, Tally
+from flamenco_p2p.farm.jobs import Job, Overrides, Tally
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.context import ManagerPart
@@ -22,11 +22,14 @@ from flamenco_p2p.manager.work.claims import Claim
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.rules.frames.holds import rendered_share
+from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE, SLICES
 from flamenco_p2p.rules.jobs.estimates import (
+    MIN_FINISHED_TASKS,
     Pace,
     TaskDuration,
     failing_estimate,
     is_reliable,
+    is_slower_than,
     pace_of,
     remaining_work,
 )
@@ -53,6 +56,8 @@ class _Measure(NamedTuple):
     done: int  # the frames that were done by then
     pace: Pace | None
     at_once: float
+    overrides: Overrides
+    workers: frozenset[WorkerId]
 
 
 @dataclass(eq=False)
@@ -112,6 +117,8 @@ class Forecast(ManagerPart):
         return [one.id for _, workers in groups for one in workers if self._suits(one, job)]
 
     async def finished_holds(self, job: Job) -> int:
+        if not await self._history.may_have_copies(job):
+            return job.held_frames
         copied, _ = await self._history.copies(job)
         return max(copied, self._live_state.finished_holds.get(job.id, 0))
 
@@ -133,6 +140,8 @@ class Forecast(ManagerPart):
             shown[job.id] = with_known_end(job, estimates[job.id], now_ms)
             if shown[job.id].latest_s is not None and renders_first_test(job):
                 shown[job.id] = JobEstimate(why="After its test frames, it may wait for approval.")
+            elif job.tally.active and _only_joins(job):
+                shown[job.id] = JobEstimate(why="Its last step is running.")
         return shown
 
     async def _estimates(self) -> tuple[rules.Queue, dict[JobId, JobEstimate]]:
@@ -177,17 +186,22 @@ class Forecast(ManagerPart):
             else:  # its task begins anew
                 wait_s = 0 if lease.task in repeated else absence.requeue_in_s or 0
                 stranded[lease.task.job].append((wait_s, max(1, lease.steps_total)))
-        await self._measure(due, leases)
-        pools, periods = await self._pools(due.values())
+        pools, workers, periods = await self._pools(due.values())
+        running_s = {
+            job: [max(0, now_ms - one.started_ms - one.steps_ms) / 1000 for one in leases[job]]
+            for job in due
+        }
+        await self._look_up_earlier_jobs(due, running_s)
+        for job in due.values():
+            self._paces[job.id] = await self._measure(job, leases[job.id], workers[pools[job.id]])
         jobs = [
             rules.Remaining(
                 self._fair_queue.entry(job)._replace(priority=job.priority),  # as after its test
                 *remaining_work(job, [one.steps_total - one.steps_done for one in leases[job.id]]),
                 pace=self._paces[job.id].pace,
                 at_once=self._paces[job.id].at_once,
-                running_s=[
-                    max(0, now_ms - one.started_ms - one.steps_ms) / 1000 for one in leases[job.id]
-                ],
+                running_s=running_s[job.id],
+                batches=[1 + len(one.batch) for one in leases[job.id]],
                 pool=pools[job.id],
                 start_s=max(0, job.conditions.not_before_ms - now_ms) / 1000,
                 after=live_state.waiting_jobs.unmet_dependencies(job),
@@ -198,34 +212,59 @@ class Forecast(ManagerPart):
         self._fair_queue.order.charge(clock.steady_s())
         return rules.Queue.of(self._fair_queue.order, jobs, periods)
 
-    async def _measure(self, due: Mapping[JobId, Job], leases: Mapping[JobId, list[Claim]]) -> None:
-        earlier = self._earlier_times = {j: t for j, t in self._earlier_times.items() if j in due}
-        paces = self._paces = {job: pace for job, pace in self._paces.items() if job in due}
+    async def _look_up_earlier_jobs(
+        self, due: Mapping[JobId, Job], running_s: Mapping[JobId, Sequence[float]]
+    ) -> None:
+        """Keep the times of previous jobs, and the paces, for as long as they apply."""
+        paces = self._paces = {
+            job: one
+            for job, one in self._paces.items()
+            if job in due and one.overrides == due[job].spec.overrides
+        }
+        earlier = self._earlier_times = {j: t for j, t in self._earlier_times.items() if j in paces}
         new = [job for job in due.values() if job.id not in earlier and not is_reliable(job.tally)]
         for job in new[:MAX_HISTORY_LOOKUPS]:
             earlier[job.id] = await self._history.previous_job_duration(job, clock.now_ms())
             paces.pop(job.id, None)
-        for job in due.values():
-            if job.undivided:  # its empty slices say nothing about its images
-                paces[job.id] = _Measure(0, None, 1.0)
-                continue
-            has_chunks = job.steps_total > job.tally.total
-            tally = Tally(total=job.steps_total, done=job.steps_done) if has_chunks else job.tally
-            done, measured = tally.done, paces[job.id].done if job.id in paces else -1
-            if not measured <= done <= measured * _MEASURED_AGAIN:
-                own = await self._history.task_durations(job) if done else []
-                begun = (one for one in leases[job.id] if one.steps_done)
-                own += [TaskDuration(one.steps_ms / 1000, one.steps_done) for one in begun]
-                pace = pace_of(tally, own, earlier.get(job.id, ()))
-                at_once = 1.0  # the previous job's time is machine time
-                if pace and (is_reliable(tally) or not earlier.get(job.id)):
-                    at_once = await self._history.tasks_at_once(job.id, clock.now_ms())
-                    if job.held_frames:
-                        pace = pace.times(rendered_share(job, await self.finished_holds(job)))
-                paces[job.id] = _Measure(done, pace, at_once)
+        for id_, times in earlier.items():
+            if times and is_slower_than(times, running_s[id_]):
+                earlier[id_] = []
+                paces.pop(id_, None)
 
-    async def _pools(self, jobs: Iterable[Job]) -> tuple[dict[JobId, int], list[rules.Period]]:
-        """Return the number of each job's pool, and how many machines the pools have over time.
+    async def _measure(
+        self, job: Job, leases: Sequence[Claim], workers: frozenset[WorkerId]
+    ) -> _Measure:
+        if job.undivided:  # its empty slices say nothing about its images
+            return _Measure(0, None, 1.0, job.spec.overrides, workers)
+        has_chunks = job.steps_total > job.tally.total
+        tally = Tally(total=job.steps_total, done=job.steps_done) if has_chunks else job.tally
+        known, earlier = self._paces.get(job.id), self._earlier_times.get(job.id, ())
+        if (
+            known
+            and known.workers == workers
+            and known.done <= tally.done <= known.done * _MEASURED_AGAIN
+        ):
+            return known
+        own = await self._history.task_durations(job) if tally.done else []
+        begun = (one for one in leases if one.steps_done)
+        own += [TaskDuration(one.steps_ms / 1000, one.steps_done, one.worker) for one in begun]
+        measured = sum(max(1, one.steps) for one in own)
+        if measured < min(MIN_FINISHED_TASKS, tally.done) and not job.held_frames:
+            tally = Tally(total=tally.total, done=measured)  # without tests and earlier overrides
+        if earlier and is_slower_than(earlier, [one.step_s for one in own]):
+            earlier = ()
+        pace = pace_of(tally, own, earlier, workers)
+        at_once = 1.0  # the previous job's time is machine time
+        if pace and (is_reliable(tally) or not earlier):
+            at_once = await self._history.tasks_at_once(job.id, clock.now_ms())
+            if job.held_frames:
+                pace = pace.times(rendered_share(job, await self.finished_holds(job)))
+        return _Measure(tally.done, pace, at_once, job.spec.overrides, workers)
+
+    async def _pools(
+        self, jobs: Iterable[Job]
+    ) -> tuple[dict[JobId, int], list[frozenset[WorkerId]], list[rules.Period]]:
+        """Return the number of each job's pool, the pools, and their sizes over time.
 
         A pool is the machines that suit some jobs; the first one has all.
         """
@@ -247,7 +286,7 @@ class Forecast(ManagerPart):
                 pool = frozenset(worker.id for worker in workers if self._suits(worker, job))
                 of_needs[needs] = pools.setdefault(pool, len(pools))
             of_job[job.id] = of_needs[needs]
-        return of_job, _periods(groups, list(pools))
+        return of_job, list(pools), _periods(groups, list(pools))
 
     def _suits(self, worker: Worker, job: Job) -> bool:
         return can_work_on(job, worker) and (
@@ -276,6 +315,11 @@ class Forecast(ManagerPart):
             elif has_begun:
                 groups.append((nights, [first, *others]))
         return groups
+
+
+def _only_joins(job: Job) -> bool:
+    """Return whether an image lacks only its denoising, of which its slices tell nothing."""
+    return job.spec.type == IMAGE_JOB_TYPE and job.tally.done == job.tally.total - 1 >= SLICES
 
 
 def _periods(

@@ -88,6 +88,7 @@ class Claim(Struct, eq=False):
     unseen_ms: int = 0  # of its run time, before the confirmation; its machine may have slept
     suspended_ms: int | None = None  # since when a person needs the machine
     last_report_ms: int = 0
+    heard_ms: int = 0  # likewise, but a new manager does not reset it
     last_progress_ms: int = 0
     steps_total: int = 0
     steps_done: int = 0
@@ -114,7 +115,7 @@ class Claim(Struct, eq=False):
 
     def note_report(self, update: TaskUpdate) -> None:
         """Restart the timeouts. Workers also report while their programs do nothing."""
-        self.last_report_ms = clock.now_ms()
+        self.last_report_ms = self.heard_ms = clock.now_ms()
         if update.log or update.frame or update.steps_completed not in (UNSET, self.steps_done):
             self.last_progress_ms = self.last_report_ms
 

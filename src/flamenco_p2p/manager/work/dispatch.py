@@ -21,6 +21,7 @@ from flamenco_p2p.farm.jobs import Assignment, BatchTask, Tally
 from flamenco_p2p.farm.levels import (
     BATCHES,
     DEVICE_NEEDS,
+    EARLIER_END,
     PROLONGED_ATTEMPTS,
     RESUMED_ATTEMPTS,
     SEVERAL_TASKS,
@@ -272,13 +273,24 @@ class Dispatch(ManagerPart):
         """Assign a worker's present task again: it may have restarted, or missed the answer.
 
         After a restart, its `others` return to the queue: it would begin them only afterwards.
-        Chunks with saved frames wait, as these belong to their attempt.
+        Chunks with saved frames wait, as these belong to their attempt. A node's single frame
+        returns, too: its attempt would count the time in which the machine was off.
         """
-        for one in [one for one in others if one.has_seen_sign_on and not one.steps_done]:
+        can_end_earlier = await self._reads.level() >= EARLIER_END
+        is_on_node = self._live_state.worker(lease.worker).node is not None
+        begins_anew = (
+            lease.has_seen_sign_on and is_on_node and lease.steps_total == 1 and can_end_earlier
+        )
+        returned = [one for one in others if one.has_seen_sign_on and not one.steps_done]
+        for one in [*returned, lease] if begins_anew else returned:
+            decision = HandBackTasks(
+                worker=one.worker, attempt=one.attempt, activity=_RESTARTED,
+                heard_ms=max(1, one.heard_ms) if can_end_earlier else UNSET,
+            )  # fmt: skip
             with suppress(Refused):
-                await self._proposer.propose(
-                    HandBackTasks(worker=one.worker, attempt=one.attempt, activity=_RESTARTED)
-                )
+                await self._proposer.propose(decision)
+        if begins_anew:
+            return None
         lease.note_only_first_task()
         lease.started_ms = clock.now_ms() - lease.steps_ms  # the attempt keeps its saved frames
         lease.frame, lease.suspended_ms, lease.unseen_ms = None, None, 0

@@ -280,7 +280,8 @@ def _known_step(job: Job) -> int:
     """Return the distance of a job's frames if its first ones are no neighbours; else 0."""
     settings = msgspec.json.decode(job.spec.settings)
     try:
-        frames = parse_frames(str(settings["frames"])) if settings["whole_shot_first"] else []
+        has_gaps = settings.get("whole_shot_first") or settings.get("test_first")
+        frames = parse_frames(str(settings["frames"])) if has_gaps else []
     except (KeyError, FarmError):
         return 0
     return min((after - before for before, after in pairwise(frames)), default=0)

@@ -8,13 +8,13 @@ from __future__ import annotations
 import logging
 from dataclasses import dataclass
 
-from msgspec import structs
+from msgspec import UNSET, structs
 
 from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.errors import FarmError, Unknown
 from flamenco_p2p.farm.ids import format_id, format_task_id
 from flamenco_p2p.farm.job_decisions import HandBackTasks
-from flamenco_p2p.farm.levels import STRAY_ATTEMPTS
+from flamenco_p2p.farm.levels import EARLIER_END, STRAY_ATTEMPTS
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
@@ -157,9 +157,13 @@ class TaskTimeouts(ManagerPart):
             except Unknown:  # its job has just been removed
                 continue
             if activity:
-                await self._proposer.propose(
-                    HandBackTasks(worker=lease.worker, attempt=lease.attempt, activity=activity)
-                )
+                gone_ms = self._live_state.absent_since_ms.get(lease.worker)
+                can_end_earlier = await self._reads.level() >= EARLIER_END
+                decision = HandBackTasks(
+                    worker=lease.worker, attempt=lease.attempt, activity=activity,
+                    heard_ms=gone_ms if gone_ms and can_end_earlier else UNSET,
+                )  # fmt: skip
+                await self._proposer.propose(decision)
 
     async def _why_move(self, lease: Claim, now_ms: int) -> str:
         absence, since_ms = self._live_state.absent.get(lease.worker), lease.suspended_ms

@@ -94,9 +94,14 @@ class CapableWorkers(ManagerPart):
         return await self.available(job, task.type, task.commands) - {worker, *failed_by}
 
     async def must_leave(self, worker: WorkerId, job: Job, task_type: str) -> bool:
-        """Return whether a worker that failed everything leaves tasks to others for now."""
-        is_pausing = self.probation.is_pausing(worker)
-        return is_pausing and worker not in await self.available(job, task_type)
+        """Return whether a worker that failed everything leaves tasks to others for now.
+
+        If there are no others, it tries each job once: the failed ones may have been at fault.
+        """
+        if not self.probation.is_pausing(worker):
+            return False
+        there = await self.available(job, task_type)
+        return worker not in there and (bool(there) or job.id in self.failed_jobs(worker))
 
     def failed_jobs(self, worker: WorkerId) -> Collection[JobId]:
         """Return the jobs that a worker tries last, as it fails everything."""

@@ -154,8 +154,8 @@ def hold_summary(job: Job, copied: int, saved_s: float, frames: int) -> HoldSumm
         )
     elif copied:
         total = frames or sum(last - first + 1 for first, last in _frames(job.spec.settings))
-        were = "was a hold" if copied == 1 else "were holds"
-        sentence = f"{copied:,} of {total:,} frames {were}; saved {_duration(saved_s)}."
+        were = "was copied as a hold" if copied == 1 else "were copied as holds"
+        sentence = f"{copied:,} of {total:,} frames {were}; saved up to {_duration(saved_s)}."
     else:
         return None
     return HoldSummary(copied=copied, saved_s=round(saved_s, 2), sentence=sentence)

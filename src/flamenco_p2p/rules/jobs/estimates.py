@@ -10,9 +10,10 @@ No task counts as stalled in its first ten minutes, or before a few tasks of its
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Collection, Mapping, Sequence
 from math import sqrt
-from statistics import fmean, median
+from statistics import fmean, harmonic_mean, median, median_low
 from typing import Final, NamedTuple
 
 from msgspec import Struct
@@ -33,6 +34,8 @@ _LEAST_SPREAD: Final = 0.2
 
 _UNCERTAINTY: Final = 2.0
 """The factor by which a job may differ from its first frames, or from the previous job."""
+
+_STARTING_S: Final = 10.0  # of Blender, with its file
 
 MIN_FINISHED_TASKS: Final = 3
 MINUTE_MS: Final = 60_000
@@ -68,6 +71,11 @@ _PATIENCE_MS: Final = 1000
 class TaskDuration(Struct, frozen=True):
     seconds: float
     steps: int
+    worker: bytes = b""
+
+    @property
+    def step_s(self) -> float:
+        return self.seconds / max(1, self.steps)
 
 
 class Pace(NamedTuple):
@@ -89,17 +97,26 @@ def is_reliable(tally: Tally) -> bool:
 
 
 def pace_of(
-    tally: Tally, own: Sequence[TaskDuration], earlier: Sequence[TaskDuration] = ()
-) -> Pace | None:
-    """Return a job's pace from its finished tasks, or from the previous job of its file."""
+    tally: Tally, own: Sequence[TaskDuration], earlier: Sequence[TaskDuration] = (),
+    workers: Collection[WorkerId] = (),
+) -> Pace | None:  # fmt: skip
+    """Return a job's pace from its finished tasks, or from the previous job of its file.
+
+    `workers`: those that render the rest.
+    """
     if own and is_reliable(tally):
-        return _pace(own)
+        return _pace_on(workers, own)
     if not own and not earlier:
         return None
     if own and earlier and _pace(own).usual * _UNCERTAINTY < _pace(earlier).usual:
         earlier = ()  # its file has changed; slower first frames may only include Blender's start
-    quick, usual, slow, _ = _pace(earlier or own)
+    quick, usual, slow, _ = _pace(earlier) if earlier else _pace_on(workers, own)
     return Pace(quick / _UNCERTAINTY, usual, slow * _UNCERTAINTY, is_reliable=bool(earlier))
+
+
+def is_slower_than(earlier: Sequence[TaskDuration], steps_s: Sequence[float]) -> bool:
+    """Return whether a job's first steps show that the previous job of its file was lighter."""
+    return bool(steps_s) and median(steps_s) > _UNCERTAINTY * _pace(earlier).usual + _STARTING_S
 
 
 def failing_estimate(failed_in_a_row: int) -> JobEstimate | None:
@@ -108,8 +125,26 @@ def failing_estimate(failed_in_a_row: int) -> JobEstimate | None:
     return JobEstimate(why=f"Its last {failed_in_a_row} attempts have failed.", is_failing=True)
 
 
+def _pace_on(workers: Collection[WorkerId], sample: Sequence[TaskDuration]) -> Pace:
+    """Return the pace at which as many equal machines would get as far as these."""
+    pace, by_worker = _pace(sample), defaultdict[bytes, list[TaskDuration]](list)
+    for one in sample:
+        by_worker[one.worker].append(one)
+    usual = [
+        # A machine's first frame includes the start of Blender.
+        _pace(own).usual if own[MIN_FINISHED_TASKS:] else median_low(one.step_s for one in own)
+        for own in (by_worker.get(worker) for worker in workers)
+        if own
+    ]
+    if not (usual and pace.usual and all(usual)):
+        return pace
+    return pace.times(
+        harmonic_mean(usual + [pace.usual] * (len(workers) - len(usual))) / pace.usual
+    )
+
+
 def _pace(sample: Sequence[TaskDuration]) -> Pace:
-    paces = sorted(duration.seconds / max(1, duration.steps) for duration in sample)
+    paces = sorted(duration.step_s for duration in sample)
     quarter = len(paces) // 4
     usual = fmean(paces[quarter : len(paces) - quarter])
     certainty = max(1.0, sqrt(len(paces)) / 2)
@@ -153,7 +188,7 @@ def usual_step_ms(finished_tasks: Sequence[TaskDuration], *, has_holds: bool = F
     """
     if len(finished_tasks) < (1 if has_holds else MIN_FINISHED_TASKS):
         return 0
-    return max(1, round(1000 * median(one.seconds / max(1, one.steps) for one in finished_tasks)))
+    return max(1, round(1000 * median(one.step_s for one in finished_tasks)))
 
 
 def suspicious_reason(*, silent_ms: int, ran_ms: int, steps_done: int, usual_ms: int) -> str:

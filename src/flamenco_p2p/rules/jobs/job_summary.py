@@ -20,7 +20,7 @@ from flamenco_p2p.rules.errors import needs_new_file, normalize_message, remedy_
 from flamenco_p2p.rules.frames.frame_ranges import count_frames, format_frames, parse_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE, SLICES
 from flamenco_p2p.rules.jobs.repairs import Obstacle, first_sentence, repair_of_failure
-from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE
+from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE, JobAction
 
 _STATES: Final = {
     JobStatus.UNDER_CONSTRUCTION: JobState.SUBMITTING,
@@ -82,14 +82,19 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
         frames = _with_added(frames, job.spec.settings, job.steps_total - before)
     done, total, noun = job.tally.done, job.tally.total, "task"
     # A job that does several things with each frame is not half done when it has rendered them.
-    if frames.number and frames.number <= job.steps_total < 2 * frames.number + _TEST_FRAMES + 2:
+    has_cameras = job.spec.type == IMAGE_JOB_TYPE and _count_cameras(job.spec.settings) > 1
+    if (
+        frames.number
+        and not has_cameras
+        and frames.number <= job.steps_total < 2 * frames.number + _TEST_FRAMES + 2
+    ):
         is_done = job.status is JobStatus.COMPLETED
         done = frames.number if is_done else frames.done_after(job.steps_done - before, job)
         total, noun = frames.number, "frame"
     if job.spec.type == RUNS_SCRIPT:
         done, total, noun = job.tally.done, job.tally.total, "frame" if frames.number else "item"
     if job.spec.type == IMAGE_JOB_TYPE and noun == "task":
-        noun = "part"
+        noun = "part" if total > SLICES else "image"
         if job.status is JobStatus.COMPLETED or job.undivided:
             submitted = frames.number * _count_cameras(job.spec.settings)
             left = 0 if job.status is JobStatus.COMPLETED else _images_left(job.tally)
@@ -102,13 +107,13 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
     failure, repair = ("", None) if obstacle is None else obstacle
     if job.status is JobStatus.FAILED:
         names_error = is_stopped or job.cause is Cause.FAILED_TASK  # else it may be an old one
-        error = failure_message(job.activity) if names_error else ""
+        error = failure_message(activity_at_failure(job)) if names_error else ""
         failure, repair = end_sentence(first_sentence(error)), repair_of_failure(error, job)
     is_first_test = job.epoch == _FIRST_EPOCH and frames.lacks_test_frame(job)
     return JobSummary(
         state=job_state(job, machines), done=done, total=total, noun=noun, machines=machines,
         failures=_failures(job, total - done if noun == "frame" else None, frames.test),
-        reason=_stop_reason(job.activity) if is_stopped else "",
+        reason=_stop_reason(activity_at_failure(job)) if is_stopped else "",
         can_retry=(is_stopped or job.tally.failed > 0) and not is_final,
         failure=failure, repair=repair, warnings=len(job.spec.warnings),
         is_test=job.status in SCHEDULABLE and (is_first_test or job.cause is Cause.TEST_REPEATED),
@@ -209,8 +214,15 @@ def was_stopped(job: Job) -> bool:
     return job.status is JobStatus.FAILED and (job.tally.ready > 0 or job.cause is Cause.SCENE)
 
 
+def activity_at_failure(job: Job) -> str:
+    """Return "" for a pause that a merge has brought from a part where the job had not failed."""
+    return "" if job.activity.startswith(JobAction.PAUSE.value) else job.activity
+
+
 @lru_cache(1024)
 def _stop_reason(activity: str) -> str:
+    if not activity:
+        return ""
     return f"{end_sentence(stop_text(activity))} {remedy_for(normalize_message(activity))}".strip()
 
 

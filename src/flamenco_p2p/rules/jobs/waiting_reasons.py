@@ -23,6 +23,7 @@ from flamenco_p2p.farm.text import count_noun, end_sentence, join_names
 from flamenco_p2p.farm.workers import MachinePresence, MachineState, Worker
 from flamenco_p2p.rules.jobs.blender_needs import lacking_features, memory_fits, version_fits
 from flamenco_p2p.rules.jobs.job_summary import (
+    activity_at_failure,
     job_state,
     job_summary,
     progress_text,
@@ -244,7 +245,9 @@ def _failure_reason(job: Job) -> Reason:
     progress = progress_text(end.done, end.total, end.noun, end.failures, is_done=False)
     sentence = f"The job has ended: {progress}."
     if was_stopped(job):
-        sentence = end_sentence(f"The job has failed. {stop_text(job.activity)}".rstrip())
+        sentence = end_sentence(
+            f"The job has failed. {stop_text(activity_at_failure(job))}".rstrip()
+        )
     remedy = (
         "Look at the job's errors and fix the cause. Then requeue it: finished frames are kept."
     )

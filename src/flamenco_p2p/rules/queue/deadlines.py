@@ -214,10 +214,13 @@ def describe(outlook: DeadlineOutlook, now_ms: int) -> str:
 def with_known_end(job: Job, estimate: JobEstimate, now_ms: int) -> JobEstimate:
     """Scale an estimate to the end that the deadline's sentence names, so that the two agree."""
     outlook = outlook_of(job)
+    is_on_time = outlook is not None and outlook.state is DeadlineState.ON_TIME
+    if is_on_time and now_ms + 1000 * (estimate.likely_s or 0) > job.conditions.done_by_ms > now_ms:
+        return JobEstimate(why="It is expected to meet its deadline.")  # by the better measurement
     left_s = (outlook.end_ms - now_ms) // 1000 if outlook and outlook.state.needs_attention else 0
-    if left_s <= 0 or not (likely_s := estimate.likely_s):
-        return estimate
     ends = estimate.earliest_s, estimate.latest_s
+    if left_s <= 0 or not (likely_s := estimate.likely_s or sum(filter(None, ends)) // 2):
+        return estimate
     earliest_s, latest_s = ((one or 0) * left_s // likely_s for one in ends)
     return JobEstimate(earliest_s=earliest_s, likely_s=left_s, latest_s=latest_s)
 

@@ -14,7 +14,7 @@ from bisect import insort
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
-from itertools import pairwise
+from itertools import pairwise, zip_longest
 from math import inf
 from statistics import median
 from typing import Final, NamedTuple
@@ -78,6 +78,11 @@ class Remaining(NamedTuple):
     after: Sequence[JobDependency] = ()  # jobs that are not completed
     stranded: Sequence[tuple[float, int]] = ()  # on absent machines: when a task moves, its steps
     at_once: float = 1.0  # how many of its tasks a machine runs at a time, each at this pace
+    batches: Sequence[int] = ()  # how many tasks each of `running_s` is for, if not one
+
+    @property
+    def running(self) -> Iterator[tuple[float, int]]:
+        return zip_longest(self.running_s, self.batches[: len(self.running_s)], fillvalue=1)
 
 
 class Queue(NamedTuple):
@@ -162,7 +167,9 @@ def _is_overdue(job: Remaining, left_s: float) -> bool:
     """Return whether the estimate has stood still for a good part of the time that it names."""
     if job.pace is None or not job.running_s:
         return False
-    return median(job.running_s) - 2 * job.pace.slow > max(_OVERDUE_S, left_s / 4)
+    return median(ran_s - 2 * size * job.pace.slow for ran_s, size in job.running) > max(
+        _OVERDUE_S, left_s / 4
+    )
 
 
 def end_with(queue: Queue, job: Remaining, step_s: float) -> float:
@@ -216,7 +223,7 @@ def _ends(
 def _demand(queue: Queue, job: Remaining, step_s: float) -> Demand:
     entry, seconds = job.entry, step_s * job.steps
     most_s = _RUNNING_DONE * seconds / max(1, job.tasks)
-    left_s = max(0.0, seconds - sum(min(most_s, ran_s) for ran_s in job.running_s))
+    left_s = max(0.0, seconds - sum(min(size * most_s, ran_s) for ran_s, size in job.running))
     # Absent machines keep their seats.
     is_full = 0 < entry.max_machines <= len(job.stranded) and not job.running_s
     return Demand(

@@ -312,7 +312,7 @@ def cancel_tasks(work: UnitOfWork, decision: jd.CancelTasks) -> None:
 
 
 def hand_back_tasks(work: UnitOfWork, decision: jd.HandBackTasks) -> None:
-    return_tasks(work, decision.worker, decision.activity, decision.attempt)
+    return_tasks(work, decision.worker, decision.activity, decision.attempt, decision.heard_ms or 0)
     if decision.attempt is not None and work.level >= STRAY_ATTEMPTS:
         ending = (work.mod, work.now_ms, decision.worker, decision.attempt)
         work.db.execute(TASKS["end_attempt_of_worker"], ending)

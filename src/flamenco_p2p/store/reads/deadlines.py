@@ -12,6 +12,7 @@ from flamenco_p2p.rules.queue.deadlines import FrameTask, with_machine_times
 from flamenco_p2p.rules.queue.waiting import task_frames
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.farm import Reads, query
+from flamenco_p2p.store.reads.history import overridden_ms
 from flamenco_p2p.wire.tasks import stored_completion
 
 DEADLINES = queries("deadlines")
@@ -21,7 +22,7 @@ class DeadlineReads(Reads):
     @query
     def frame_tasks(self, db: sqlite3.Connection, job: JobId) -> list[FrameTask]:
         """Return all of them, the latest finished one last. This reads all tasks."""
-        tasks = []
+        tasks, since_ms = [], overridden_ms(db, job)
         rows = db.execute(DEADLINES["frame_tasks"], (job, PROBE_TASKS[0], PROBE_TASKS[-1]))
         for no, name, state, worker, started_ms, ended_ms, completion in rows:
             period = started_ms or 0, ended_ms or 0
@@ -33,7 +34,7 @@ class DeadlineReads(Reads):
             copied = measured.holds.copied if measured.holds else 0
             rendered = len(frames) - copied - measured.skipped
             task = FrameTask(no, frames, samples, TaskState(state), None, 0.0, period)
-            if rendered > 0:
+            if rendered > 0 and (samples or period[0] >= since_ms):  # else it had other samples
                 frame_s = (times.rendering or took_s) / rendered
                 task = task._replace(
                     worker=worker, seconds=frame_s, rest_s=took_s / rendered - frame_s,

@@ -50,7 +50,7 @@ TASKS_PER_SECTION: Final = 25
 TASKS_OF_TYPE_PER_SECTION: Final = 10
 MAX_NAMED_DEPENDENCIES: Final = 5
 _MAX_FAILURES: Final = 200  # more tell nothing new
-_MAX_TASKS_TO_NAME: Final = 5000  # the add-on asks for a job's details every second
+MAX_TASKS_TO_NAME: Final = 5000  # the add-on asks for a job's details every second
 
 RECENT_JOBS: Final = 20
 RECENT_ATTEMPTS: Final = 1000  # of each job
@@ -90,11 +90,17 @@ class TaskHistory(Reads):
         return int(count), saved_s
 
     @query
+    def may_have_copies(self, db: sqlite3.Connection, job: Job) -> bool:
+        """Return whether a frame is left that may become a copy: none that is rendered again."""
+        values = job.id, first_epoch(job.requeued)
+        return bool(db.execute(HISTORY["may_be_copied"], values).fetchone()[0])
+
+    @query
     def earlier_results(self, db: sqlite3.Connection, job: Job) -> reports.EarlierResults | None:
         """Return which results are from before the last change of a job's overrides, if any."""
         if level_of(db) < OUTDATED_RESULTS:  # the tables lack these columns
             return None
-        is_small = job.tally.total <= _MAX_TASKS_TO_NAME
+        is_small = job.tally.total <= MAX_TASKS_TO_NAME
         values = {
             "job": job.id, "image_type": IMAGE_JOB_TYPE, "script_type": RUNS_SCRIPT,
             "most": -1 if is_small else 1,
@@ -156,9 +162,9 @@ class TaskHistory(Reads):
         return [
             reports.Failure(
                 task=TaskKey(job, no), attempt=AttemptId(attempt), worker=WorkerId(worker),
-                ended_ms=ended, message=message,
+                ended_ms=ended, message=message, is_requeued=bool(is_requeued),
             )
-            for no, attempt, worker, ended, message in rows
+            for no, attempt, worker, ended, message, is_requeued in rows
         ]  # fmt: skip
 
     @query
@@ -174,14 +180,15 @@ class TaskHistory(Reads):
     def task_durations(
         self, db: sqlite3.Connection, job: Job, task_type: str | None = None
     ) -> list[TaskDuration]:
-        """Return how long a sample of finished tasks took, from all sections of a job."""
+        """Return a sample from all sections of a job, since its overrides last changed."""
+        since_ms = overridden_ms(db, job.id)
         section = -(-job.tally.total // SAMPLED_SECTIONS) or 1
         most = TASKS_PER_SECTION if task_type is None else TASKS_OF_TYPE_PER_SECTION
         return [
-            TaskDuration(milliseconds / 1000, steps)
+            TaskDuration(milliseconds / 1000, steps, worker)
             for first in range(1, job.tally.total + 1, section)
-            for milliseconds, steps in db.execute(
-                HISTORY["took"], (job.id, first, first + section, most, task_type)
+            for worker, milliseconds, steps in db.execute(
+                HISTORY["took"], (job.id, first, first + section, most, task_type, since_ms)
             )
         ]
 
@@ -208,8 +215,8 @@ class TaskHistory(Reads):
     ) -> list[TaskDuration]:
         if (before := db.execute(HISTORY["job_before"], (job.id,)).fetchone()) is None:
             return []
-        id_, name, steps, has_same_overrides = before
-        if not has_same_overrides:  # a draft says nothing about the final frames
+        id_, name, steps, is_alike = before
+        if not is_alike:  # a draft says nothing about the final frames
             return []
         time = _machine_time(db, id_, name, now_ms)
         (repeated_ms,) = db.execute(HISTORY["repeated_ms"], (id_,)).fetchone()
@@ -251,12 +258,24 @@ class TaskHistory(Reads):
         )
 
 
+def overridden_ms(db: sqlite3.Connection, job: JobId) -> int:
+    """Return when a job's overrides last changed; 0 if they did not, or if that is unknown."""
+    row = (
+        level_of(db) >= OUTDATED_RESULTS and db.execute(HISTORY["overridden_ms"], (job,)).fetchone()
+    )
+    return row[0] if row else 0
+
+
+def _by_worker(times_ms: Mapping[WorkerId, int] | None) -> str:
+    by_id = {worker.hex().upper(): at_ms for worker, at_ms in (times_ms or {}).items()}
+    return msgspec.json.encode(by_id).decode()
+
+
 def _machine_time(
     db: sqlite3.Connection, job: JobId, name: str, now_ms: int,
     absent_since_ms: Mapping[WorkerId, int] | None = None,
 ) -> reports.MachineTime:  # fmt: skip
-    ends = {worker.hex().upper(): at_ms for worker, at_ms in (absent_since_ms or {}).items()}
-    values = job, now_ms, msgspec.json.encode(ends).decode()
+    values = job, now_ms, _by_worker(absent_since_ms)
     rows = db.execute(HISTORY["machine_time"], values).fetchall()
     workers = {WorkerId(worker): busy_ms / 1000 for worker, busy_ms, _ in rows}
     attempts_s = sum(attempts_ms for *_, attempts_ms in rows) / 1000
@@ -367,9 +386,17 @@ class TimelineData(NamedTuple):
 
 class Timeline(Reads):
     @query
-    def since(self, db: sqlite3.Connection, since_ms: int, now_ms: int) -> TimelineData:
+    def since(
+        self,
+        db: sqlite3.Connection,
+        since_ms: int,
+        now_ms: int,
+        absent_since_ms: Mapping[WorkerId, int] | None = None,
+    ) -> TimelineData:
         part_ms = max(1, (now_ms - since_ms) // timeline.TIMELINE_SLOTS)
-        rows = db.execute(HISTORY["timeline"], (since_ms, now_ms, part_ms))
+        rows = db.execute(
+            HISTORY["timeline"], (since_ms, now_ms, part_ms, _by_worker(absent_since_ms))
+        )
         groups = [timeline.AttemptGroup(WorkerId(w), JobId(j), *rest) for w, j, *rest in rows]
         return TimelineData(
             *timeline.build_timeline(groups, part_ms), timeline.relative_speeds(groups)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from msgspec import Struct
 
@@ -29,6 +29,7 @@ class JournalQuery(Struct, frozen=True, kw_only=True):
     topics: tuple[rules.Topic, ...] = ()
     who: str = ""
     search: str = ""
+    titled: Collection[bytes] = ()  # jobs that it finds by their version, as in "shot v2"
     about: bytes | None = None
     since_ms: int = 0
     until_ms: int | None = None
@@ -42,7 +43,10 @@ class JournalQuery(Struct, frozen=True, kw_only=True):
             (not self.topics or entry.topic in self.topics)
             and (self.about is None or entry.about == self.about)
             and self.who.casefold() in entry.who.casefold()
-            and self.search.casefold() in f"{entry.who} {entry.what}".casefold()
+            and (
+                self.search.casefold() in f"{entry.who} {entry.what}".casefold()
+                or entry.about in self.titled
+            )
         )
 
 

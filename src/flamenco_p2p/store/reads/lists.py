@@ -22,6 +22,7 @@ from flamenco_p2p.farm.levels import NOTES, SETS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.features.migration.wire import MovedCommand, MovedTask
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
+from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.jobs.rerendering import ExistingTask, number_ranges
 from flamenco_p2p.rules.jobs.status import (
     ENDED_STATUSES,
@@ -295,6 +296,8 @@ def _summary(
     facts = stored_completion(completion, message)
     if (times := facts.times) is not None:  # only the time of its frames
         took_ms -= 1000 * (times.starting + times.reopening + times.copying)
+        if job.type != IMAGE_JOB_TYPE:  # the tasks of a batch share its time equally
+            took_ms = max(took_ms, 1000 * times.rendering)
     if facts.skipped + (facts.holds.copied if facts.holds else 0) >= steps > 0:
         took_ms = 0  # else all renders would seem slow
     elif 0 < facts.skipped < steps:

@@ -54,8 +54,10 @@ SELECT task_no, max(ended_ms) FROM attempts
 -- name: has_more_frames
 SELECT EXISTS (SELECT 1 FROM tasks WHERE job_id = ? AND task_no >= ?)
 -- name: count_results
-SELECT count(*), total(size), total(away = 0) FROM made
- WHERE job_id = ? AND path NOT GLOB '.ranges/*'
+-- A frame of a chunk that is rendered again has a second task.
+SELECT count(*), total(size), total(away = 0)
+  FROM (SELECT max(task_no), size, away FROM made
+         WHERE job_id = ? AND path NOT GLOB '.ranges/*' GROUP BY path)
 -- name: has_dependencies
 SELECT before > 0 FROM tasks WHERE job_id = ? AND task_no = ?
 -- name: dependencies_of_task

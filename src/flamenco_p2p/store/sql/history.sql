@@ -14,7 +14,7 @@ SELECT attempts.worker_id, coalesce(completion, ''), coalesce(message, activity)
   FROM tasks LEFT JOIN attempts
     ON attempts.job_id = tasks.job_id AND attempts.task_no = tasks.task_no
    AND attempts.epoch = tasks.epoch AND outcome = 'completed'
- WHERE tasks.job_id = ? AND (coalesce(completion, '') = '' OR instr(completion, '"remarks"'))
+ WHERE tasks.job_id = ? AND state = 3 AND (coalesce(completion, '') = '' OR instr(completion, '"remarks"'))
  ORDER BY tasks.task_no
 -- name: copies
 SELECT total(json_extract(completion, '$.holds.copied')), total(json_extract(completion, '$.holds.saved_s'))
@@ -40,7 +40,7 @@ SELECT tasks.name
   FROM jobs CROSS JOIN attempts USING (job_id) CROSS JOIN tasks USING (job_id, task_no)
  WHERE job_id = :job AND jobs.overridden_ms > 0 AND attempts.epoch = tasks.epoch
    AND outcome = 'completed' AND (attempts.overridden_ms < jobs.overridden_ms) = :earlier
-   AND NOT (jobs.type = :image_type AND tasks.name GLOB '*-slice-*')
+   AND NOT (jobs.type = :image_type AND (tasks.name GLOB '*-slice-*' OR tasks.name GLOB '*-sketch'))
    AND NOT (jobs.type != :script_type AND tasks.name GLOB 'test-*') LIMIT :most
 -- name: lacking_inputs
 SELECT DISTINCT attempts.task_no FROM (
@@ -62,19 +62,26 @@ SELECT task_no, priority, name, commands FROM tasks CROSS JOIN task_commands USI
  WHERE job_id = ? AND type = 'blender' AND state = 0 AND failed_at = 0 AND epoch <= ?
 -- name: failed_attempts
 -- Starts from the few tasks that failed, since a job may have a hundred thousand attempts.
-SELECT failures.task_no, attempts.attempt_id, attempts.worker_id, attempts.ended_ms, attempts.message
+SELECT failures.task_no, attempts.attempt_id, attempts.worker_id, attempts.ended_ms, attempts.message,
+       attempts.epoch < (SELECT epoch FROM tasks WHERE job_id = failures.job_id AND task_no = failures.task_no)
   FROM failures CROSS JOIN attempts USING (job_id, task_no, worker_id)
  WHERE failures.job_id = ? AND attempts.outcome IN ('failed', 'timed-out')
 -- name: took
--- Copies of held frames and skipped frames say nothing about the time of a render.
-SELECT attempts.ended_ms - attempts.started_ms,
+-- Copies of held frames, skipped frames and small tests say nothing about the time of a render;
+-- nor do attempts from before ?6.
+SELECT attempts.worker_id, attempts.ended_ms - attempts.started_ms,
        tasks.steps - coalesce(json_extract(nullif(completion, ''), '$.holds.copied'), 0)
                    - coalesce(json_extract(nullif(completion, ''), '$.skipped'), 0) AS rendered
   FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
  WHERE attempts.job_id = ?1 AND attempts.task_no >= ?2 AND attempts.task_no < ?3
    AND attempts.outcome = 'completed' AND (?5 IS NULL OR tasks.type = ?5)
-   AND (rendered > 0 OR tasks.steps = 0)
+   AND (rendered > 0 OR tasks.steps = 0) AND attempts.started_ms >= ?6
+   AND tasks.name NOT GLOB 'test-*' AND tasks.type <> 'pause'
  LIMIT ?4
+-- name: overridden_ms
+SELECT overridden_ms FROM jobs WHERE job_id = ?
+-- name: may_be_copied
+SELECT EXISTS (SELECT 1 FROM tasks WHERE job_id = ? AND type = 'blender' AND state = 0 AND epoch <= ?)
 -- name: type
 SELECT type FROM tasks WHERE job_id = ? AND task_no = ?
 -- name: machine_time
@@ -113,7 +120,9 @@ SELECT total(ms) FROM (SELECT sum(ended_ms - started_ms) - max(ended_ms - starte
                          FROM attempts WHERE job_id = ? AND outcome = 'completed' GROUP BY task_no)
 -- name: job_before
 -- The last completed job from the same file and scene of the same project.
-SELECT jobs.job_id, jobs.name, jobs.steps_total, jobs.overrides IS this.overrides
+SELECT jobs.job_id, jobs.name, jobs.steps_total,
+       jobs.overrides IS this.overrides
+   AND json_extract(CAST(jobs.settings AS TEXT), '$.scene_samples') IS json_extract(CAST(this.settings AS TEXT), '$.scene_samples')
   FROM jobs AS this CROSS JOIN jobs
  WHERE this.job_id = ? AND jobs.status = 'completed' AND jobs.created_ms < this.created_ms
    AND json_extract(CAST(jobs.settings AS TEXT), '$.blendfile') = json_extract(CAST(this.settings AS TEXT), '$.blendfile')
@@ -205,12 +214,15 @@ SELECT attempts.job_id, attempts.task_no, attempts.ended_ms, attempts.message,
  ORDER BY attempts.ended_ms DESC LIMIT ?3
 -- name: timeline
 -- Attempts that had not ended at ?1, of jobs that have changed since; ?2 is the present time.
--- Attempts that began within the same ?3 milliseconds are grouped.
+-- Attempts that began within the same ?3 milliseconds are grouped. ?4: as ?3 in `machine_time`.
 SELECT attempts.worker_id, attempts.job_id, max(?1, min(attempts.started_ms)),
-       min(?2, max(coalesce(attempts.ended_ms, ?2))),
+       min(?2, max(coalesce(attempts.ended_ms, max(
+           coalesce(json_extract(?4, '$."' || hex(attempts.worker_id) || '"'), ?2), started_ms, ?1)))),
        attempts.outcome IN ('failed', 'timed-out') AS failed,
        iif(min(attempts.task_no) = max(attempts.task_no), min(attempts.task_no), 0), count(*),
-       sum(max(0, min(?2, coalesce(attempts.ended_ms, ?2)) - max(?1, attempts.started_ms))),
+       sum(max(0, min(?2, coalesce(
+           attempts.ended_ms, json_extract(?4, '$."' || hex(attempts.worker_id) || '"'), ?2
+       )) - max(?1, attempts.started_ms))),
        sum(attempts.outcome = 'completed'),
        avg(iif(attempts.outcome = 'completed' AND jobs.type <> 'render-image'
                AND NOT instr(completion, '"copied":') AND NOT instr(completion, '"skipped":'),

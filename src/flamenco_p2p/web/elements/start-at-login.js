@@ -2,7 +2,7 @@
 /** Switches the start of this machine's node at login; only for a browser on the same machine. */
 
 import { runAction } from '../lib/farm/actions.js';
-import { cachedGet, refetch, request } from '../lib/farm/api.js';
+import { polledGet, refetch, request } from '../lib/farm/api.js';
 import { html, nothing } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
 
@@ -10,7 +10,7 @@ const PATH = '/api/p2p/v1/node/autostart';
 
 class StartAtLogin extends Component {
   draw() {
-    const { data } = cachedGet(PATH);
+    const { data } = polledGet(PATH);
     return data ? html`<label title=${data.started_by || nothing}><input type="checkbox" .checked=${data.is_on}
       @change=${(/** @type {any} */ event) => this.#change(event.target, data)}> Start when I log in</label>` : '';
   }

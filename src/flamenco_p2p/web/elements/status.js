@@ -40,6 +40,7 @@ const STATUS_STYLES = {
   'to approve': { tone: 'works', mark: marks.paused },
   pausing: { tone: 'waits', mark: marks.paused },
   done: { tone: 'done', mark: marks.done },
+  'partly done': { tone: 'done', mark: marks.done },
   canceling: { tone: 'waits', mark: marks.off },
   // of workers
   busy: { tone: 'works', word: 'rendering', mark: marks.works },

@@ -143,7 +143,7 @@ function machineCards(machines, timeline, details) {
       <strong class="ellipsis">${chip(stateOf(machine), machine.name)}${managerMark(machine)}</strong>
       <span class="small ellipsis">${activityText(machine)} <span class="dim">${worker ? taskDuration(worker) : ''}</span></span></a>
       ${history ? html`<time-bar .history=${history}></time-bar><p class="small">${comparison(history)}</p>` : ''}
-      <p class="small dim">${found ? `${hardwareText(found.hardware)}, ${formatSize(found.load.disk_free_bytes)} free on disk` : worker?.last_seen ? html`Last seen <time-ago at=${worker.last_seen}></time-ago>` : ''}</p>
+      <p class="small dim">${found ? `${hardwareText(found.hardware)}, ${formatSize(found.load.disk_free_bytes)} free on disk` : worker?.last_seen && worker.status !== 'error' ? html`Last seen <time-ago at=${worker.last_seen}></time-ago>` : ''}</p>
       <p class="small dim">${worker?.blenders?.length ? `Blender ${worker.blenders.map(({ version }) => version).join(', ')}` : ''}</p>
       ${sparklines(loads?.machines.find(isOwn))}
     </li>`;

@@ -116,7 +116,7 @@ async def test_copies_are_counted_but_are_no_measure_for_renders(farm: SmallFarm
     for holds in (TWOS, COPY, None, COPY):
         job = await farm.shown((await does(farm, workers[0], holds)).job)
     summary = (await farm.manager.job_reports.details(job.id)).holds
-    assert summary.sentence == "2 of 24 frames were holds; saved 3 h 10 min."
+    assert summary.sentence == "2 of 24 frames were copied as holds; saved up to 3 h 10 min."
     assert len(await TaskHistory(farm.reads).task_durations(job)) == 2
     assert rendered_share(job, summary.copied) == 0.5
 

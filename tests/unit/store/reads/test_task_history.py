@@ -137,7 +137,7 @@ def test_durations_come_from_all_sections_of_a_job(farm: FarmOnPaper) -> None:
     farm.assign(job, 2, worker)  # not finished, so not counted
     record = farm.job_record(job)
     found = run_query(farm, lambda reads: TaskHistory(reads).task_durations(record))
-    assert found == [TaskDuration(0.001, 10)] * 3  # the test's clock ticks once per decision
+    assert found == [TaskDuration(0.001, 10, worker)] * 3  # the clock ticks once per decision
 
 
 def test_the_number_of_durations_does_not_grow_with_the_job(farm: FarmOnPaper) -> None:

@@ -160,17 +160,19 @@ class FrameView extends Component {
     const rendered = () => [...tasks.thumbnails.keys()].sort((a, b) => a - b);
     let frames = rendered();
     // In order, the frames so far are the shot's beginning; otherwise they stand for all of it.
-    const shot = farm.jobs.get(route.id)?.settings.whole_shot_first && tasks.isComplete ? tasks.frames.frames : frames;
+    const isSpread = farm.jobs.get(route.id)?.settings.whole_shot_first && tasks.isComplete;
     const step = tasks.frames.frames[1] - tasks.frames.frames[0] || 1;
-    const length = shot[shot.length - 1] + step - shot[0];
     const here = shownFrame();
-    const offset = here.followsNewest ? 0 : Math.max(0, (here.frame ?? 0) - shot[0]);
-    const began = performance.now();
+    let due = here.followsNewest ? -Infinity : (here.frame ?? -Infinity);
+    let last = performance.now();
     const requested = new Set();
     const advance = () => {
       if (farm.tasks !== tasks) return this.#stop();
       if (frames.length !== tasks.thumbnails.size) frames = rendered();
-      const due = shot[0] + ((offset + ((performance.now() - began) * rate) / 1000) % length);
+      const shot = isSpread ? tasks.frames.frames : frames;
+      const now = performance.now();
+      due = shot[0] + ((Math.max(0, due - shot[0]) + ((now - last) * rate) / 1000) % (shot[shot.length - 1] + step - shot[0]));
+      last = now;
       const index = Math.max(0, frames.findLastIndex((frame) => frame <= due));
       if (frames[index] !== shownFrame().frame) showFrame(frames[index]);
       for (const frame of frames.slice(index, index + AHEAD)) {
@@ -208,7 +210,8 @@ function sourceOf(frame) {
   const newest = farm.thumbnails.get(route.id);
   const { at = 0, task } = newest?.frame === frame ? newest : { at: farm.tasks?.thumbnails.get(frame), task: farm.tasks?.thumbnailTasks.get(frame) };
   const state = stateOf(frame);
-  const maker = state?.status === 'completed' ? state.task : task;
+  const isOfCamera = /^render-.+-camera-/.test(farm.tasks?.get(task ?? 0)?.[NAME] ?? ''); // a frame has several
+  const maker = state?.status === 'completed' && !isOfCamera ? state.task : task;
   // A preview arrives before its file, so `at` changes once more then.
   const isSaved = farm.tasks?.get(maker ?? 0)?.[STATUS] === 'completed';
   return maker === undefined ? null : { job: route.id, task: maker, frame, at: isSaved ? at : -1, preview: at ? thumbnailUrl(route.id, frame, at) : '' };

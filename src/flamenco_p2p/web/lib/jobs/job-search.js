@@ -136,6 +136,7 @@ const ENDED = ['completed', 'failed', 'canceled']; // the event stream sends all
 
 /** Answers about jobs that are not in `farm.jobs`. @type {Map<string, Job | null | undefined>} */
 const results = new Map();
+let knownDeletions = 0;
 
 /**
  * Return a job that is missing in `farm.jobs`: undefined while it is loading, null if there is none, the job
@@ -143,6 +144,8 @@ const results = new Map();
  * @param {string} id
  */
 export function findArchivedJob(id) {
+  if (knownDeletions !== farm.deletions) results.clear(); // a deleted job may be gone for good
+  knownDeletions = farm.deletions;
   if (!results.has(id)) void fetchJob(id);
   return results.get(id);
 }

@@ -81,7 +81,7 @@ export function deliveryProblem(job) {
   const isSlow = now() - Date.parse(lastActive(job)) > USUAL_DELIVERY_MS;
   const mayLast = job.status === 'completed' && (isSlow || farm.cluster?.nodes.some((node) => !node.online));
   const reason = trouble || (!home.online ? `${late}, as far as is known: ${home.name || 'the submitting machine'} cannot be reached.` : mayLast ? `${late}.` : '');
-  return reason ? { reason, missing } : null;
+  return reason ? { reason, missing: home.online ? missing : 0 } : null;
 }
 
 /* The running tasks, and which of them seem stuck, as judged by the farm. */

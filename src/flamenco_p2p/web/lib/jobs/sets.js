@@ -13,7 +13,7 @@ import { ENDED_KINDS, lastActive, needsAttention, summaryOf } from './summary.js
 
 const ARRIVAL_MS = 10 * 60_000; // for so long after its newest job, a set expects the missing ones
 const RETRY_MS = 2500;
-const STATE_ORDER = ['rendering', 'pausing', 'canceling', 'waiting', 'being submitted', 'to approve', 'paused', 'failed', 'held up', 'canceled', 'done'];
+const STATE_ORDER = ['rendering', 'pausing', 'canceling', 'waiting', 'being submitted', 'to approve', 'paused', 'failed', 'canceled', 'done'];
 
 /** The jobs of each set that this page has seen, so that a deleted one is not expected. @type {Map<string, Set<string>>} */
 const arrived = new Map();
@@ -45,7 +45,7 @@ export function groupBy(items, key) {
 /** @param {string} id @param {Job[]} members @returns {Job} */
 function asOneJob(id, members) {
   members.sort((a, b) => Date.parse(a.created) - Date.parse(b.created));
-  const rank = (/** @type {Job} */ job) => STATE_ORDER.indexOf(summaryOf(job).is_held_up ? 'held up' : summaryOf(job).state);
+  const rank = (/** @type {Job} */ job) => STATE_ORDER.indexOf(summaryOf(job).state);
   const lead = members.reduce((best, job) => (rank(job) < rank(best) ? job : best));
   const sum = (/** @type {(job: Job) => number | boolean} */ of) => members.reduce((total, job) => total + Number(of(job)), 0);
   const total = Math.max(members.length, lead.set?.size ?? 0);
@@ -60,7 +60,7 @@ function asOneJob(id, members) {
     created: members[0].created, ended: undefined,
     updated: members.map(lastActive).reduce((a, b) => (Date.parse(a) > Date.parse(b) ? a : b)),
     summary: {
-      state: isOpen ? 'incomplete' : summaryOf(lead).state, // the others may be on their way, or were refused
+      state: lead.status === 'completed' && members.length < total ? 'partly done' : summaryOf(lead).state,
       done: sum(({ status }) => status === 'completed'), total, noun: 'job',
       share: sum((job) => summaryOf(job).done / Math.max(1, summaryOf(job).total)) / total,
       machines: sum((job) => summaryOf(job).machines),

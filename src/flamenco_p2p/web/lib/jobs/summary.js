@@ -31,8 +31,8 @@ export const titleOf = (job) => `${job.name} ${versionOf(job)}`.trimEnd();
 /** @type {Record<string, string>} */
 const OLD_STATES = { active: 'rendering', queued: 'waiting', completed: 'done' };
 
-/** Whether nothing is missing; a set is also done if some of its jobs never came. @param {Job} job */
-const isWhole = (job) => summaryOf(job).state === 'done' && !(job.members && job.members.length < summaryOf(job).total);
+/** @param {Job} job */
+const isWhole = (job) => summaryOf(job).state === 'done';
 
 /** @param {Job} job */
 export function percent(job) {
@@ -56,7 +56,7 @@ export function shortProgressText(job) {
 /** The kind of a job by its state; all others wait. @type {Record<string, string>} */
 const KIND_OF = {
   rendering: 'works', 'to approve': 'paused', paused: 'paused', pausing: 'paused', failed: 'fails', done: 'done',
-  canceled: 'over', canceling: 'over',
+  'partly done': 'done', canceled: 'over', canceling: 'over',
 };
 
 /** The kinds of jobs that people can filter by. */

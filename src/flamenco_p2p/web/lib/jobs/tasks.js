@@ -10,6 +10,9 @@
 /** The columns of a row. */
 export const NO = 0, NAME = 1, TYPE = 2, STATUS = 3, STEPS = 4, TOTAL_STEPS = 5, WORKER = 6, SECONDS = 7, FRAMES = 8;
 
+/** A waiting task names the machine that had it last. @param {Cell} row */
+export const hasMachine = (row) => !['queued', 'paused'].includes(row[STATUS]);
+
 /** @typedef {{frames: Int32Array, rows: Int32Array, parts: Int32Array, counts: Int32Array, pieces: Map<number, number[]>}} Frames */
 
 export class Tasks {
@@ -87,7 +90,7 @@ export class Tasks {
 
   /**
    * The frames, ascending, each with its row and its position among the row's frames; `counts`: frames per row.
-   * If two tasks render a frame, it belongs to the later one. `pieces`: by the row of an image, the rows of its slices or tiles.
+   * If two tasks render a frame, it belongs to the later one. `pieces`: by the row of an image, the rows of its slices, tiles and other cameras.
    * @returns {Frames}
    */
   get frames() {
@@ -114,7 +117,9 @@ export class Tasks {
   /** Return the status of a frame by its index; a task with several frames renders them in order. @param {number} index */
   statusAt(index) {
     const { rows, parts } = this.frames;
-    const row = this.rows[rows[index]];
+    const cameras = this.frames.pieces.get(rows[index])?.map((at) => this.rows[at]).filter((one) => one[NAME].startsWith('render-'));
+    const own = this.rows[rows[index]];
+    const row = (own[STATUS] === 'completed' && cameras?.find((one) => one[STATUS] !== 'completed')) || own;
     if (row[STATUS] === 'queued' && this.frames.pieces.get(rows[index])?.some((at) => this.rows[at][STATUS] === 'active')) return 'active';
     if (row[STATUS] !== 'active') return row[STATUS];
     const done = row[STEPS];
@@ -148,6 +153,9 @@ export class Tasks {
   }
 }
 
+/** The cameras of a frame count as its pieces. @param {string} name */
+const imageOf = (name) => name.replace(/-camera-\d+$/, '');
+
 /** @param {Cell[]} rows @param {number[]} owners the rows that frames belong to @returns {Frames['pieces']} */
 function findPieces(rows, owners) {
   // Flamenco's job type for one image has only tiles, and the task that joins them.
@@ -155,10 +163,14 @@ function findPieces(rows, owners) {
   /** @type {Map<string, number[]>} */
   const slices = new Map();
   rows.forEach((row, index) => {
-    const image = /^frame-(.+)-(?:sketch|slice-\d+)$/.exec(row[NAME])?.[1];
-    if (image) slices.set(`render-${image}`, [...(slices.get(`render-${image}`) ?? []), index]);
+    const [, sliced, ofCamera] = /^frame-(.+)-(?:sketch|slice-\d+)$|^render-(.+-camera-\d+)$/.exec(row[NAME]) ?? [];
+    const image = (sliced ?? ofCamera) && imageOf(`render-${sliced ?? ofCamera}`);
+    if (image) slices.get(image)?.push(index) ?? slices.set(image, [index]);
   });
-  return new Map(owners.filter((at) => slices.has(rows[at][NAME])).map((at) => [at, slices.get(rows[at][NAME]) ?? []]));
+  return new Map(owners.flatMap((at) => {
+    const pieces = slices.get(imageOf(rows[at][NAME]))?.filter((index) => index !== at);
+    return pieces?.length ? [[at, pieces]] : [];
+  }));
 }
 
 /** @param {Cell[]} rows @returns {Frames} */

@@ -87,7 +87,7 @@ export function activityText({ worker, node }) {
   const job = work?.job_id ? farm.jobs.get(work.job_id) : undefined;
   const pending = pendingChange(worker);
   const pendingText = pending ? [pending.is_lazy && work ? `finishes this ${isOneFrame(work) ? 'frame' : 'work'}, then` : 'now', PENDING_TEXT[pending.status] ?? pending.status].join(' ') : '';
-  if (statusOf(worker) === 'offline' && worker.status === 'offline') return worker.last_seen ? `off since ${formatTime(Date.parse(worker.last_seen))}` : 'off';
+  if (statusOf(worker) === 'offline' && worker.status === 'offline') return worker.last_seen ? `off, stopped at ${formatTime(Date.parse(worker.last_seen))}` : 'off';
   if (isGone(worker) || work?.held) return presenceText(worker);
   if (work && worker.status === 'awake') return [pendingText, `${job?.name ?? ''} · ${taskNames(work)}`].filter(Boolean).join(': ') + (frameText(work) ? `, ${(work.steps_total ?? 0) > 1 && !isEvaluating(work) ? 'this frame ' : ''}${frameText(work)}` : '');
   if (pendingText) return pendingText;

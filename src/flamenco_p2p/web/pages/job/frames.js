@@ -191,7 +191,8 @@ class FrameMenu extends Component {
     const task = tasks.rows[tasks.frames.rows[tasks.indexOfFrame(frame)]]?.[NO];
     const outputs = cachedGet(`/api/p2p/v1/jobs/${tasks.job}/outputs?after=${task}/&limit=100`, tasks.thumbnails.get(frame)).data?.outputs ?? [];
     const thumbnail = tasks.thumbnails.get(frame);
-    const file = outputs.find((/** @type {any} */ one) => one.frame === frame)?.url ?? (thumbnail && thumbnailUrl(tasks.job, frame, thumbnail));
+    const own = cachedGet(`/api/p2p/v1/tasks/${taskId(tasks.job, task)}/pictures?frame=${frame}`, thumbnail).data?.pictures[0]; // not a pass
+    const file = outputs.find((/** @type {any} */ one) => one.frame === frame && own && one.path.endsWith(own.name))?.url ?? (thumbnail && thumbnailUrl(tasks.job, frame, thumbnail));
     const close = () => /** @type {HTMLElement} */ (this.firstElementChild).hidePopover();
     return html`<div popover class="menu" aria-label=${`Frame ${frame}`}
       @click=${close} @toggle=${(/** @type {any} */ { newState }) => newState === 'closed' && ((this.#frame = null), this.redraw())}>

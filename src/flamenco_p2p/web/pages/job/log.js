@@ -14,7 +14,7 @@ import { interruption, workOn } from '../../lib/machines/machines.js';
 import { Component } from '../../lib/component.js';
 import { replaceQuery, route, withQuery } from '../../lib/browser/route.js';
 import { shownFrame } from '../../lib/jobs/shown-frame.js';
-import { NAME, NO, STATUS, WORKER, taskId } from '../../lib/jobs/tasks.js';
+import { NAME, NO, STATUS, WORKER, hasMachine, taskId } from '../../lib/jobs/tasks.js';
 import { counted, formatNumber, formatSize } from '../../lib/format.js';
 import { subscribe } from '../../lib/farm/topics.js';
 
@@ -45,7 +45,7 @@ class JobLog extends Component {
     const attempts = shown.settled ? (cachedGet(`/api/p2p/v1/tasks/${taskId(job.id, task)}/attempts`, `${cell[STATUS]} ${farm.taskResets}`, 4000).data?.attempts ?? []) : [];
     const worker = [...farm.workers.values()].find(({ id }) => id.endsWith(cell[WORKER]) && cell[WORKER]);
     const attemptUrl = (/** @type {string | null} */ id) => withQuery({ task: String(task), frame: null, attempt: id, line: null });
-    return html`<p class="tools"><strong>${cell[NAME]}</strong> ${chip(cell[STATUS])} <span class="dim">${interruption(workOn(taskId(job.id, task))) || (worker ? `on ${worker.name}` : '')}</span>
+    return html`<p class="tools"><strong>${cell[NAME]}</strong> ${chip(cell[STATUS])} <span class="dim">${interruption(workOn(taskId(job.id, task))) || (worker && hasMachine(cell) ? `on ${worker.name}` : '')}</span>
         <label class="small" ?hidden=${!shown.followsNewest || !job.tally.active}><input type="checkbox" .checked=${this.#followsRunning}
           @change=${(/** @type {any} */ event) => ((this.#followsRunning = event.target.checked), this.redraw())}>Follow what is rendered</label></p>
       <nav class="kinds" aria-label="Attempts" ?hidden=${attempts.length < 2 && !attempt}>

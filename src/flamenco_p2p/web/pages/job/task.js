@@ -13,7 +13,7 @@ import { route, withQuery } from '../../lib/browser/route.js';
 import { shownFrame } from '../../lib/jobs/shown-frame.js';
 import { isFarmPaused } from '../../lib/farm/settings.js';
 import { ENDED_KINDS, awaitsApproval, isInTest, runsScript, summaryOf } from '../../lib/jobs/summary.js';
-import { FRAMES, NAME, SECONDS, STATUS, WORKER, countFrames, taskId } from '../../lib/jobs/tasks.js';
+import { FRAMES, NAME, NO, SECONDS, STATUS, WORKER, countFrames, taskId } from '../../lib/jobs/tasks.js';
 import { counted, formatDateTime, formatDuration, formatNumber } from '../../lib/format.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
@@ -39,7 +39,8 @@ function taskDetails(job) {
   const frames = countFrames(cell[FRAMES]);
   const at = frame === null ? -1 : (farm.tasks?.indexOfFrame(frame) ?? -1);
   if (at >= 0 && !frames) return html`<h2>Frame ${frame}</h2><p class="dim small">${job.status === 'completed' ? 'This is one of its parts.' : summaryOf(job).noun === 'image' ? 'An image that cannot be divided is rendered by one machine.' : 'It is rendered in parts. This is a preview of the finished ones that have arrived.'}</p>`;
-  const isTest = frames === 1 && isInTest(job) && farm.tasks?.tests.includes(cell);
+  const isOwner = at >= 0 && farm.tasks?.rows[farm.tasks.frames.rows[at]] === cell;
+  const isTest = frames === 1 && (isInTest(job) || !isOwner) && farm.tasks?.tests.includes(cell);
   const status = at < 0 || isTest ? cell[STATUS] : /** @type {any} */ (farm.tasks).statusAt(at);
   const isInPieces = at >= 0 && farm.tasks?.isInPieces(at);
   const took = isInPieces ? `${formatDuration(farm.tasks?.secondsAt(at) ?? 0)}, summed over its steps` : formatDuration(cell[SECONDS] / Math.max(1, frames));
@@ -76,13 +77,15 @@ const rerender = {
   act: ([{ job, frame, task }]) => (frame === null ? renderTasks(job, [task]) : renderFrames(job, String(frame))),
 };
 
+const CANCELABLE = ['active', 'queued', 'soft-failed'];
+
 /** @type {Action} */
 const cancelTask = {
   name: 'Cancel',
   label: ({ frame, frames }) => (frame === null || frames > 1 ? 'Cancel' : `Cancel frame ${frame}`),
-  fits: ({ status }) => ['active', 'queued', 'soft-failed'].includes(status),
-  confirm: ([{ job, task }]) => lossIfCanceled(job.id, [task]),
-  act: ([{ job, task }]) => cancel(job, task),
+  fits: ({ status }) => CANCELABLE.includes(status),
+  confirm: ([{ job, task }]) => lossIfCanceled(job.id, withPieces(task)),
+  act: ([{ job, task }]) => cancel(job, withPieces(task)),
 };
 
 /** Return the confirmation for canceling long-running tasks. @param {string} job @param {number[]} tasks */
@@ -92,12 +95,18 @@ export function lossIfCanceled(job, tasks) {
   return loss && `Cancel: ${loss}`;
 }
 
-/** @param {Job} job @param {number} task */
-function cancel(job, task) {
-  const id = taskId(job.id, task);
+/** Return a task, and the unfinished slices or tiles that it joins. @param {number} task */
+function withPieces(task) {
+  const { rows = [], frames } = farm.tasks ?? {};
+  const pieces = (frames?.pieces.get(rows.findIndex((row) => row[NO] === task)) ?? []).map((at) => rows[at]);
+  return [...new Set([task, ...pieces.filter((row) => CANCELABLE.includes(row[STATUS])).map((row) => row[NO])])];
+}
+
+/** @param {Job} job @param {number[]} tasks */
+function cancel(job, tasks) {
   const set = (/** @type {string} */ status) => () =>
-    request('POST', `/api/v3/tasks/${id}/setstatus`, { status, reason: 'changed on the page' });
-  return runAction([id], set('canceled'), () => 'Canceled.', set('queued'));
+    request('POST', `/api/p2p/v1/jobs/${job.id}/tasks/setstatus`, { tasks, status, reason: 'changed on the page' });
+  return runAction([tasks], set('canceled'), () => 'Canceled.', set('queued'));
 }
 
 /** Requeue whole tasks. @param {Job} job @param {number[]} numbers */

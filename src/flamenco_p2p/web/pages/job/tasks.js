@@ -10,7 +10,7 @@ import { farm } from '../../lib/farm/farm.js';
 import { html, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { showTask, shownFrame } from '../../lib/jobs/shown-frame.js';
-import { NAME, NO, SECONDS, STATUS, STEPS, TOTAL_STEPS, TYPE, WORKER, spansOf, taskId } from '../../lib/jobs/tasks.js';
+import { NAME, NO, SECONDS, STATUS, STEPS, TOTAL_STEPS, TYPE, WORKER, hasMachine, spansOf, taskId } from '../../lib/jobs/tasks.js';
 import { counted, formatDuration, formatNumber, joinNames } from '../../lib/format.js';
 import { interruption, workOn } from '../../lib/machines/machines.js';
 import { lossIfCanceled } from './task.js';
@@ -100,7 +100,7 @@ const taskRow = (row, names) => html`<div class="task-row">
   <span class="ellipsis">${row[NAME]}</span>
   <span>${chip(row[STATUS])}</span>
   <span class="dim small">${row[STATUS] === 'active' && row[TOTAL_STEPS] > 1 ? `${row[STEPS]} of ${row[TOTAL_STEPS]}` : ''}</span>
-  <span class="ellipsis">${(row[STATUS] === 'active' && interruption(workOn(taskId(route.id, row[NO])))) || (names.get(row[WORKER]) ?? '')}</span>
+  <span class="ellipsis">${(row[STATUS] === 'active' && interruption(workOn(taskId(route.id, row[NO])))) || (hasMachine(row) && names.get(row[WORKER])) || ''}</span>
   <span class="number">${row[SECONDS] ? formatDuration(row[SECONDS]) : ''}</span>
   <span class="dim small ellipsis">${row[TYPE]}</span>
 </div>`;

@@ -137,7 +137,7 @@ async function save(changes) {
   const all = [...changes];
   const set = (/** @type {(change: [Setting, any]) => any} */ to) => () => request('PATCH', SETTINGS_PATH, Object.fromEntries(all.map((change) => [change[0].key, to(change)])));
   const undo = all.some(([{ secret }]) => secret) ? undefined : set(([{ is_set, value }]) => (is_set ? value : null));
-  return (await runAction([all], set(([, value]) => value), () => 'Saved for all machines.', undo)).length > 0;
+  return (await runAction([all], set(([, value]) => value), () => (farm.cluster?.nodes.every(({ online }) => online) ? 'Saved for all machines.' : 'Saved. Machines that are not connected get it when they return.'), undo)).length > 0;
 }
 
 /** Whether the machine that serves this page can use the shared folder. */
