@@ -21,7 +21,7 @@ from flamenco_p2p.worker.blender.scripts import range_merging as merging
 from ..core.background import Background
 from ..core.errors import FarmError
 from ..core.growing_image import IMAGE_JOB_TYPE, Growth, follow_image
-from .session import session
+from .session import has_unsaved_changes, session
 from .widgets import click, show_message
 
 POLL_S = 0.05
@@ -99,7 +99,8 @@ def _show(scene, client, job):
 def _is_as_submitted(scene, job):
     """Else the compositor and the stamps would make another image, and save it as another frame."""
     wanted = job.settings.get("scene", scene.name), str(job.settings.get("frames"))
-    is_same_file = session().job_of_file == job.id and not bpy.data.is_dirty
+    is_edited = has_unsaved_changes() or session().is_saved_since
+    is_same_file = session().job_of_file == job.id and not is_edited
     return is_same_file and wanted == (scene.name, str(scene.frame_current))
 
 

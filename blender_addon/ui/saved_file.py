@@ -14,7 +14,7 @@ from ..core.submission import FilesMoved, NeedsConsent
 from ..core.used_addons import used_addons
 from .checks import Finding
 from .scene_properties import awaited_job
-from .session import preferences, session
+from .session import has_unsaved_changes, preferences, session
 from .widgets import DIALOG_WIDTH, draw_text
 
 MAX_SHOWN = 4
@@ -141,8 +141,7 @@ def _finding(problem):
     if problem.found_at:
         label = ""  # one button is for all of them
     arguments = {"path": problem.path} if label == "Copy It" else {}
-    # Blender as a Python module always reports changes.
-    when = "At the last save: " if bpy.data.is_dirty and bpy.app.binary_path else ""
+    when = "At the last save: " if has_unsaved_changes() else ""
     sentence = f"{when}{problem.short_sentence}"
     return Finding(sentence, label, operator, arguments, hint=not problem.blocks)
 
@@ -154,7 +153,7 @@ saved_file = SavedFile()
 def mark_changed(*_):
     saved_file.changed, saved_file.preflight = True, None
     session().submission_error = None  # it was about the file as it was before
-    session().stale = True
+    session().stale = session().is_saved_since = True
 
 
 def current_profile():

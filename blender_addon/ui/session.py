@@ -43,6 +43,7 @@ class Session:
         self.files_summary = ""  # of the last submission, if that was one of saved files
         self.file_problems: list[str] = []
         self.submitted_file = ""
+        self.is_saved_since = False  # or loaded, since the last submission
         self.submitted_choices: object = None  # see `job_settings.choices`
         self.told_failures: set[tuple[str, str]] = set()  # jobs of sets, each with its end
         self.stale = True  # the panels have to be drawn again
@@ -89,6 +90,7 @@ class Session:
         self.submission_error, self.warning = None, ""
         self.files_summary, self.file_problems = "", []
         self.submitting_name, self.submitted_file = name, bpy.data.filepath
+        self.is_saved_since = False
         self.submitting = Background("submission", work, Submission())
         self.stale = True
 
@@ -106,6 +108,11 @@ def preferences() -> Any:
     """Return the add-on's preferences; None if there are none, as in a test."""
     addon = bpy.context.preferences.addons.get(PACKAGE)
     return None if addon is None else addon.preferences
+
+
+def has_unsaved_changes() -> bool:
+    """Blender as a Python module always reports some."""
+    return bool(bpy.data.is_dirty and bpy.app.binary_path)
 
 
 def _config_folder() -> Path:

@@ -28,7 +28,7 @@ from .checks import check_camera, unsaved_images_warning
 from .job_settings import OUTPUT_ROOT, scene_output
 from .saved_file import current_profile
 from .scene_properties import chosen_conditions, output_for_scripts
-from .session import session
+from .session import has_unsaved_changes, session
 from .timer import redraw_now
 from .widgets import DIALOG_WIDTH, click, draw_text, show_message
 
@@ -104,8 +104,7 @@ def save():
     if not path:
         raise FarmError("This file was never saved.", "Save it first.")
     if Path(path).exists() and not os.access(path, os.W_OK):
-        # Blender as a Python module always reports changes.
-        if not (bpy.data.is_dirty and bpy.app.binary_path):
+        if not has_unsaved_changes():
             return  # submit the file on disk
         raise FarmError(
             "This file is read-only and has unsaved changes.", "Save it under another name."
@@ -198,7 +197,7 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         """Start the submission; the panel shows its progress."""
         current = session()
         if busy := BUSY if current.submitting else current.waiting_text:
-            self.report({"INFO"}, busy)
+            show_message(busy)
             return {"CANCELLED"}
         given = [name for name in ARGUMENTS if self.properties.is_property_set(name)]
         current.submitted_with = {name: getattr(self, name) for name in given}

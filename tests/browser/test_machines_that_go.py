@@ -139,7 +139,7 @@ class Onlooker:
             [while_waiting] = self._messages_while_waiting()
             assert re.fullmatch(rf"bert is {text}\.", while_waiting)
         row = self.page.locator(".machine-list li", has_text="bert").locator(".dim")
-        expect(row).to_have_text(re.compile(f"^{text}( since .*)?$"), timeout=4000)
+        expect(row).to_have_text(re.compile(f"^{text}(, stopped at .*)?$"), timeout=4000)
         expect(self.page.locator("h1")).to_have_text(headline, timeout=4000)
 
 

@@ -166,3 +166,16 @@ def test_the_last_finished_job_may_be_in_a_set_that_has_failed(page: Page, node:
         ["All 2", "Failed 1", "Done 1", "Deleted"]
     )
     expect(page.locator("list-box strong")).to_have_text(["chair · blue"])
+
+
+def test_a_frame_with_several_cameras_is_done_when_all_of_them_are(page: Page, node: NodeInAThread):
+    farm = Farm(node.url)
+    job = farm.made_to_measure(*(frames(1)[0] | {"name": f"render-1-camera-{n}"} for n in (1, 2)))
+    slow, quick = farm.worker("anna", "blender"), farm.worker("bert", "blender")
+    first = slow.gets()["uuid"]
+    renders(quick)
+    page.goto(f"{node.url}/jobs/{job}?tab=frames")
+    frame = page.locator("button.frame")
+    expect(frame).to_have_attribute("data-status", "active")
+    slow.completes(first)
+    expect(frame).to_have_attribute("data-status", "completed")

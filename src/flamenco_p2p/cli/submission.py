@@ -67,6 +67,7 @@ from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.following import unrepeated
 from flamenco_p2p.submit.job_settings import IDLE_S
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE, default_output_root
+from flamenco_p2p.submit.problems import MISSING_FILES
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.submissions import PreflightWanted, Problem, Submission
@@ -422,8 +423,8 @@ class Terminal(Submitter):
             self.show_problems(result.problems, len(result.problems))
             files = f"{count_text(result.files, 'file')}, {size_text(result.size_bytes)}"
             print_line(f"{files}, saved by Blender {result.saved_by}. {result.why}")
-        is_blocked = not request.missing_ok and any(one.blocks for one in result.problems)
-        return not (is_refused or is_blocked)
+        accepted = MISSING_FILES if request.missing_ok else ()
+        return not is_refused and all(one.kind in accepted for one in result.problems if one.blocks)
 
     async def _show_search(self) -> None:
         for seconds in itertools.count(1):

@@ -13,6 +13,7 @@ from flamenco_p2p.farm.activity import ALL_FAIL_ALIKE, FAILED, in_frames
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import JobState, Repair
 from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.library.lookup import ListedSet, title
 from flamenco_p2p.rules.jobs import job_sets, job_summary
@@ -83,7 +84,8 @@ def set_state_text(whole: ListedSet) -> str:
 def set_progress_text(whole: ListedSet) -> str:
     """Return `12 jobs: 9 done, 2 failed, 1 rendering`."""
     states = [job.summary.state for job in whole.jobs]
-    return f"{max(whole.size, len(states))} jobs: {job_sets.states_text(states, whole.size)}"
+    count = count_noun(max(whole.size, len(states)), "job")
+    return f"{count}: {job_sets.states_text(states, whole.size)}"
 
 
 def failure_lines(job: Job, errors: Iterable[JobError]) -> Iterator[str]:

@@ -59,6 +59,7 @@ NO_CHANGE: Final = ConditionsChange()
 OverrideValue = bool | int | float | str | tuple[bool | int | float, ...]
 Overrides = dict[str, OverrideValue]
 """Values that replace those in a job's .blend; see `rules/frames/overrides`."""
+_DEVICE_NAMES = ("device", "cycles.device", "scene.cycles.device")
 
 
 class ChosenBlender(Struct, frozen=True, kw_only=True, order=True):
@@ -145,10 +146,13 @@ class JobSpec(Struct, frozen=True, kw_only=True):
     @property
     def device_of_frames(self) -> DeviceNeed:
         """What a worker must have: also the features of secondary scenes, if others have them."""
+        need = self.device
+        if need.gpu and any(str(self.overrides.get(one)).upper() == "CPU" for one in _DEVICE_NAMES):
+            need = structs.replace(need, cpu_allowed=True)  # for as long as it has this override
         if self.blender is None or self.blender.chosen is None or not self.blender.chosen.complete:
-            return self.device
-        features = {*self.device.features, *self.device.secondary}
-        return structs.replace(self.device, features=tuple(sorted(features)))
+            return need
+        features = {*need.features, *need.secondary}
+        return structs.replace(need, features=tuple(sorted(features)))
 
 
 class Tally(Struct, frozen=True, kw_only=True):

@@ -232,7 +232,7 @@ def _error_group(
 ) -> ErrorGroup:
     per_worker = Counter(failure.worker for failure in failures)
     tasks = {failure.task.no for failure in failures}
-    latest = max(failures, key=lambda failure: (failure.ended_ms, failure.attempt))
+    latest = max(failures, key=lambda one: (not one.is_requeued, one.ended_ms, one.attempt))
     text, is_consequence = end_sentence(error_text(latest.message)), False
     if IN_AN_EARLIER_FRAME in latest.message:
         is_consequence = cause_in(latest.message) in causes

@@ -117,7 +117,15 @@ def errors(*, name: str) -> None:
         details = call(routes.FETCH_JOB_DETAILS, job.id)
         remarks = (*(f"At submission: {one}" for one in details.warnings), *details.remarks)
         files = as_record(call_farm(FarmClient.job_files, job.id), JobFiles)
-        obstacles = [*filter(None, (job.summary.failure, files.trouble))]
+        obstacles = [
+            *filter(
+                None,
+                (
+                    job.summary.failure,
+                    files.delivery_trouble(job.id, is_done=job.status == "completed"),
+                ),
+            )
+        ]
         but = ", but remarks:" if remarks else "."
         print_line(
             f"Nothing has failed in {label(job)}, but:"

@@ -32,7 +32,6 @@ from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.frames.overrides import check_changed_overrides
 from flamenco_p2p.rules.jobs import status as rules
 from flamenco_p2p.rules.jobs.approval import is_in_review
-from flamenco_p2p.rules.jobs.blender_needs import avoids_cards
 from flamenco_p2p.rules.jobs.job_sets import affected_statuses
 from flamenco_p2p.store.apply.jobs import level_for
 from flamenco_p2p.store.reads.farm import FarmReads
@@ -269,8 +268,6 @@ class JobControl(ManagerPart):
         await self._proposer.propose(decision, request=request)
         if overrides == job.spec.overrides:
             return
-        if job.spec.device.gpu and avoids_cards(overrides):
-            await self.allow_cpu(job_id, derive_request_id(request, b"processors"))
         why = "Rendered again, as the overrides have changed"
         returned = {
             bytes(one.attempt): jd.HandBackTasks(

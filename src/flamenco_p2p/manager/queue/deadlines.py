@@ -45,6 +45,7 @@ from flamenco_p2p.store.reads.deadlines import DeadlineReads
 
 _LONGEST_PAUSE_MS: Final = 60_000
 _RESTART_MS: Final = 10_000  # for so long, a job without machines may only see their restart
+_PAUSE_PER_JOB_MS: Final = 200  # after a change of the farm: each check plays the whole queue
 _RECENT_TASKS: Final = 300  # machines may have become slower
 _JUST_BEGUN_MS: Final = 5000
 _PROBE_PRIORITY: Final = 1000
@@ -57,6 +58,7 @@ _FAR_S: Final = 100 * 365 * 24 * 3600
 class Deadlines(ManagerPart):
     _forecast: Forecast
     _checked: dict[JobId, tuple[int, object]] = field(default_factory=dict)  # when, in which state
+    _farm: tuple[int, object] = (0, None)  # since when it is in which state
     _endless: dict[JobId, int] = field(default_factory=dict)  # since when
 
     async def check(self, now_ms: int) -> None:
@@ -64,9 +66,10 @@ class Deadlines(ManagerPart):
         self._checked = {job: last for job, last in self._checked.items() if job in jobs}
         self._endless = {job: at for job, at in self._endless.items() if job in self._checked}
         watched = [one for one in jobs.values() if rules.outlook_of(one)]
-        farm = self._farm_state() if watched else None
+        if watched and (farm := self._farm_state()) != self._farm[1]:
+            self._farm = now_ms, farm
         for job in watched:
-            if (known := rules.outlook_of(job)) and self._is_due(job, known, farm, now_ms):
+            if (known := rules.outlook_of(job)) and self._is_due(job, known, len(watched), now_ms):
                 with suppress(Conflict, Unknown):  # it has changed meanwhile
                     await self._update(job, known, now_ms)
         probed = {task.job for task in self._claims.leases if task.no in PROBE_TASKS}
@@ -87,12 +90,14 @@ class Deadlines(ManagerPart):
             {job.id: job.priority for job in state.jobs.values() if is_schedulable(job)},
         )
 
-    def _is_due(self, job: Job, known: DeadlineOutlook, farm: object, now_ms: int) -> bool:
+    def _is_due(self, job: Job, known: DeadlineOutlook, watched: int, now_ms: int) -> bool:
         progress = job.tally.done if known.state is DeadlineState.MEASURING else None
-        state = job.conditions, job.priority, job.status, known.samples, progress, farm
+        state = job.conditions, job.priority, job.status, known.samples, progress
         last_ms, last_state = self._checked.get(job.id, (0, None))
         is_unsure = job.id in self._endless and known.state is not DeadlineState.LATE
         pause_ms = _pause_ms(known, now_ms, _RESTART_MS if is_unsure else _LONGEST_PAUSE_MS)
+        if last_ms < self._farm[0]:
+            pause_ms = min(pause_ms, (watched - 1) * _PAUSE_PER_JOB_MS)
         least_ms = job.tally.total // 1000 * 1000  # each check reads all tasks
         if abs(now_ms - last_ms) < max(least_ms, pause_ms if state == last_state else 0):
             return False

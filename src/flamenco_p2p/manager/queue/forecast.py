@@ -239,13 +239,12 @@ class Forecast(ManagerPart):
         has_chunks = job.steps_total > job.tally.total
         tally = Tally(total=job.steps_total, done=job.steps_done) if has_chunks else job.tally
         known, earlier = self._paces.get(job.id), self._earlier_times.get(job.id, ())
-        if (
-            known
-            and known.workers == workers
-            and known.done <= tally.done <= known.done * _MEASURED_AGAIN
-        ):
-            return known
-        own = await self._history.task_durations(job) if tally.done else []
+        done = tally.done
+        if known and known.workers == workers:
+            is_settled = known.pace is not None and known.pace.is_reliable
+            if known.done <= done <= known.done * (_MEASURED_AGAIN if is_settled else 1):
+                return known
+        own = await self._history.task_durations(job) if done else []
         begun = (one for one in leases if one.steps_done)
         own += [TaskDuration(one.steps_ms / 1000, one.steps_done, one.worker) for one in begun]
         measured = sum(max(1, one.steps) for one in own)
@@ -259,7 +258,7 @@ class Forecast(ManagerPart):
             at_once = await self._history.tasks_at_once(job.id, clock.now_ms())
             if job.held_frames:
                 pace = pace.times(rendered_share(job, await self.finished_holds(job)))
-        return _Measure(tally.done, pace, at_once, job.spec.overrides, workers)
+        return _Measure(done, pace, at_once, job.spec.overrides, workers)
 
     async def _pools(
         self, jobs: Iterable[Job]
@@ -279,8 +278,8 @@ class Forecast(ManagerPart):
                 of_job[job.id] = pools.setdefault(frozenset(), len(pools))
                 continue
             needs = (
-                spec.worker_tag, spec.blender, spec.device, spec.checkout is None, spec.submitter,
-                opens_file(job),
+                spec.worker_tag, spec.blender, spec.device_of_frames, spec.checkout is None,
+                spec.submitter, opens_file(job),
             )  # fmt: skip
             if needs not in of_needs:
                 pool = frozenset(worker.id for worker in workers if self._suits(worker, job))

@@ -273,14 +273,10 @@ class Dispatch(ManagerPart):
         """Assign a worker's present task again: it may have restarted, or missed the answer.
 
         After a restart, its `others` return to the queue: it would begin them only afterwards.
-        Chunks with saved frames wait, as these belong to their attempt. A node's single frame
-        returns, too: its attempt would count the time in which the machine was off.
+        Chunks with saved frames wait, as these belong to their attempt.
         """
         can_end_earlier = await self._reads.level() >= EARLIER_END
-        is_on_node = self._live_state.worker(lease.worker).node is not None
-        begins_anew = (
-            lease.has_seen_sign_on and is_on_node and lease.steps_total == 1 and can_end_earlier
-        )
+        begins_anew = can_end_earlier and await self._begins_anew(lease)
         returned = [one for one in others if one.has_seen_sign_on and not one.steps_done]
         for one in [*returned, lease] if begins_anew else returned:
             decision = HandBackTasks(
@@ -298,6 +294,17 @@ class Dispatch(ManagerPart):
         with suppress(Refused):
             return await self._assign(lease)
         return None
+
+    async def _begins_anew(self, lease: Claim) -> bool:
+        """Return whether a node's frame gets another attempt, which lacks the time of the break.
+
+        Only once: the worker counts by attempt how often a frame has ended its program.
+        """
+        is_on_node = self._live_state.worker(lease.worker).node is not None
+        is_bare = lease.steps_total == 1 and not lease.steps_done
+        if not (lease.has_seen_sign_on and is_on_node and is_bare):
+            return False
+        return all(one.message != _RESTARTED for one in await self._history.attempts(lease.task))
 
     async def _resume(
         self, worker_id: WorkerId, task: TaskKey, attempt: AttemptId | None = None

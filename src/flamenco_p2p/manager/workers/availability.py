@@ -27,6 +27,7 @@ from flamenco_p2p.store.reads.files import Holders
 from flamenco_p2p.system.background import repeat
 
 PROBATION_CHECK_MS: Final = 5000
+_MOST_JOBS_TRIED: Final = 20
 NODE_CHECK_S: Final = 2.0
 FIRST_BACKOFF_S: Final = 15.0
 MAX_BACKOFF_S: Final = 600.0
@@ -101,7 +102,9 @@ class CapableWorkers(ManagerPart):
         if not self.probation.is_pausing(worker):
             return False
         there = await self.available(job, task_type)
-        return worker not in there and (bool(there) or job.id in self.failed_jobs(worker))
+        failed = self.failed_jobs(worker)
+        may_try = not there and job.id not in failed and len(failed) < _MOST_JOBS_TRIED
+        return worker not in there and not may_try
 
     def failed_jobs(self, worker: WorkerId) -> Collection[JobId]:
         """Return the jobs that a worker tries last, as it fails everything."""

@@ -100,13 +100,6 @@ def with_overridden_engine(need: DeviceNeed, overrides: Mapping[str, object]) ->
     return structs.replace(need, features=features, eevee=draws, gpu=need.gpu and not draws)
 
 
-def avoids_cards(overrides: Mapping[str, object]) -> bool:
-    """Return whether overrides choose processors, or an engine that needs no card."""
-    names = ("device", "cycles.device", "scene.cycles.device")
-    has_cpu = any(str(overrides.get(name)).upper() == "CPU" for name in names)
-    return has_cpu or not with_overridden_engine(DeviceNeed(gpu=True), overrides).gpu
-
-
 def join_device_needs(one: DeviceNeed, other: DeviceNeed) -> DeviceNeed:
     return DeviceNeed(
         gpu=one.gpu or other.gpu,

@@ -181,14 +181,15 @@ class TaskHistory(Reads):
         self, db: sqlite3.Connection, job: Job, task_type: str | None = None
     ) -> list[TaskDuration]:
         """Return a sample from all sections of a job, since its overrides last changed."""
-        since_ms = overridden_ms(db, job.id)
+        since_ms, is_script = overridden_ms(db, job.id), job.spec.type == RUNS_SCRIPT
         section = -(-job.tally.total // SAMPLED_SECTIONS) or 1
         most = TASKS_PER_SECTION if task_type is None else TASKS_OF_TYPE_PER_SECTION
         return [
             TaskDuration(milliseconds / 1000, steps, worker)
             for first in range(1, job.tally.total + 1, section)
             for worker, milliseconds, steps in db.execute(
-                HISTORY["took"], (job.id, first, first + section, most, task_type, since_ms)
+                HISTORY["took"],
+                (job.id, first, first + section, most, task_type, since_ms, is_script),
             )
         ]
 

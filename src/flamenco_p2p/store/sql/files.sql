@@ -56,7 +56,7 @@ SELECT EXISTS (SELECT 1 FROM tasks WHERE job_id = ? AND task_no >= ?)
 -- name: count_results
 -- A frame of a chunk that is rendered again has a second task.
 SELECT count(*), total(size), total(away = 0)
-  FROM (SELECT max(task_no), size, away FROM made
+  FROM (SELECT max(size) AS size, max(away) AS away FROM made
          WHERE job_id = ? AND path NOT GLOB '.ranges/*' GROUP BY path)
 -- name: has_dependencies
 SELECT before > 0 FROM tasks WHERE job_id = ? AND task_no = ?
@@ -85,7 +85,7 @@ SELECT tasks.job_id, tasks.task_no, tasks.epoch, jobs.checkout,
  ORDER BY tasks.job_id, tasks.task_no LIMIT ?
 -- name: count_safe
 -- The job's undelivered results that are on two nodes.
-SELECT count(*) FROM made JOIN tasks USING (job_id, task_no)
+SELECT count(DISTINCT path) FROM made JOIN tasks USING (job_id, task_no)
  WHERE made.job_id = ?1 AND made.away = 1 AND path NOT GLOB '.ranges/*'
    AND 2 <= (SELECT count(*) FROM holdings
               WHERE holdings.job_id = ?1 AND holdings.task_no = made.task_no

@@ -68,7 +68,7 @@ SELECT failures.task_no, attempts.attempt_id, attempts.worker_id, attempts.ended
  WHERE failures.job_id = ? AND attempts.outcome IN ('failed', 'timed-out')
 -- name: took
 -- Copies of held frames, skipped frames and small tests say nothing about the time of a render;
--- nor do attempts from before ?6.
+-- nor do attempts from before ?6. ?7: its tasks are named after a script's items.
 SELECT attempts.worker_id, attempts.ended_ms - attempts.started_ms,
        tasks.steps - coalesce(json_extract(nullif(completion, ''), '$.holds.copied'), 0)
                    - coalesce(json_extract(nullif(completion, ''), '$.skipped'), 0) AS rendered
@@ -76,7 +76,7 @@ SELECT attempts.worker_id, attempts.ended_ms - attempts.started_ms,
  WHERE attempts.job_id = ?1 AND attempts.task_no >= ?2 AND attempts.task_no < ?3
    AND attempts.outcome = 'completed' AND (?5 IS NULL OR tasks.type = ?5)
    AND (rendered > 0 OR tasks.steps = 0) AND attempts.started_ms >= ?6
-   AND tasks.name NOT GLOB 'test-*' AND tasks.type <> 'pause'
+   AND (?7 OR tasks.name NOT GLOB 'test-*') AND tasks.type <> 'pause'
  LIMIT ?4
 -- name: overridden_ms
 SELECT overridden_ms FROM jobs WHERE job_id = ?

@@ -6,11 +6,13 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.devices import DeviceNeed, RenderDevices
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.jobs import Assignment, Overrides
 from flamenco_p2p.farm.levels import LAST_WRITE_WINS
+from flamenco_p2p.farm.workers import InstalledBlender
 from flamenco_p2p.manager.jobs import control
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -88,3 +90,16 @@ async def test_overrides_wait_until_a_new_farm_has_raised_its_level(
     monkeypatch.setattr(farm.reads, "level", level)
     await sets(farm, job, {"samples": 64})
     assert (await farm.shown(job)).spec.overrides == {"samples": 64}
+
+
+async def test_a_machine_without_a_card_renders_while_an_override_chooses_processors(
+    farm: SmallFarm,
+) -> None:
+    job = await farm.job(Task(), Task(), device=DeviceNeed(gpu=True))
+    blender = InstalledBlender(major=4, minor=2, devices=RenderDevices())
+    laptop = await farm.worker("laptop", blenders=(blender,))
+    assert await farm.gets(laptop) is None
+    await sets(farm, job, {"device": "CPU"})
+    await farm.completes(laptop, (await given(farm, laptop)).task)
+    await sets(farm, job, {})
+    assert await farm.gets(laptop) is None

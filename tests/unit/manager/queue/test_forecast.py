@@ -11,6 +11,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.farm.levels import OUTDATED_RESULTS
 from flamenco_p2p.farm.workers import SleepSchedule
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -111,3 +112,55 @@ async def test_why_says_who_is_ahead_and_for_what_reason(
     assert reason.sentence.endswith(
         "1 job, as ben has had less of the farm lately than ana (0 min against 3 min)."
     )
+
+
+async def time_left(farm: SmallFarm, job: JobId) -> int | None:
+    return (await farm.manager.forecast.of_job(await farm.shown(job))).likely_s
+
+
+async def renders(farm: SmallFarm, wait: Callable[[int], None], worker, *seconds: int) -> None:
+    for one in seconds:
+        task = await farm.gets(worker)
+        wait(one)
+        await farm.completes(worker, task)
+
+
+async def test_the_estimate_follows_the_machines_that_are_left(farm: SmallFarm, wait) -> None:
+    job = await farm.job(*[Task()] * 84)
+    laptop, box = await farm.worker("laptop"), await farm.worker("box")
+    await renders(farm, wait, laptop, 60, 60)
+    await renders(farm, wait, box, *[10] * 12)
+    assert await time_left(farm, job) == pytest.approx(600, rel=0.05)
+    await farm.replica.propose(d.RemoveWorker(worker=box))
+    assert await time_left(farm, job) == pytest.approx(70 * 60, rel=0.05)
+
+
+async def test_small_test_frames_give_no_estimate(farm: SmallFarm, wait) -> None:
+    job = await farm.job(*(Task(name=f"test-{no}") for no in (1, 2, 3)), *[Task()] * 13)
+    anna = await farm.worker()
+    await renders(farm, wait, anna, 1, 1, 1, 60)
+    assert await time_left(farm, job) is None
+    await renders(farm, wait, anna, 60, 60)
+    assert await time_left(farm, job) == pytest.approx(600, rel=0.05)
+
+
+async def test_frames_from_before_an_override_give_no_estimate(farm: SmallFarm, wait) -> None:
+    await farm.replica.propose(d.RaiseLevel(level=OUTDATED_RESULTS))
+    job, anna = await farm.job(*[Task()] * 22), await farm.worker()
+    await renders(farm, wait, anna, *[60] * 9)
+    assert await time_left(farm, job) == pytest.approx(13 * 60, rel=0.05)
+    await farm.manager.job_control.set_overrides(job, {"samples": 1}, clock.fresh_request_id())
+    assert await time_left(farm, job) is None
+    await renders(farm, wait, anna, 5, 5, 5)
+    assert await time_left(farm, job) == pytest.approx(50, rel=0.1)
+
+
+async def test_a_far_slower_first_frame_ends_the_estimate_from_the_draft(
+    farm: SmallFarm, wait
+) -> None:
+    await farm.job(Task(), Task(), **SCENE)
+    await renders(farm, wait, anna := await farm.worker(), 2, 2)
+    job = await farm.job(*[Task()] * 100, **SCENE)
+    assert await time_left(farm, job) == pytest.approx(200, rel=0.1)
+    await renders(farm, wait, anna, 60)
+    assert await time_left(farm, job) is None

@@ -8,14 +8,17 @@ import msgspec
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.decisions import AnyDecision, Applied, SignOnWorker
+from flamenco_p2p.farm.decisions import AnyDecision, Applied, RaiseLevel, SignOnWorker
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
-from flamenco_p2p.farm.ids import RequestId, TaskKey
+from flamenco_p2p.farm.ids import NodeId, RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.levels import EARLIER_END
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
+from flamenco_p2p.store.reads.history import TaskHistory
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
 
 LONG_S = 30.0
@@ -192,3 +195,25 @@ async def test_a_paused_farm_finishes_tasks_and_starts_no_others(farm: SmallFarm
     answer = waiting.result()
     assert isinstance(answer, Assignment)
     assert answer.task == TaskKey(job, 2)
+
+
+async def test_the_break_of_a_restarted_node_is_no_render_time(farm: SmallFarm, wait) -> None:
+    await farm.replica.propose(RaiseLevel(level=EARLIER_END))
+    await farm.job(Task())
+    node, sessions = NodeId(b"n" * 16), farm.manager.worker_sessions
+    anna = await farm.worker("anna", node=node)
+    task = await farm.gets(anna)
+    restart = SignOnWorker(
+        worker=anna, name="anna", address="", software="1", task_types=("blender",),
+        can_restart=False, node=node,
+    )  # fmt: skip
+    for _ in range(2):  # the worker must see the same attempt again to blame the frame
+        wait(5)
+        await farm.manager.dispatch.report(anna, task, TaskUpdate(activity="Rendering"))
+        wait(40)
+        await sessions.sign_on(restart, clock.fresh_request_id())
+        await sessions.record_status(anna, WorkerStatus.AWAKE, clock.fresh_request_id())
+        assert (await farm.manager.dispatch.long_poll(anna, LONG_S)).task == task
+    first, second = await TaskHistory(farm.reads).attempts(task)
+    assert first.ended_ms - first.started_ms == pytest.approx(5000, abs=2000)
+    assert second.started_ms - first.started_ms >= 45_000

@@ -255,3 +255,30 @@ async def test_every_task_that_can_be_done_is_done_with_few_attempts(
         fails("", no, 1) for no in range(1, COUNT + 1)
     )  # one repetition for each failure
     assert tried.total() <= 1.05 * least
+
+
+async def test_the_only_machine_tries_a_new_job_at_once_despite_its_probation(
+    farm: SmallFarm, time: Time
+) -> None:
+    anna, bert = await farm.worker("anna"), await farm.worker("bert")
+    sessions = farm.manager.worker_sessions
+    await sessions.record_status(anna, WorkerStatus.ASLEEP, clock.fresh_request_id())
+    for _ in range(2):
+        await farm.job(*[Task()] * 6)
+        while (task := await farm.gets(bert)) is not None:
+            await farm.fails(bert, task)
+    assert farm.manager.workers.probation.is_pausing(bert)
+    healthy = await farm.job(Task())
+    assert await farm.gets(bert) == TaskKey(healthy, 1)
+
+
+async def test_a_cause_that_was_mended_is_not_blamed_for_a_new_failure(
+    farm: SmallFarm, time: Time
+) -> None:
+    job, anna = await farm.job(Task()), {"anna": await farm.worker("anna")}
+    await render(farm, time, job, anna, lambda *_: "The first cause")
+    await farm.manager.job_control.requeue(job, "", clock.fresh_request_id())
+    await render(farm, time, job, anna, lambda *_: "Another cause")
+    _, (new, old) = await farm.manager.repairs.errors(job)
+    assert "Another cause" in new.failure
+    assert (old.group.text, old.failure) == ("The first cause.", "")

@@ -111,3 +111,16 @@ def test_a_crash_in_an_earlier_frame_counts_for_the_machines_that_have_had_it() 
     assert cause.remedy.startswith("As anna and berta had this")
     of_clones, _ = group_errors(failures, lambda _: "node")
     assert of_clones.remedy.startswith("As node and node had this")
+
+
+def test_a_crash_at_one_frame_is_the_same_in_other_words() -> None:
+    crashes = {ANNA: "Blender crashed (signal 11)", BERTA: "Blender crashed (0xc0000005)"}
+    failures = [
+        Failure(
+            task=TaskKey(JobId(bytes(16)), 7), attempt=AttemptId(worker), worker=worker,
+            ended_ms=1, message=message,
+        )
+        for worker, message in crashes.items()
+    ]  # fmt: skip
+    groups = group_errors(failures, {ANNA: "anna", BERTA: "berta"}.get)
+    assert all(one.remedy.startswith("As anna and berta had this") for one in groups)

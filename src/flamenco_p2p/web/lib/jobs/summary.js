@@ -70,7 +70,7 @@ export const KINDS = [
 ];
 
 /** @param {Job} job @returns {string} */
-export const kindOf = (job) => KIND_OF[summaryOf(job).state] ?? 'waits';
+export const kindOf = (job) => (job.status !== 'under-construction' && KIND_OF[summaryOf(job).state]) || 'waits';
 
 /** The kinds of jobs that have ended, by their status. @type {Record<string, string>} */
 export const ENDED_KINDS = { completed: 'done', failed: 'fails', canceled: 'over' };

@@ -117,13 +117,17 @@ export class Tasks {
   /** Return the status of a frame by its index; a task with several frames renders them in order. @param {number} index */
   statusAt(index) {
     const { rows, parts } = this.frames;
-    const cameras = this.frames.pieces.get(rows[index])?.map((at) => this.rows[at]).filter((one) => one[NAME].startsWith('render-'));
-    const own = this.rows[rows[index]];
-    const row = (own[STATUS] === 'completed' && cameras?.find((one) => one[STATUS] !== 'completed')) || own;
+    const [own, cameras] = [this.rows[rows[index]], this.otherCameras(index)];
+    const row = cameras.find((one) => one[STATUS] === 'failed') ?? [own, ...cameras].find((one) => one[STATUS] !== 'completed') ?? own;
     if (row[STATUS] === 'queued' && this.frames.pieces.get(rows[index])?.some((at) => this.rows[at][STATUS] === 'active')) return 'active';
     if (row[STATUS] !== 'active') return row[STATUS];
     const done = row[STEPS];
     return parts[index] < done ? 'completed' : parts[index] === done ? 'active' : 'queued';
+  }
+
+  /** Return the tasks that render a frame with other cameras than its own task. @param {number} index */
+  otherCameras(index) {
+    return (this.frames.pieces.get(this.frames.rows[index]) ?? []).map((at) => this.rows[at]).filter((one) => one[NAME].startsWith('render-'));
   }
 
   /** Return the machine time of a frame, by its index, in seconds; 0 if unknown. @param {number} index */

@@ -189,6 +189,7 @@ class FrameMenu extends Component {
     const chosen = selectedFrames();
     const frames = chosen.includes(frame) ? chosen : [frame];
     const task = tasks.rows[tasks.frames.rows[tasks.indexOfFrame(frame)]]?.[NO];
+    if (task === undefined) return '';
     const outputs = cachedGet(`/api/p2p/v1/jobs/${tasks.job}/outputs?after=${task}/&limit=100`, tasks.thumbnails.get(frame)).data?.outputs ?? [];
     const thumbnail = tasks.thumbnails.get(frame);
     const own = cachedGet(`/api/p2p/v1/tasks/${taskId(tasks.job, task)}/pictures?frame=${frame}`, thumbnail).data?.pictures[0]; // not a pass

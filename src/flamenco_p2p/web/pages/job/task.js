@@ -51,7 +51,7 @@ function taskDetails(job) {
     <h2>${frame === null ? cell[NAME] : `${isTest ? 'Test frame' : 'Frame'} ${frame}`}</h2>
     <p>${chip(status)}${status === 'completed' && cell[SECONDS] ? html` in ${took}` : ''} <span>${status === 'active' ? interruption(workOn(id)) || frameText(workOn(id)) : ''}</span></p>
     <p class="dim small" ?hidden=${frames < 2}>${cell[SECONDS] ? `The average of ${counted(frames, 'frame')} that a machine got at once` : `A machine gets ${counted(frames, 'frame')} at once`}</p>
-    <p class="dim small" ?hidden=${!isInPieces || !attempts.length}>Its last step joins its parts, or renders it in one piece if it cannot be divided:</p>
+    <p class="dim small" ?hidden=${!isInPieces || !attempts.length}>${at >= 0 && farm.tasks?.otherCameras(at).length ? `It has several cameras. The attempts at ${cell[NAME]}:` : 'Its last step joins its parts, or renders it in one piece if it cannot be divided:'}</p>
     <p class="small" ?hidden=${!reason}>${reason?.sentence ?? ''} <span class="dim">${withCode(reason?.remedy)}</span></p>
     <ol class="attempts small">
       ${[...attempts].reverse().map(
