@@ -93,6 +93,7 @@ class Claim(Struct, eq=False):
     steps_total: int = 0
     steps_done: int = 0
     steps_ms: int = 0  # how long these took
+    is_interrupted_in_log: bool = False  # a second attempt has written last
     activity: str = ""
     frame: FrameProgress | None = None
 

@@ -198,6 +198,12 @@ class FrameChecks:
                 for frame in sorted({near for new in seen for near in job.around(new)}):
                     job.check(frame)
 
+    async def is_late_test(self, task: TaskKey, frame: int) -> bool:
+        """Return whether a small test frame comes after its full one, rendered ahead meanwhile."""
+        job = await self._load(task.job)
+        found = task.no in job.tests and frame in job.frames and await self._find_job(task.job)
+        return bool(found and found.epoch == 1)  # a repeated test is newer
+
     async def faults(self, job_id: JobId) -> dict[int, str]:
         return dict(sorted((await self._load(job_id)).faults.items()))
 

@@ -34,7 +34,13 @@ from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.work.claims import Claim, Extra, Range, Stage
 from flamenco_p2p.manager.work.frame_checks import FrameChecks, Picture
-from flamenco_p2p.manager.work.updates import assignment_note, completion_of, files_of, message_of
+from flamenco_p2p.manager.work.updates import (
+    assignment_note,
+    completion_of,
+    continuation_note,
+    files_of,
+    message_of,
+)
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames import frame_faults as rules
 from flamenco_p2p.rules.frames.batches import LONGEST_BATCH_S
@@ -114,6 +120,8 @@ class SecondAttempts(ManagerPart):
         self._claims.add_extra(second)
         note = assignment_note(f"{worker.name} as a second attempt, listed only if used", attempt)
         self._logs.append_buffered(task.key, note)
+        if lease := self._claims.leases.get(task.key):
+            lease.is_interrupted_in_log = True
         return Assignment.with_copied_files(job, task, attempt, job.spec.device_of_frames)
 
     async def find(self, worker: Worker, *, is_idle: bool) -> tuple[Task, Job, Frames] | None:
@@ -185,6 +193,10 @@ class SecondAttempts(ManagerPart):
         second.note_report(update)
         second.steps_done = update.steps_completed or second.steps_done
         if update.log:
+            if (lease := self._claims.leases.get(second.task)) and not lease.is_interrupted_in_log:
+                lease.is_interrupted_in_log = True
+                name = self._live_state.worker(second.worker).name
+                self._logs.append_buffered(second.task, continuation_note(name, second.attempt))
             await self._logs.append(second.task, update.log, skip_duplicate=update.redelivered)
         second.files += files_of(update)
         if update.task_status is TaskStatus.COMPLETED:
@@ -226,7 +238,7 @@ class SecondAttempts(ManagerPart):
             if second := next((one for one in seconds if one.worker == worker), None):
                 second.pictures[frame] = picture
                 await self._judge_rendered(clock.now_ms())
-            else:
+            elif not await self._frame_checks.is_late_test(task, frame):
                 ordinary.append((task, frame, picture))
         await self._store(worker, ordinary)
 

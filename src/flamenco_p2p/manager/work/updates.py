@@ -107,6 +107,11 @@ class TaskUpdates(ManagerPart):
             }
             await self._logs.append_each(texts, skip_duplicate=update.redelivered)
         if update.log:
+            lease = self._claims.leases.get(key)
+            if lease and lease.worker == worker_id and lease.is_interrupted_in_log:
+                lease.is_interrupted_in_log = False
+                name = self._live_state.worker(worker_id).name
+                self._logs.append_buffered(key, continuation_note(name, lease.attempt))
             await self._logs.append(key, update.log, skip_duplicate=update.redelivered)
 
     async def _record_outcome(
@@ -299,6 +304,10 @@ class TaskLogNotes(ManagerPart):
 def assignment_note(worker_name: str, attempt: AttemptId) -> str:
     """Return the first line of an attempt, by which `TaskLogs` finds its part of the log."""
     return log_note(f"assigned to worker {worker_name} {attempt_marker(attempt)}")
+
+
+def continuation_note(worker_name: str, attempt: AttemptId) -> str:
+    return assignment_note(f"{worker_name} (continued)", attempt)
 
 
 def log_note(text: str) -> str:

@@ -23,6 +23,7 @@ from flamenco_p2p.farm.levels import EARLIER_START, PROLONGED_ATTEMPTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Availability, Takes
 from flamenco_p2p.files.artifacts.previews import format_look
+from flamenco_p2p.files.artifacts.task_logs import find_attempt
 from flamenco_p2p.rules.frames.frame_faults import FALSE_ALARMS_WHILE_IDLE, HEIGHT, WIDTH, FrameLook
 from flamenco_p2p.store.reads.history import TaskHistory
 from flamenco_p2p.wire.cluster.peer_protocol import decode_ephemeral_state
@@ -517,3 +518,27 @@ async def test_a_doubtful_frame_from_before_the_overrides_is_not_rendered_with_t
     await farm.manager.job_control.set_overrides(job, {"samples": 8}, clock.fresh_request_id())
     assert await Machine(farm, machines[1]).begins() is None
     assert await farm.manager.frame_checks.faults(job) == {5: "black"}
+
+
+async def test_each_of_two_attempts_at_once_has_its_own_log(farm, machines, tmp_path):
+    _, quick, again = await repeats_a_slow_frame(farm, machines)
+    first = farm.manager.live_state.claims.leases[again.task]
+    writers = {"slow": (first.worker, first.attempt), "quick": (quick.worker, again.attempt)}
+    for name in ("slow", "quick", "quick", "slow"):
+        await farm.manager.dispatch.report(
+            writers[name][0], again.task, TaskUpdate(log=f"<{name}>")
+        )
+    log = await farm.manager.context.logs.tail(again.task)
+    (path := tmp_path / "whole.txt").write_bytes(log)
+    for name, (_, attempt) in writers.items():
+        own = b"".join(log[a:b] for a, b in find_attempt([path], [len(log)], attempt)).decode()
+        assert (own.count(f"<{name}>"), own.count("<")) == (2, 2)
+
+
+async def test_a_late_small_test_does_not_replace_the_picture_of_its_frame(farm, machines):
+    job = await farm.job(Task(name="test-1"), Task(name="render-1"), checkout=CHECKOUT)
+    picture = encode_image(Image.new("RGB", (64, 36)), 72, format_look(FrameLook(GOOD, (64, 36))))
+    attempts = farm.manager.second_attempts
+    for no in (2, 1):
+        await attempts.add_thumbnails(machines[0], [(TaskKey(job, no), 1, picture)])
+    assert [one.task for one in await attempts._thumbnails.of_job(job)] == [2]
