@@ -111,7 +111,8 @@ if caches:
     run(bpy.ops.ptcache.bake_all, dict(scene=scene), bake=True)
 
 for number, (obj, domain) in enumerate(fluids):
-    if domain.cache_type == "REPLAY" or not domain.has_cache_baked_data:
+    has_files = os.path.isdir(os.path.join(bpy.path.abspath(domain.cache_directory, library=obj.library), "data"))
+    if domain.cache_type == "REPLAY" or not (domain.has_cache_baked_data and has_files):
         print("Baking the fluid of", obj.name, flush=True)
         domain.cache_directory = "//fluid-%d" % number
         domain.cache_type = "ALL"

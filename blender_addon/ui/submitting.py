@@ -109,10 +109,18 @@ def save():
         raise FarmError(
             "This file is read-only and has unsaved changes.", "Save it under another name."
         )
+    before_ns = _saved_ns(path)
     try:
         bpy.ops.wm.save_mainfile()
     except RuntimeError as error:
-        raise FarmError(f"The file could not be saved: {error}") from error
+        if _saved_ns(path) in (0, before_ns):  # a file that it cannot pack does not stop Blender
+            raise FarmError(f"The file could not be saved: {error}") from error
+
+
+def _saved_ns(path):
+    with suppress(OSError):
+        return Path(path).stat().st_mtime_ns
+    return 0
 
 
 def refuse_second_submission():

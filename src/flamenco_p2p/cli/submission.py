@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import click
-from msgspec import UNSET
+from msgspec import UNSET, structs
 from rich.live import Live
 from rich.text import Text
 
@@ -67,7 +67,7 @@ from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.following import unrepeated
 from flamenco_p2p.submit.job_settings import IDLE_S
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE, default_output_root
-from flamenco_p2p.submit.problems import MISSING_FILES
+from flamenco_p2p.submit.problems import MISSING_FILES, for_job_type
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.submissions import PreflightWanted, Problem, Submission
@@ -417,6 +417,8 @@ class Terminal(Submitter):
         with closing(self.status), single_error():
             async with background(self._show_search()):
                 result = await run_preflight(self.target, wanted)
+        problems = tuple(for_job_type(result.problems, request.job_type))
+        result = structs.replace(result, problems=problems)
         if self.quiet:
             print_json(result)
         else:

@@ -81,7 +81,8 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     time, in a sentence; `is_held_up`: these will not end by themselves. `holds_up`: the jobs that
     wait for this one in vain, in a sentence. `version`: its number among the jobs of its name and
     project, if there are several; `scene`: its scene, if they render several. `is_test`: its test
-    frames are being rendered. `warnings`: how many it had at its submission.
+    frames are being rendered. `warnings`: how many it had at its submission. `has_deleted_tag`:
+    only machines that had it render the job.
     """
 
     state: JobState
@@ -104,6 +105,7 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     is_test: bool = False
     deadline: Deadline | None = None
     warnings: int = 0
+    has_deleted_tag: bool = False
 
 
 class Code(StrEnum):

@@ -39,7 +39,7 @@ from flamenco_p2p.submit.job_settings import KeptBlenders
 from flamenco_p2p.submit.job_sources import FOLDER, JobSource, JobSources
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, default_output_root
 from flamenco_p2p.submit.out_of_date import Comparison, fixed_outputs
-from flamenco_p2p.submit.problems import MISSING_FILES, awaited
+from flamenco_p2p.submit.problems import MISSING_FILES, awaited, for_job_type
 from flamenco_p2p.submit.variants import check_count
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.submissions import PreflightWanted, Problem
@@ -277,7 +277,8 @@ class Shots:
                 "This machine's node has an older version than this program.",
                 remedy="Start it again, after `flamenco-p2p stop`.",
             )
-        shot.problems, shot.libraries = found.problems, {*map(path_key, found.libraries)}
+        shot.problems = for_job_type(found.problems, request.job_type)
+        shot.libraries = {*map(path_key, found.libraries)}
         shot.reads, shot.is_shared = found.reads, found.way == "shared"
 
     async def _plan(self, shot: Shot) -> None:

@@ -241,6 +241,8 @@ class LiveState:
             if version := self.versions.number(job.id):
                 scene = self.versions.scene(job.id)
                 summary = structs.replace(summary, version=version, scene=scene)
+            if current.spec.worker_tag != job.spec.worker_tag:
+                summary = structs.replace(summary, has_deleted_tag=True)
             if job.conditions.done_by_ms:
                 summary = with_deadline(job, summary, clock.now_ms())
             yield current, self.waiting_jobs.explain(current, summary)

@@ -171,6 +171,8 @@ class Comparison:
             "overrides": recipe.overrides,
             "conditions": conditions,
         }
+        if "metadata" in same:  # the file may have another engine by now
+            same["metadata"] = {k: one for k, one in job["metadata"].items() if k != "engine"}
         return ShotsWanted(
             paths=(wanted.blendfile,), job=same, scene_output=recipe.scene_output, way=wanted.way,
             each=recipe.each, draft=recipe.draft, output=wanted.output, profile=wanted.profile,
@@ -191,6 +193,8 @@ class Comparison:
                 if is_newer and _waits_for_all(source):
                     causes.append(cause)
             newer = await self.newer(read, only_completed=True)
+            if newer and newer.job_id == source.job_id:
+                continue  # as when a frame of its earlier version was open in Blender
             if newer and await self._ended_s(newer) > source.scanned_ms / 1000:
                 causes.append(f"{cause} into a new folder" if newer.has_own_folder else cause)
         causes += await self.sources.in_thread(lambda: self._file_causes(source, awaited, later))
@@ -317,7 +321,8 @@ class Comparison:
             for path, one in newest.items()
             if not (is_frame_of_video(path) or is_inside(f"{source.output}/{path}", tests))
         ]
-        kept = [one for one in kept if one.frame is not UNSET] or kept  # not a preview video
+        if not any(map(is_frame_of_video, newest)):  # else the video is no preview
+            kept = [one for one in kept if one.frame is not UNSET] or kept
         sizes = {
             f"{source.output}/{one.saved_as or one.path}": one.size for one in kept if one.home
         }

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from msgspec import structs
 
 from flamenco_p2p.farm.job_reports import CAMERA_TO_CHOOSE
 from flamenco_p2p.farm.text import join_names
+from flamenco_p2p.rules.jobs.job_summary import BAKES_FIRST
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.wire.submissions import Problem
 
@@ -155,9 +156,20 @@ def unsaved(used_by: str) -> Problem:
 def unbaked(path: str, used_by: str) -> Problem:
     sentence = (
         f"A simulation of the {used_by} is not baked: each machine simulates all earlier frames, "
-        "and results may differ a little."
+        "and the result may not be what the viewport shows."
     )
     return _problem("unbaked", path, used_by, sentence, _BAKE)
+
+
+def empty_cache(folder: str, used_by: str) -> Problem:
+    """Of a fluid or an ocean."""
+    problem = unbaked(folder, used_by)
+    lacks = "A fluid whose cache type is not Replay is missing instead."
+    return structs.replace(problem, sentence=f"{problem.sentence} {lacks}")
+
+
+def for_job_type(found: Iterable[Problem], job_type: object) -> list[Problem]:
+    return [one for one in found if job_type != BAKES_FIRST or one.kind != "unbaked"]
 
 
 def missing_bake(folder: str, used_by: str) -> Problem:

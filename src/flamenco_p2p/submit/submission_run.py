@@ -33,7 +33,6 @@ from flamenco_p2p.rules.files.checkout_layout import blender_relative_path
 from flamenco_p2p.rules.files.placement import ExpectedJob
 from flamenco_p2p.rules.frames.frame_ranges import count_frames
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, with_overridden_engine
-from flamenco_p2p.rules.jobs.job_summary import BAKES_FIRST
 from flamenco_p2p.submit import job_sources, preflight, problems
 from flamenco_p2p.submit.blend.scan import scan_blend
 from flamenco_p2p.submit.blend.scan_messages import ScanResult
@@ -198,8 +197,7 @@ class SubmissionRun:
             need = join_device_needs(need, DeviceNeed(features=(name,)))  # to save the frames
         need = with_overridden_engine(need, overrides_of(job))
         job["device"] = msgspec.to_builtins(need) | job.get("device", {})
-        if job.get("type") == BAKES_FIRST:
-            scan.problems = [one for one in scan.problems if one.kind != "unbaked"]
+        scan.problems = problems.for_job_type(scan.problems, job.get("type"))
         if why := job["settings"].get("in_order_because"):
             scan.problems.append(problems.in_order(why))
         lasting = filter(problems.is_lasting, scan.problems)

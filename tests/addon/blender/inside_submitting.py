@@ -206,3 +206,13 @@ def test_a_job_waits_for_the_one_that_is_chosen():
     chosen.not_before = ""
     second = submit(paused=False)
     assert second.waits_for == f"It waits for “{first.name} v{second.version - 1}”."
+
+
+def test_a_file_that_cannot_be_packed_does_not_stop_the_saving():
+    saved_scene("packing.blend")
+    image = bpy.data.images.new("gone", 1, 1)
+    image.source, image.filepath, image.use_fake_user = "FILE", "//gone.png", True
+    bpy.data.use_autopack = True
+    module("submitting").save()
+    bpy.ops.wm.revert_mainfile()
+    assert "gone" in bpy.data.images

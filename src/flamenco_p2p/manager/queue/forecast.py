@@ -298,8 +298,7 @@ class Forecast(ManagerPart):
         alike: dict[Hashable, list[Worker]] = {}
         for worker in self._live_state.responding_workers():
             if worker.status in (WorkerStatus.AWAKE, WorkerStatus.ASLEEP):
-                is_awake = worker.status is WorkerStatus.AWAKE and worker.requested is None
-                alike.setdefault((worker.sleep, is_awake), []).append(worker)
+                alike.setdefault((worker.sleep, _stays_awake(worker)), []).append(worker)
         groups = []
         for first, *others in alike.values():
             planned = await self._scheduler.planned_sleep(
@@ -309,11 +308,16 @@ class Forecast(ManagerPart):
                 ((one.start_ms - now_ms) / 1000, (one.end_ms - now_ms) / 1000) for one in planned
             ]
             has_begun = bool(nights) and nights[0][0] <= 0
-            if first.status is WorkerStatus.AWAKE and first.requested is None:
+            if _stays_awake(first):
                 groups.append((nights[has_begun:], [first, *others]))  # somebody may have woken it
             elif has_begun:
                 groups.append((nights, [first, *others]))
         return groups
+
+
+def _stays_awake(worker: Worker) -> bool:
+    returns = worker.requested is None or worker.requested.status is WorkerStatus.RESTART
+    return worker.status is WorkerStatus.AWAKE and returns
 
 
 def _only_joins(job: Job) -> bool:

@@ -66,9 +66,9 @@ class _Frames(NamedTuple):
         pause = 0 if is_repeated or lacks_frame else 1
         if self.test == "small":
             steps -= _TEST_FRAMES + pause
-            if lacks_frame and (is_repeated or job.tally.failed):
-                # At most two of the finished tasks are small.
-                steps = max(steps, job.tally.done - _TEST_FRAMES + 1)
+            if lacks_frame:  # at most two of the finished tasks are small
+                others = _TEST_FRAMES - 1 + (job.spec.type == BAKES_FIRST)
+                steps = max(steps, job.tally.done - others)
         elif self.test and steps > _TEST_FRAMES:
             steps -= pause
         return max(0, min(steps, self.number))

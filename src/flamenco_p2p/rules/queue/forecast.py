@@ -45,6 +45,10 @@ _OVERDUE_S: Final = 10.0  # Blender may have to start
 _GUESS_FACTOR: Final = 15.0
 """The factor by which the frames of a new job may differ from those of the others."""
 
+_SLOWER: Final = 2.0
+_MUCH_LATER: Final = 1.2
+"""A job has only a range if it would end so much later with unmeasured jobs so much slower."""
+
 _SLOW_GUESS_S: Final = 60.0
 """A step of a new job may take this long, however quick those of the others are."""
 
@@ -127,6 +131,9 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
         _ends(queue, {job: pace.usual for job, pace in paces.items()}),
         _ends(queue, {job: pace.slow for job, pace in paces.items()}, _later_jobs(queue)),
     ]
+    slower = {j.entry.id: j.pace.usual if j.pace else _SLOWER * usual for j in queue.jobs}
+    if_slower = _ends(queue, slower) if 0 < len(known) < len(queue.jobs) else outcomes[1]
+    free_s = _first_free_s(queue)
     tasks_s = {j.entry.id: paces[j.entry.id].slow * j.steps / max(1, j.tasks) for j in queue.jobs}
     busy_s = max((tasks_s[job.entry.id] for job in queue.jobs if job.running_s), default=0.0)
     takes_turns = queue.is_fair and len({job.entry.account for job in queue.jobs}) > 1
@@ -147,7 +154,12 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
             late_s = turn_s + max([tasks_s[id_], *job.running_s]) + wait_s
             early_s = min(turn_s, quick.at_s / 2) + (tasks_s[id_] / 2 if job.running_s else 0.0)
             why = OVERDUE if _is_overdue(job, likely.at_s) else ""
+            if if_slower.get(id_, likely).at_s > _MUCH_LATER * likely.at_s + _OVERDUE_S:
+                why = WAITS
             why = why if paces[id_].is_reliable else TOO_FEW
+            if not job.running_s:  # no running task is interrupted for it
+                own_s = paces[id_].usual * job.steps / job.at_once / likely.machines
+                likely = likely._replace(at_s=max(likely.at_s, free_s + own_s))
             start_s = max(job.start_s, min(awake_s, likely.at_s))
             estimates[id_] = JobEstimate(
                 earliest_s=round(max(start_s, min(quick.at_s, likely.at_s) / margin - early_s)),
@@ -157,6 +169,17 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
             )
     _respect_dependencies(queue, outcomes[1], estimates)
     return estimates
+
+
+def _first_free_s(queue: Queue) -> float:
+    """Return when the first machine has no task; 0 if that is unknown."""
+    left_s = [
+        max(0.0, size * job.pace.usual * job.steps / max(1, job.tasks) - ran_s) if job.pace else 0.0
+        for job in queue.jobs
+        for ran_s, size in job.running
+    ]
+    busy = sum(len(job.running_s) / job.at_once for job in queue.jobs)
+    return min(left_s) if left_s and busy >= queue.periods[0].machines[0] else 0.0
 
 
 def _if_machines_return(queue: Queue) -> Queue:
@@ -402,7 +425,9 @@ def priority_outlook(
     if delays:
         whose = f"{delays[0].person}'s " if delays[0].person else ""
         name = title(delays[0].job, delays[0].name)
-        sentence += f", and {whose}“{name}” {minutes_text(delays[0].later_s)} later"
+        is_known = after[delays[0].job].likely_s and before[delays[0].job].likely_s
+        much = f"{minutes_text(delays[0].later_s)} " if is_known else ""
+        sentence += f", and {whose}“{name}” {much}later"
     if len(delays) > 1:
         sentence += f"; {len(delays) - 1} more {'is' if len(delays) == 2 else 'are'} later, too"
     return PriorityOutlook(

@@ -36,7 +36,7 @@ const OBSTACLES = {
   declined: ['has returned it', 'have returned it'],
   trial: ['gets single frames on trial', 'get single frames on trial'],
   'in-use': ['is in use', 'are in use'],
-  leaving: ['is shutting down', 'are shutting down'],
+  leaving: ['is about to stop, sleep or restart', 'are about to stop, sleep or restart'],
   asleep: ['is asleep', 'are asleep'],
   offline: ['is off', 'are off'],
   busy: ['is busy with other jobs', 'are busy with other jobs'],
@@ -121,7 +121,7 @@ function describeMachines(code, workers, all, job) {
 }
 
 /** @param {Job} job */
-const tagOf = (job) => farm.tags.find(({ id }) => id === job.worker_tag)?.name ?? 'of the job';
+const tagOf = (job) => farm.tags.find(({ id }) => id === job.worker_tag)?.name ?? '(deleted)';
 
 /**
  * Return the buttons that remove an obstacle.
@@ -149,11 +149,13 @@ function fixesFor(job, reason, hasButtons) {
   if (['no-device', 'not-awake'].includes(reason.code)) return onCpus;
   const lacking = workersWith('tag');
   const first = lacking.find(({ status }) => status === 'awake') ?? lacking[0];
+  const allowAll = { name: 'Allow all machines', title: 'Remove the tag from the job', run: () => setTag([job], '') };
+  if (reason.code === 'no-tag' && summaryOf(job).has_deleted_tag) return [allowAll];
   if (reason.code === 'no-tag' && job.worker_tag && first) {
     const tag = job.worker_tag;
     return [
       { name: `Tag ${first.name}`, title: `Give ${first.name} the tag “${tagOf(job)}”`, run: () => changeTags(first, (ids) => [...ids, tag], `${first.name} has the tag now.`) },
-      { name: 'Allow all machines', title: 'Remove the tag from the job', run: () => setTag([job], '') },
+      allowAll,
     ];
   }
   if (reason.code === 'busy' && reason.remedy && job.status === 'queued') {

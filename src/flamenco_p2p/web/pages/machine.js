@@ -152,7 +152,7 @@ function tags(worker) {
 async function saveSchedule(worker, schedule) {
   const path = `/api/v3/worker-mgt/workers/${worker.id}/sleep-schedule`;
   const before = worker.sleep_schedule ?? { ...schedule, is_active: false };
-  const words = schedule.is_active ? `sleeps ${schedule.start_time || '00:00'} to ${schedule.end_time || '24:00'}` : 'has no sleep schedule';
+  const words = schedule.is_active ? `sleeps ${schedule.start_time || '00:00'} to ${schedule.end_time || '24:00'}${schedule.days_of_week ? ' on the days that you chose' : ''}` : 'has no sleep schedule';
   return (await runAction([worker], () => request('POST', path, schedule), () => `${worker.name} ${words}.`, () => request('POST', path, before))).length > 0;
 }
 

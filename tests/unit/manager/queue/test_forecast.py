@@ -164,3 +164,23 @@ async def test_a_far_slower_first_frame_ends_the_estimate_from_the_draft(
     assert await time_left(farm, job) == pytest.approx(200, rel=0.1)
     await renders(farm, wait, anna, 60)
     assert await time_left(farm, job) is None
+
+
+async def test_a_job_behind_an_unmeasured_one_has_only_a_range(farm: SmallFarm, wait) -> None:
+    job, anna = await farm.job(*[Task()] * 33), await farm.worker()
+    await renders(farm, wait, anna, 60, 60, 60)
+    await farm.job(*[Task()] * 200, priority=90)
+    estimate = await farm.manager.forecast.of_job(await farm.shown(job))
+    assert estimate.likely_s is None
+    assert estimate.earliest_s < estimate.latest_s
+
+
+async def test_an_urgent_job_waits_for_the_frame_that_is_running(farm: SmallFarm, wait) -> None:
+    anna = await farm.worker()
+    await farm.job(Task(), Task(), **SCENE)
+    await renders(farm, wait, anna, 5, 5)
+    await farm.job(*[Task()] * 30, **OTHER)
+    await renders(farm, wait, anna, 600, 600, 600)
+    await farm.gets(anna)
+    urgent = await farm.job(*[Task()] * 20, priority=90, **SCENE)
+    assert await time_left(farm, urgent) == pytest.approx(700, rel=0.05)

@@ -27,6 +27,7 @@ from flamenco_p2p.files.artifacts.task_logs import find_attempt
 from flamenco_p2p.rules.frames.frame_faults import FALSE_ALARMS_WHILE_IDLE, HEIGHT, WIDTH, FrameLook
 from flamenco_p2p.store.reads.history import TaskHistory
 from flamenco_p2p.wire.cluster.peer_protocol import decode_ephemeral_state
+from flamenco_p2p.wire.files.artifacts import manager_period_name
 from flamenco_p2p.wire.tasks import TaskUpdate
 from flamenco_p2p.worker.tasks.task_files import encode_image
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
@@ -539,6 +540,7 @@ async def test_a_late_small_test_does_not_replace_the_picture_of_its_frame(farm,
     job = await farm.job(Task(name="test-1"), Task(name="render-1"), checkout=CHECKOUT)
     picture = encode_image(Image.new("RGB", (64, 36)), 72, format_look(FrameLook(GOOD, (64, 36))))
     attempts = farm.manager.second_attempts
+    attempts._thumbnails.start_new_parts(manager_period_name(1, NodeId(bytes(16))))
     for no in (2, 1):
         await attempts.add_thumbnails(machines[0], [(TaskKey(job, no), 1, picture)])
     assert [one.task for one in await attempts._thumbnails.of_job(job)] == [2]

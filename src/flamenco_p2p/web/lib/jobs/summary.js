@@ -11,7 +11,7 @@ import { now } from '../farm/farm.js';
  * `can_retry`: what failed may be tried again. `failure`: in a sentence, why the job failed, or what it waits for until somebody acts. `repair`: what removes the cause.
  * `share`: how much of a set is done, with the frames of its unfinished jobs.
  * `needs_attention`: nobody has dismissed that yet, and no later job of the same file is done.
- * @typedef {{state: string, done: number, total: number, noun: string, machines: number, share?: number, is_test?: boolean, failures?: string, reason?: string, can_retry?: boolean, failure?: string, repair?: Repair, needs_attention?: boolean, speed_up?: SpeedUp, deadline?: Deadline, waits_for?: string, is_held_up?: boolean, version?: number, scene?: string, warnings?: number}} Summary
+ * @typedef {{state: string, done: number, total: number, noun: string, machines: number, share?: number, is_test?: boolean, has_deleted_tag?: boolean, failures?: string, reason?: string, can_retry?: boolean, failure?: string, repair?: Repair, needs_attention?: boolean, speed_up?: SpeedUp, deadline?: Deadline, waits_for?: string, is_held_up?: boolean, version?: number, scene?: string, warnings?: number}} Summary
  * @typedef {{factor: number, sentence: string, is_used: boolean}} SpeedUp What Persistent Data gains.
  * @typedef {{state: string, sentence: string, samples?: number, offered?: number, compared?: ComparedFrame[]}} Deadline
  * @typedef {{samples: number, frame: number, task_id: string}} ComparedFrame

@@ -205,7 +205,7 @@ const ACTION = {
     act: (all) => runAction(all, setStatus('awake'), (count) => `${subject(all)(count)} will wake up.`, setStatus('asleep')),
   },
   sleep: {
-    name: 'Sleep', title: 'Until woken; the current frame or chunk is finished first', fits: (worker) => acceptsRequests(worker) && worker.status === 'awake',
+    name: 'Sleep', title: 'Until it is woken, or starts after a crash; the current frame or chunk is finished first', fits: (worker) => acceptsRequests(worker) && worker.status === 'awake',
     act: (all) => runAction(all, setStatus('asleep', true), (count) => `${subject(all)(count)} will sleep${afterWork(all)}.`, setStatus('awake')),
   },
   restart: {

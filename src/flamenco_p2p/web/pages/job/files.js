@@ -80,7 +80,7 @@ function outputSummary({ outputs, home, folder, trouble }, isVideo) {
         : undelivered ? `${formatNumber(delivered)} of ${counted(files, 'file')} delivered` : `${files === 1 ? 'The file was' : `All ${counted(files, 'file')} were`} delivered`
     }${files && home ? html` to ${where}, ${formatSize(outputs.size_bytes)} in all.` : ''}
     ${isVideo ? html`<span>The frames marked “in the video” were deleted there when it arrived.</span>` : ''}
-    ${delivered && home ? html`<span class="dim">Later jobs may have replaced files there.</span>` : ''}
+    ${delivered && home ? html`<span class="dim">That includes any marked “replaced”: there, a later job’s file was kept or has taken its place.</span>` : ''}
     ${files && !home ? html`<span class="dim">In a terminal: <code>flamenco-p2p fetch</code>.</span>` : ''}
     ${undelivered && home && !home.online ? html`<span>${home.name} cannot be reached. The remaining files are delivered when it is back.</span>` : ''}</p>
     <p class="dim small" ?hidden=${!files || safe >= files}>${counted(files - safe, 'undelivered file has', 'undelivered files have')} only one known copy so far.</p>

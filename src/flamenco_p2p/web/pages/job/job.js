@@ -225,7 +225,8 @@ const jobControls = (job) => html`<span class="controls">
     @change=${async (/** @type {any} */ { target }) => (await setPriority([job], Number(target.value))).length || (target.value = job.priority)}>
     ${repeat([...new Set([...PRIORITIES, job.priority])].sort((a, b) => b - a), (one) => one, (one) => html`<option value=${one} .selected=${one === job.priority}>Priority ${one}</option>`)}</select>
   <select aria-label="Machines" title="Which machines render this job" @change=${(/** @type {any} */ { target }) => chooseMachines(job, target)}>
-    <option value="" .selected=${!job.worker_tag}>All machines</option>
+    <option value="" .selected=${!job.worker_tag && !summaryOf(job).has_deleted_tag}>All machines</option>
+    ${summaryOf(job).has_deleted_tag ? html`<option value="deleted" selected disabled>Only those with a deleted tag</option>` : ''}
     ${job.worker_tag && !farm.tags.some(({ id }) => id === job.worker_tag) ? html`<option value=${job.worker_tag} selected hidden></option>` : ''}
     ${repeat(farm.tags, ({ id }) => id, (tag) => html`<option value=${tag.id} .selected=${tag.id === job.worker_tag}>Only “${tag.name}”</option>`)}
     <option value=${NEW_TAG}>Choose machines…</option></select></span>`;
@@ -240,7 +241,7 @@ function priorityOutlook(job) {
   const when = finishTime(data?.eta) || finishRange(data?.eta);
   const delayed = farm.jobs.get(loser?.job_id);
   if (!delayed || !when) return '';
-  const text = `At ${higher} it is done ${when}, and ${loser.person ? `${loser.person}’s ` : ''}“${titleOf(delayed)}” ${Math.round(loser.later_s / 60)} min later.`;
+  const text = `At ${higher} it is done ${when}, and ${loser.person ? `${loser.person}’s ` : ''}“${titleOf(delayed)}” ${data.eta.likely_s ? `${Math.round(loser.later_s / 60)} min ` : ''}later.`;
   return html`<span class="small dim ellipsis" title=${text}>${text}</span>`;
 }
 
