@@ -73,7 +73,8 @@ class JobTimes extends Component {
       <ul class="frame-cards small">${here < 0 ? '' : this.#hovered < 0 ? frameCard('Selected', here, shownFrame().settled) : frameCard('Pointed at', here, !this.#moveTimer)}${frameCard('Fastest', quickest)}${frameCard('Slowest', slowest)}</ul>
       <ul class="legend small">${[...machines].slice(0, MAX_MACHINES).map(([tail, { hue, times }]) => html`<li><i .style="background: ${hue}"></i>${names.get(tail) ?? 'a removed machine'}
         <span class="dim">${tasks.frames.pieces.size ? `${formatDuration(times.reduce((sum, one) => sum + one))} for its parts of ` : `${formatDuration(median(times))} a frame, `}${counted(times.length, 'frame')}</span></li>`)}
-        ${machines.size > MAX_MACHINES ? html`<li class="dim">and ${counted(machines.size - MAX_MACHINES, 'more machine')}</li>` : ''}</ul>`;
+        ${machines.size > MAX_MACHINES ? html`<li class="dim">and ${counted(machines.size - MAX_MACHINES, 'more machine')}</li>` : ''}</ul>
+      <p class="dim small" ?hidden=${farm.workers.size < 2}>A frame that two machines have rendered, as while they were disconnected, counts for one of them.</p>`;
   }
 
   /** Return the index of the frame at the pointer. @param {MouseEvent} event */
