@@ -99,7 +99,7 @@ def _show(scene, client, job):
 def _is_as_submitted(scene, job):
     """Else the compositor and the stamps would make another image, and save it as another frame."""
     wanted = job.settings.get("scene", scene.name), str(job.settings.get("frames"))
-    is_edited = has_unsaved_changes() or session().is_saved_since
+    is_edited = has_unsaved_changes() or session().outdated_job == job.id
     is_same_file = session().job_of_file == job.id and not is_edited
     return is_same_file and wanted == (scene.name, str(scene.frame_current))
 

@@ -153,7 +153,8 @@ saved_file = SavedFile()
 def mark_changed(*_):
     saved_file.changed, saved_file.preflight = True, None
     session().submission_error = None  # it was about the file as it was before
-    session().stale = session().is_saved_since = True
+    session().outdated_job = bpy.context.window_manager.flamenco_p2p_job
+    session().stale = True
 
 
 def current_profile():

@@ -59,7 +59,12 @@ NO_CHANGE: Final = ConditionsChange()
 OverrideValue = bool | int | float | str | tuple[bool | int | float, ...]
 Overrides = dict[str, OverrideValue]
 """Values that replace those in a job's .blend; see `rules/frames/overrides`."""
-_DEVICE_NAMES = ("device", "cycles.device", "scene.cycles.device")
+
+
+def _avoid_cycles_on_cards(overrides: Overrides) -> bool:
+    chosen = {name.removeprefix("scene."): str(one).upper() for name, one in overrides.items()}
+    engine = chosen.get("engine") or chosen.get("render.engine", "CYCLES")
+    return engine != "CYCLES" or "CPU" in (chosen.get("device"), chosen.get("cycles.device"))
 
 
 class ChosenBlender(Struct, frozen=True, kw_only=True, order=True):
@@ -147,7 +152,7 @@ class JobSpec(Struct, frozen=True, kw_only=True):
     def device_of_frames(self) -> DeviceNeed:
         """What a worker must have: also the features of secondary scenes, if others have them."""
         need = self.device
-        if need.gpu and any(str(self.overrides.get(one)).upper() == "CPU" for one in _DEVICE_NAMES):
+        if need.gpu and _avoid_cycles_on_cards(self.overrides):
             need = structs.replace(need, cpu_allowed=True)  # for as long as it has this override
         if self.blender is None or self.blender.chosen is None or not self.blender.chosen.complete:
             return need

@@ -161,13 +161,6 @@ def unbaked(path: str, used_by: str) -> Problem:
     return _problem("unbaked", path, used_by, sentence, _BAKE)
 
 
-def empty_cache(folder: str, used_by: str) -> Problem:
-    """Of a fluid or an ocean."""
-    problem = unbaked(folder, used_by)
-    lacks = "A fluid whose cache type is not Replay is missing instead."
-    return structs.replace(problem, sentence=f"{problem.sentence} {lacks}")
-
-
 def for_job_type(found: Iterable[Problem], job_type: object) -> list[Problem]:
     return [one for one in found if job_type != BAKES_FIRST or one.kind != "unbaked"]
 

@@ -250,7 +250,7 @@ def _estimate_text(eta: JobEstimate) -> str:
         return f"The time left cannot be estimated: {eta.why}"
     span = f"between {duration(eta.earliest_s)} and {duration(eta.latest_s)}"
     if eta.likely_s is None:
-        return f"Estimated time left: {span}, as a first guess."
+        return f"Estimated time left: {span}, as a rough guess."
     return f"Estimated time left: {duration(eta.likely_s)} ({span})."
 
 

@@ -157,8 +157,9 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
             if if_slower.get(id_, likely).at_s > _MUCH_LATER * likely.at_s + _OVERDUE_S:
                 why = WAITS
             why = why if paces[id_].is_reliable else TOO_FEW
-            if not job.running_s:  # no running task is interrupted for it
-                own_s = paces[id_].usual * job.steps / job.at_once / likely.machines
+            if free_s and not job.running_s:  # no running task is interrupted for it
+                most = max(one.machines[job.pool] for one in queue.periods)
+                own_s = paces[id_].usual * job.steps / max(1, min(job.tasks, most * job.at_once))
                 likely = likely._replace(at_s=max(likely.at_s, free_s + own_s))
             start_s = max(job.start_s, min(awake_s, likely.at_s))
             estimates[id_] = JobEstimate(

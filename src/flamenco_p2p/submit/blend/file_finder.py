@@ -190,7 +190,7 @@ class MissingFiles:
                     path, used_by, blocks=needed, seen=seen, there=there
                 )
             elif needed:
-                self.problems[path] = problems.empty_cache(path, used_by)
+                self.problems[path] = problems.unbaked(path, used_by)
 
     def _new_place(self, path: str) -> str:
         """Return where a missing file is now; "": unknown, or there are several of its name."""

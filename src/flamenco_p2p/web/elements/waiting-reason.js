@@ -150,7 +150,7 @@ function fixesFor(job, reason, hasButtons) {
   const lacking = workersWith('tag');
   const first = lacking.find(({ status }) => status === 'awake') ?? lacking[0];
   const allowAll = { name: 'Allow all machines', title: 'Remove the tag from the job', run: () => setTag([job], '') };
-  if (reason.code === 'no-tag' && summaryOf(job).has_deleted_tag) return [allowAll];
+  if (reason.code === 'no-tag' && !farm.tags.some(({ id }) => id === job.worker_tag)) return [allowAll];
   if (reason.code === 'no-tag' && job.worker_tag && first) {
     const tag = job.worker_tag;
     return [

@@ -228,6 +228,6 @@ export function setTag(all, tag) {
     all,
     (job) => set(job, tag),
     said(name ? `restricted to machines with the tag “${name}”.` : 'allowed on all machines.'),
-    (job) => set(job, before.get(job.id) ?? ''),
+    all.some((job) => summaryOf(job).has_deleted_tag) ? undefined : (job) => set(job, before.get(job.id) ?? ''),
   );
 }

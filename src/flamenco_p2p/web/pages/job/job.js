@@ -241,7 +241,7 @@ function priorityOutlook(job) {
   const when = finishTime(data?.eta) || finishRange(data?.eta);
   const delayed = farm.jobs.get(loser?.job_id);
   if (!delayed || !when) return '';
-  const text = `At ${higher} it is done ${when}, and ${loser.person ? `${loser.person}’s ` : ''}“${titleOf(delayed)}” ${data.eta.likely_s ? `${Math.round(loser.later_s / 60)} min ` : ''}later.`;
+  const text = `At ${higher} it is done ${when}, and ${loser.person ? `${loser.person}’s ` : ''}“${titleOf(delayed)}” ${data.eta.likely_s && forecast()?.jobs?.[loser.job_id]?.likely_s ? `${Math.round(loser.later_s / 60)} min ` : ''}later.`;
   return html`<span class="small dim ellipsis" title=${text}>${text}</span>`;
 }
 
