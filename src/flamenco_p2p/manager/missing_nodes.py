@@ -6,7 +6,8 @@ It also says whether this machine can be disconnected while its own jobs are unf
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
+import math
+from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -25,6 +26,7 @@ from flamenco_p2p.system import networks
 from flamenco_p2p.system.background import repeat
 
 CHECK_INTERVAL_S: Final = 2.0
+_JOBS_INTERVAL_S: Final = 0.5
 _GONE: Final = (Contact.SILENT, Contact.ENDED, Contact.LOCKED_OUT)
 _NO_NETWORK: Final = (
     "This machine is not connected to a network, so it cannot reach the others. "
@@ -43,12 +45,30 @@ class MissingNodes:
     stranded: Mapping[JobId, str] = field(default_factory=dict)  # why own jobs lack results
     problem: str = ""  # a line for each node that results wait for
     unplugging: Unplugging = field(default_factory=Unplugging)
+    _checked: tuple[float, Set[JobId]] = (-math.inf, frozenset())  # when, with which own jobs
 
     def why_disconnected(self) -> str:
         return _NO_NETWORK if self._live_state.is_disconnected else ""
 
     async def run(self) -> None:
-        await repeat(self._check, CHECK_INTERVAL_S, "checking for missing nodes")
+        await repeat(self._check_if_due, _JOBS_INTERVAL_S, "checking for missing nodes")
+
+    async def _check_if_due(self) -> None:
+        """Check early when an own job has ended, as `unplugging` says that it renders."""
+        own, now_s = {job.id for job in self._own_jobs()}, clock.steady_s()
+        checked_s, before = self._checked
+        if before - own or now_s - checked_s >= CHECK_INTERVAL_S:
+            self._checked = now_s, own
+            await self._check()
+
+    def _own_jobs(self) -> list[Job]:
+        return [
+            job
+            for job in self._live_state.jobs.values()
+            if is_schedulable(job)
+            and job.spec.checkout is not None
+            and job.spec.checkout.submitting_node == self._node
+        ]
 
     async def _check(self) -> None:
         others = self._others()
@@ -61,14 +81,7 @@ class MissingNodes:
         self.unplugging = await self._unplugging(others) if others else Unplugging()
 
     async def _unplugging(self, others: Sequence[NodeView]) -> Unplugging:
-        state = self._live_state
-        own = [
-            job
-            for job in state.jobs.values()
-            if is_schedulable(job)
-            and job.spec.checkout is not None
-            and job.spec.checkout.submitting_node == self._node
-        ]
+        state, own = self._live_state, self._own_jobs()
         holders = await self._files.holders_of_inputs([job.id for job in own]) if own else {}
         at_work = state.at_work(clock.now_ms())
 

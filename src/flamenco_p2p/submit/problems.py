@@ -46,6 +46,14 @@ def missing(
     return structs.replace(problem, found_at=there)
 
 
+def in_library(moved: Problem, library: str) -> Problem:
+    """Without `found_at`, the add-on does not offer to change the open file."""
+    name = library.rpartition("/")[2].encode(errors="replace").decode()
+    sentence = f"{moved.sentence} Its path is in the linked “{name}”."
+    remedy = moved.remedy.replace("now: choose", f"now: open “{name}”, choose")
+    return structs.replace(moved, sentence=sentence, remedy=remedy, found_at="")
+
+
 def sequence_gap(path: str, used_by: str) -> Problem:
     sentence = f"“{path}” is missing from the sequence of the {used_by}."
     return _problem("gap", path, used_by, sentence, "Restore it, if a frame shows it.")

@@ -216,3 +216,27 @@ def test_a_file_that_cannot_be_packed_does_not_stop_the_saving():
     module("submitting").save()
     bpy.ops.wm.revert_mainfile()
     assert "gone" in bpy.data.images
+
+
+def test_a_moved_file_of_a_library_is_to_be_mended_there():
+    library = saved_scene("library.blend")
+    (library.parent / "wood.png").write_bytes(b"\x89PNG")
+    tree = bpy.data.materials["Material"].node_tree
+    texture = tree.nodes.new("ShaderNodeTexImage")
+    tree.links.new(texture.outputs[0], tree.nodes["Principled BSDF"].inputs[0])
+    texture.image = image = bpy.data.images.new("wood", 1, 1)
+    image.source, image.filepath = "FILE", "//before/wood.png"
+    bpy.ops.wm.save_mainfile()
+    shot = str(library.with_name("shot.blend"))
+    bpy.ops.wm.save_as_mainfile(filepath=shot)
+    bpy.data.images.remove(image)
+    with bpy.data.libraries.load(str(library), link=True) as (_, linked):
+        linked.materials = ["Material"]
+    bpy.data.objects["Cube"].data.materials[0] = linked.materials[0]
+    bpy.ops.wm.save_mainfile()
+    bpy.ops.flamenco_p2p.refresh()
+    (problem,) = (
+        one for one in module("session").session().client.preflight(shot).problems if one.blocks
+    )
+    assert "library.blend" in problem.sentence
+    assert not problem.found_at

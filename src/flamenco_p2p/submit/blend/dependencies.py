@@ -296,6 +296,7 @@ class DependencyTracer:
             self.references[blendfile].append(reference)
         if named.sure:
             self._missing.check(named, target, used_by, shown=shown, found=found)
+            self._missing.name_library(target, "" if blendfile == self.blendfile else blendfile)
             if shown and named.seen and named.kind is ReferenceKind.FRAMES:
                 self._missing.check_sequence(matching, used_by)
 

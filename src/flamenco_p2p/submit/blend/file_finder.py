@@ -204,6 +204,11 @@ class MissingFiles:
         found = self._by_name[folder].get(path.replace("\\", "/").rpartition("/")[2], [])
         return found[0] if len(found) == 1 else ""
 
+    def name_library(self, path: str, library: str) -> None:
+        """Say where the path of a moved file has to be changed: linked data is read-only."""
+        if library and (problem := self.problems.get(path)) and problem.found_at:
+            self.problems[path] = problems.in_library(problem, library)
+
     def name_users(self, blend: Blend, visible: Iterable[int]) -> None:
         """Name the materials that use missing images, as artists know these better."""
         users = _users_of_images(blend, visible) if self.problems else {}
