@@ -36,7 +36,7 @@ def used_addons(bpy: Any) -> list[dict[str, Any]]:
     """Return each with `module`, `title`, `path`, `reason` and `preferences`."""
     found: dict[str, dict[str, Any]] = {}
     for name, reason in _uses(bpy):
-        module = _addon_of(name)
+        module = _addon_of(name, also_bundled=reason == _HANDLERS[_WHILE_RENDERING])
         if module is not None and module.__name__ not in found:
             found[module.__name__] = {
                 "module": module.__name__,
@@ -59,8 +59,9 @@ def _uses(bpy: Any) -> Iterator[tuple[str, str]]:
     names = frozenset(_custom_property_names(bpy))
     for kinds, reason in _HANDLERS.items():
         functions = (function for kind in kinds for function in getattr(bpy.app.handlers, kind, ()))
-        for module in {_addon_of(_module_of(function)) for function in functions}:
-            if module and _acts_on(module, names, always=kinds is _WHILE_RENDERING):
+        is_in_frames = kinds is _WHILE_RENDERING
+        for module in {_addon_of(_module_of(one), also_bundled=is_in_frames) for one in functions}:
+            if module and _acts_on(module, names, always=is_in_frames):
                 yield module.__name__, reason
 
 
@@ -126,8 +127,11 @@ def _module_of(function: Any) -> str:
     return getattr(function, "__module__", None) or ""
 
 
-def _addon_of(name: str) -> ModuleType | None:
-    """Return the add-on or script of a module, unless it comes with Blender or is in the file."""
+def _addon_of(name: str, *, also_bundled: bool) -> ModuleType | None:
+    """Return the add-on or script of a module, unless it comes with Blender or is in the file.
+
+    `also_bundled`: also one that Blender before 4.2 brings along, but does not enable.
+    """
     parts = name.split(".")
     root = ".".join(parts[:3] if parts[0] == "bl_ext" else parts[:1])
     module = sys.modules.get(root)
@@ -135,6 +139,8 @@ def _addon_of(name: str) -> ModuleType | None:
     if module is None or not file or root.rpartition(".")[2].startswith((_OURS, "bpy")):
         return None
     with_blender = Path(str(sys.modules["addon_utils"].__file__)).parents[1]
+    if also_bundled and root != "cycles" and Path(file).is_relative_to(with_blender / "addons"):
+        return module
     standard = {Path(one).resolve() for one in (with_blender, sys.prefix, sys.base_prefix)}
     return None if standard.intersection(Path(file).resolve().parents) else module
 

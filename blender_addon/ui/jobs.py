@@ -3,6 +3,7 @@
 import time
 import webbrowser
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -72,7 +73,14 @@ ACTIONS = (
 )
 
 
+def _as_known(job):
+    """Without a node, the files of an ended job may have arrived since it was last seen."""
+    is_unknown = session().watch.view.node is None and job.has_ended and job.missing
+    return replace(job, missing=0, why="") if is_unknown else job
+
+
 def draw_newest(layout, width, job):
+    job = _as_known(job)
     row = layout.row()
     picture, taken = widgets.picture_icon() if width >= WIDE else None, 0
     if picture:
@@ -100,6 +108,7 @@ def draw_newest(layout, width, job):
 
 def draw_row(layout, width, job, *, needs_help):
     """Draw a job in one line; also why it waits or needs help, and the button that helps."""
+    job = _as_known(job)
     right = _draw_name(layout, job, short_job_text(job))
     if job.folder and job.steps:
         draw_button(right, "flamenco_p2p.open_folder", "", "FILE_FOLDER", folder=job.folder)

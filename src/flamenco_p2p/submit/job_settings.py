@@ -155,11 +155,12 @@ class OpenScene:
     ask_node: AskNode | None
     process: asyncio.subprocess.Process | None
     start: Callable[[], Awaitable[asyncio.subprocess.Process]]
-    stays: bool = False  # for other files
+    stays: bool = False  # for further requests
 
     async def contents(self, idle_s: float, on_wait: Callable[[float], None]) -> Contents:
         """Return the file's scenes, cameras, view layers and variants. See `evaluate`."""
         request = {"blendfile": str(self.blendfile), "contents": True}
+        self.stays = True  # also an own Blender that takes over from the node's midway
         found = await self._ask_node(request, Contents)
         return found or await self._ask_blender(request, Contents, idle_s, on_wait)
 

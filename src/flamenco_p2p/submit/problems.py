@@ -163,8 +163,8 @@ def unsaved(used_by: str) -> Problem:
 
 def unbaked(path: str, used_by: str) -> Problem:
     sentence = (
-        f"A simulation of the {used_by} is not baked: each machine simulates all earlier frames, "
-        "and the result may not be what the viewport shows."
+        f"A simulation of the {used_by} is not baked: each machine evaluates all earlier frames, "
+        "but the result may not be what the viewport shows. Cloth may not move at all."
     )
     return _problem("unbaked", path, used_by, sentence, _BAKE)
 

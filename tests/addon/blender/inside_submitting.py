@@ -240,3 +240,15 @@ def test_a_moved_file_of_a_library_is_to_be_mended_there():
     )
     assert "library.blend" in problem.sentence
     assert not problem.found_at
+
+
+def test_an_addon_that_comes_with_blender_counts_if_it_moves_things_between_frames():
+    bundled = ["sun_position"] if bpy.app.version < (4, 2) else []
+    for name in (*bundled, "rigify"):
+        addon_utils.enable(name, default_set=True)
+    if bundled:
+        bpy.context.scene.sun_pos_properties.time = 7
+    used = [one["module"] for one in module("saved_file").current_profile()["addons"]]
+    for name in (*bundled, "rigify"):
+        addon_utils.disable(name, default_set=True)
+    assert used == bundled

@@ -201,6 +201,27 @@ async def test_an_own_blender_reads_the_scene_if_that_of_the_node_fails(
 
 
 @pytest.mark.blender
+async def test_an_own_blender_reads_all_combinations_if_that_of_the_node_fails_midway(
+    installed: tuple[str, ...],
+) -> None:
+    async with opened_scene(installed, ORRERY, None) as scene:
+        contents = msgspec.json.encode(await scene.contents(60, lambda _: None))
+
+    async def ask_node(request: dict[str, Any]) -> bytes:
+        return contents if "contents" in request else b""
+
+    async with opened_scene(installed, ORRERY, ask_node) as scene:
+        await scene.contents(60, lambda _: None)
+        for name in ("first", "second"):
+            answer = await scene.evaluate(
+                job_type=as_record(RENDER, AvailableJobType),
+                given={"render_output_root": "/out"},
+                job_name=name,
+            )
+            assert answer.values["frames"] == "1-16"
+
+
+@pytest.mark.blender
 async def test_missing_settings_come_from_the_scene(
     tmp_path: Path, blender: tuple[str, ...]
 ) -> None:

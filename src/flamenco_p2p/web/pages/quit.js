@@ -13,6 +13,8 @@ import { html } from '../vendor/lit-html.js';
 
 /** @type {'running' | 'stopping' | 'stopped'} */
 let state = 'running';
+/** As it was at the click: a node that stops loses its connections. */
+let lastOutlook = '';
 
 subscribe(['connection'], () => {
   if (state === 'stopping' && !connection.open) state = 'stopped';
@@ -31,7 +33,7 @@ export function quitButton() {
 
 export const quitView = () => html`<main id="main" class="locked-out"><section class="section">
     <h1 aria-live="polite">${state === 'stopped' ? 'Stopped' : 'Stopping'} on this machine</h1>
-    <p>Jobs and finished frames are saved. ${outlook()}</p>
+    <p>Jobs and finished frames are saved. ${lastOutlook}</p>
     <p class="dim">To start it again, open <strong>Render Farm</strong>, or run <code>flamenco-p2p --open</code>.</p>
   </section></main>`;
 
@@ -50,6 +52,7 @@ function question() {
 }
 
 async function quit() {
+  lastOutlook = outlook();
   try {
     await request('POST', '/api/p2p/v1/node/quit');
     state = connection.open ? 'stopping' : 'stopped';
