@@ -254,6 +254,10 @@ class FLAMENCO_P2P_OT_change_job(bpy.types.Operator):
             return _change_job(self, FarmClient.act, self.wish)
         goes_on = self.wish in (REQUEUE, RESUME)
         then = partial(_warn_of_changed_files, self.job) if goes_on else None
+        silent = [one.name for one in session().watch.view.workers if one.state == "not responding"]
+        if silent and self.wish in (PAUSE, CANCEL):
+            note = "A machine that was cut off with the job may render on, and deliver its frames"
+            show_message(f"Not responding: {join_names(silent)}. {note}", "WARNING")
         reason = "asked for in Blender"
         return _change_job(self, FarmClient.set_status, self.wish, reason, then=then)
 

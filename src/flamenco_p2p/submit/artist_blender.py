@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import sys
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -27,6 +29,10 @@ _FOLDERS: Final = {
     "win32": "~/AppData/Roaming/Blender Foundation/Blender",
     "darwin": "~/Library/Application Support/Blender",
 }
+# Those that come with Blender before 4.2, and act while frames are rendered.
+_BUNDLED: Final = re.compile(
+    rb"sun_position|mesh_tissue|storypencil|power_sequencer|render_freestyle_svg"
+)
 _USED_FOLDERS: Final = ("scripts/addons", "scripts/startup", "extensions/*")
 _IGNORED_PREFIXES: Final = (".", "__pycache__", "flamenco")
 
@@ -42,7 +48,7 @@ async def find_profile(blender: Sequence[str], blendfile: Path) -> BlenderProfil
 
 
 def _has_other_addons() -> bool:
-    return any(
+    return any(map(_enables_bundled_addons, _versioned_folders())) or any(
         not one.name.startswith(_IGNORED_PREFIXES)
         for folder in _addon_folders()
         if folder.is_dir() and not folder.name.startswith(".")
@@ -50,17 +56,27 @@ def _has_other_addons() -> bool:
     )
 
 
+def _enables_bundled_addons(versioned: Path) -> bool:
+    with suppress(OSError):
+        return bool(_BUNDLED.search((versioned / "config" / "userpref.blend").read_bytes()))
+    return False
+
+
 def _addon_folders() -> Iterator[Path]:
     if scripts := os.environ.get("BLENDER_USER_SCRIPTS"):
         yield from (Path(scripts, "addons"), Path(scripts, "startup"))
     if extensions := os.environ.get("BLENDER_USER_EXTENSIONS"):
         yield from Path(extensions).glob("*")
+    for versioned in _versioned_folders():
+        for pattern in _USED_FOLDERS:
+            yield from versioned.glob(pattern)
+
+
+def _versioned_folders() -> list[Path]:
     resources = os.environ.get("BLENDER_USER_RESOURCES")
     default = os.environ.get("XDG_CONFIG_HOME") or "~/.config"
     home = Path(_FOLDERS.get(sys.platform, f"{default}/blender")).expanduser()
-    for versioned in [Path(resources)] if resources else home.glob("*.*"):
-        for pattern in _USED_FOLDERS:
-            yield from versioned.glob(pattern)
+    return [Path(resources)] if resources else list(home.glob("*.*"))
 
 
 async def _ask(blender: Sequence[str], blendfile: Path) -> tuple[UsedAddon, ...]:

@@ -144,7 +144,7 @@ def unplugging(
     copied = _quoted(job.title for job in jobs if not holders.isdisjoint(job.holders))
     only_here = _quoted(job.title for job in jobs if holders.isdisjoint(job.holders))
     if connected and (only_here or undelivered):
-        why = f"results of {_quoted(undelivered)} have yet to arrive"
+        why = f"results of {_quoted(undelivered)} are not in their folder yet"
         why = f"no other one has all files of {only_here} yet" if only_here else why
         return Unplugging(f"Keep this machine connected: {why}.", is_warning=True)
     them = "them" if jobs[1:] else "it"

@@ -289,8 +289,9 @@ def headline(
         others = ((checking, check), (finishing, f"{finish} before a pause"))
         return "; ".join([text, *(f"{_count(n, 'other')} {does}" for n, does in others if n)]) + "."
     machine = "machine within reach" if has_silent_machine else "machine"  # that one may render on
+    where = " on machines within reach" if has_silent_machine else ""
     for state, singular, plural, if_idle in (
-        (JobState.PAUSING, "is pausing", "are pausing", ": no new frames start"),
+        (JobState.PAUSING, "is pausing", "are pausing", f": no new frames start{where}"),
         (JobState.WAITING, "is waiting", "are waiting", f", and no {machine} is rendering"),
         (JobState.APPROVAL, "waits for approval", "wait for approval", ""),
         (JobState.PAUSED, "is paused", "are paused", ", and nothing else is to be rendered"),

@@ -416,7 +416,7 @@ async def test_the_artists_machine_says_whether_it_can_be_disconnected(farm):
         assert text in await says() if text else not await says()
     others[:] = [NodeView(id=THIRD, name="third", online=True)]
     task = await renders(farm, worker, FRAME)
-    assert await says() == "Keep this machine connected: results of “mine” have yet to arrive."
+    assert (await says()).endswith("connected: results of “mine” are not in their folder yet.")
     [results] = await manager.files.undelivered()
     assert not await says(HOME, FileLocation(*task, results.epoch, ReplicaState.DELIVERED))
 
