@@ -234,6 +234,13 @@ def test_a_video_of_other_frames_leaves_that_of_the_scene_alone(farm: Farm, name
     assert (file.parent / f"{part}.mkv").exists()
 
 
+def test_a_still_of_a_video_lies_beside_the_video(farm: Farm) -> None:
+    more = 'scene.render.image_settings.file_format = "FFMPEG"'
+    file = scene(farm.folder / "film", "//film.mkv", more=more)
+    farm.run("submit", str(file), "--still", "--frames", "8", "--output", "scene", "--wait")
+    assert frames(file.parent) == {"film_000008.png"}
+
+
 def test_a_still_replaces_the_one_before_it(farm: Farm) -> None:
     """Its job type has no setting `overwrite`, like those of studios."""
     file = scene(farm.folder / "film", "//render/")

@@ -28,6 +28,7 @@ import os
 import runpy
 import sys
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -36,11 +37,13 @@ _HELD_OVERRIDES = Path(__file__).parents[1] / "worker/blender/scripts/held_overr
 _EARLIER_FRAMES = _HELD_OVERRIDES.with_name("earlier_frames.py")
 
 
-def scene_output(bpy: Any, keys: set[str], frames: list[int]) -> dict[str, Any]:
+def scene_output(bpy: Any, keys: set[str], frames: list[int], *, is_still: bool) -> dict[str, Any]:
     """Return those settings among `keys` with which a job writes to where Blender itself would."""
     module = importlib.import_module("scene_output")
     with_nodes = module.NODE_FOLDERS in keys
     output = module.output_of(bpy, bpy.context.scene, with_nodes=with_nodes, frames=frames)
+    if is_still and output.video:  # among the video's frames, it would be deleted with them
+        output = replace(output, pattern=f"{Path(output.video).with_suffix('')}_######", video="")
     return {key: value for key, value in output.settings.items() if key in keys}
 
 
@@ -155,7 +158,9 @@ def _evaluate(bpy: Any, request: dict[str, Any]) -> dict[str, Any]:
     names = setting_values.names_for(bpy, request["blendfile"], request["job_name"])
     given = dict(request["given"])
     if request["scene_output"]:
-        given |= scene_output(bpy, keys, request.get("ends", []))
+        given |= scene_output(
+            bpy, keys, request.get("ends", []), is_still=request.get("job_type") == "render-image"
+        )
     # Asked here, too, since loading that script takes time.
     spreads = given.get("whole_shot_first", bpy.context.scene.get("flamenco_p2p_whole_shot_first"))
     if spreads:

@@ -127,6 +127,8 @@ class Forecast(ManagerPart):
         if job.id in before and before[job.id].latest_s is not None and not renders_first_test(job):
             changed = queue.with_priority(job.id, priority)
             after = await asyncio.to_thread(rules.estimate_jobs, changed)
+            if after[job.id].latest_s is not None:
+                after[job.id] = with_known_end(job, after[job.id], clock.now_ms(), before[job.id])
         else:
             after = {job.id: await self.of_job(job)}
         now, state = local_time(job, clock.now_ms()), self._live_state

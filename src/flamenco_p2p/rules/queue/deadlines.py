@@ -21,6 +21,7 @@ from flamenco_p2p.rules.frames.holds import JOB_TYPES
 from flamenco_p2p.rules.jobs.approval import is_in_review
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
+from flamenco_p2p.rules.queue.forecast import middle_s
 from flamenco_p2p.rules.queue.waiting import time_text
 from flamenco_p2p.rules.units import describe_duration
 
@@ -211,18 +212,23 @@ def describe(outlook: DeadlineOutlook, now_ms: int) -> str:
             return f"It may not be done by {due}. {outlook.why}".rstrip()
 
 
-def with_known_end(job: Job, estimate: JobEstimate, now_ms: int) -> JobEstimate:
-    """Scale an estimate to the end that the deadline's sentence names, so that the two agree."""
+def with_known_end(
+    job: Job, estimate: JobEstimate, now_ms: int, present: JobEstimate | None = None
+) -> JobEstimate:
+    """Scale an estimate to the end that the deadline's sentence names, so that the two agree.
+
+    `present`: the job's own, if `estimate` is for another priority.
+    """
     outlook = outlook_of(job)
     is_on_time = outlook is not None and outlook.state is DeadlineState.ON_TIME
     if is_on_time and now_ms + 1000 * (estimate.likely_s or 0) > job.conditions.done_by_ms > now_ms:
         return JobEstimate(why="It is expected to meet its deadline.")  # by the better measurement
     left_s = (outlook.end_ms - now_ms) // 1000 if outlook and outlook.state.needs_attention else 0
-    ends = estimate.earliest_s, estimate.latest_s
-    if left_s <= 0 or not (likely_s := estimate.likely_s or sum(filter(None, ends)) // 2):
+    if left_s <= 0 or not (present_s := middle_s(present or estimate)):
         return estimate
-    earliest_s, latest_s = ((one or 0) * left_s // likely_s for one in ends)
-    return JobEstimate(earliest_s=earliest_s, likely_s=left_s, latest_s=latest_s)
+    times = estimate.earliest_s or 0, middle_s(estimate), estimate.latest_s or 0
+    earliest_s, likely_s, latest_s = (one * left_s // present_s for one in times)
+    return JobEstimate(earliest_s=earliest_s, likely_s=likely_s, latest_s=latest_s)
 
 
 def late_remark(job: Job) -> str:
