@@ -205,6 +205,13 @@ class JobEstimate(Struct, frozen=True, kw_only=True, omit_defaults=True):
     why: str = ""
     is_failing: bool = False
 
+    @property
+    def middle_s(self) -> int:
+        """The likely time, or else the middle of the range."""
+        if self.likely_s is not None:
+            return self.likely_s
+        return ((self.earliest_s or 0) + (self.latest_s or 0)) // 2
+
 
 class FarmForecast(Struct, frozen=True, kw_only=True):
     """When all jobs may be completed. `unknown`: how many jobs have no likely end.

@@ -86,6 +86,7 @@ class SecondAttempts(ManagerPart):
     _rendered: list[SecondAttempt] = field(default_factory=list)  # not judged yet
     _judging: asyncio.Lock = field(default_factory=asyncio.Lock)
     _taking_over: asyncio.Lock = field(default_factory=asyncio.Lock)  # reports wait for that
+    _last_begun: dict[WorkerId, TaskKey] = field(default_factory=dict)
     _slow: list[Claim] = field(default_factory=list)
     _offers: Counter[AttemptId] = field(default_factory=Counter)  # of second ones, for slow ones
     _bad_frames: Counter[tuple[JobId, WorkerId | None]] = field(default_factory=Counter)
@@ -118,6 +119,7 @@ class SecondAttempts(ManagerPart):
             epoch=task.epoch, overrides=job.spec.overrides, frames=frames,
         )  # fmt: skip
         self._claims.add_extra(second)
+        self._last_begun[worker.id] = task.key
         note = assignment_note(f"{worker.name} as a second attempt, listed only if used", attempt)
         self._logs.append_buffered(task.key, note)
         if lease := self._claims.leases.get(task.key):
@@ -238,9 +240,17 @@ class SecondAttempts(ManagerPart):
             if second := next((one for one in seconds if one.worker == worker), None):
                 second.pictures[frame] = picture
                 await self._judge_rendered(clock.now_ms())
-            elif not await self._frame_checks.is_late_test(task, frame):
+            elif not (
+                await self._is_unused(worker, task)
+                or await self._frame_checks.is_late_test(task, frame)
+            ):
                 ordinary.append((task, frame, picture))
         await self._store(worker, ordinary)
+
+    async def _is_unused(self, worker: WorkerId, task: TaskKey) -> bool:
+        """Return whether a worker's second attempt has ended, and the task is another one's."""
+        found = await self._reads.task(task) if self._last_begun.get(worker) == task else None
+        return found is not None and found[0].worker != worker
 
     async def _store(self, worker: WorkerId, pictures: Sequence[Picture]) -> None:
         await self._thumbnails.add_each(pictures)

@@ -21,7 +21,6 @@ from flamenco_p2p.rules.frames.holds import JOB_TYPES
 from flamenco_p2p.rules.jobs.approval import is_in_review
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
-from flamenco_p2p.rules.queue.forecast import middle_s
 from flamenco_p2p.rules.queue.waiting import time_text
 from flamenco_p2p.rules.units import describe_duration
 
@@ -224,9 +223,9 @@ def with_known_end(
     if is_on_time and now_ms + 1000 * (estimate.likely_s or 0) > job.conditions.done_by_ms > now_ms:
         return JobEstimate(why="It is expected to meet its deadline.")  # by the better measurement
     left_s = (outlook.end_ms - now_ms) // 1000 if outlook and outlook.state.needs_attention else 0
-    if left_s <= 0 or not (present_s := middle_s(present or estimate)):
+    if left_s <= 0 or not (present_s := (present or estimate).middle_s):
         return estimate
-    times = estimate.earliest_s or 0, middle_s(estimate), estimate.latest_s or 0
+    times = estimate.earliest_s or 0, estimate.middle_s, estimate.latest_s or 0
     earliest_s, likely_s, latest_s = (one * left_s // present_s for one in times)
     return JobEstimate(earliest_s=earliest_s, likely_s=likely_s, latest_s=latest_s)
 

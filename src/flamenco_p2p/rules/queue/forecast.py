@@ -408,7 +408,7 @@ def priority_outlook(
     delays = [
         Delay(job=other, name=jobs[other].spec.name, person=_person(jobs[other]), later_s=later_s)
         for other in jobs.keys() & before.keys() & after.keys() - {job.id}
-        if (later_s := middle_s(after[other]) - middle_s(before[other])) >= _NOTICED_S
+        if (later_s := after[other].middle_s - before[other].middle_s) >= _NOTICED_S
     ]
     delays.sort(key=lambda one: (-one.later_s, one.job))
     estimate = after[job.id]
@@ -435,12 +435,6 @@ def priority_outlook(
         priority=priority, estimate=estimate, sentence=f"{sentence}.",
         delays=tuple(delays[:_MOST_DELAYS]),
     )  # fmt: skip
-
-
-def middle_s(estimate: JobEstimate) -> int:
-    if estimate.likely_s is not None:
-        return estimate.likely_s
-    return ((estimate.earliest_s or 0) + (estimate.latest_s or 0)) // 2
 
 
 def _person(job: Job) -> str:

@@ -544,3 +544,11 @@ async def test_a_late_small_test_does_not_replace_the_picture_of_its_frame(farm,
     for no in (2, 1):
         await attempts.add_thumbnails(machines[0], [(TaskKey(job, no), 1, picture)])
     assert [one.task for one in await attempts._thumbnails.of_job(job)] == [2]
+
+
+async def test_the_picture_of_a_second_attempt_that_has_lost_is_not_shown(farm, machines):
+    job, quick, again = await repeats_a_slow_frame(farm, machines)
+    await farm.completes(machines[0], again.task)
+    await farm.manager.second_attempts.check(clock.now_ms())
+    await quick.shows(again)
+    assert farm.manager.frame_checks.frame(job, again.task.no) is None
