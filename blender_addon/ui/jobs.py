@@ -75,8 +75,10 @@ ACTIONS = (
 
 def _as_known(job):
     """Without a node, the files of an ended job may have arrived since it was last seen."""
-    is_unknown = session().watch.view.node is None and job.has_ended and job.missing
-    return replace(job, missing=0, why="") if is_unknown else job
+    if session().watch.view.node is not None or not (job.has_ended and job.missing):
+        return job
+    why = f"{job.why.removesuffix(job.trouble)} When it was last seen, not all files had arrived."
+    return replace(job, missing=0, why=why.strip())
 
 
 def draw_newest(layout, width, job):
@@ -108,11 +110,11 @@ def draw_newest(layout, width, job):
 
 def draw_row(layout, width, job, *, needs_help):
     """Draw a job in one line; also why it waits or needs help, and the button that helps."""
-    job = _as_known(job)
+    listed, job = job, _as_known(job)
     right = _draw_name(layout, job, short_job_text(job))
     if job.folder and job.steps:
         draw_button(right, "flamenco_p2p.open_folder", "", "FILE_FOLDER", folder=job.folder)
-    if needs_help or job.state == "waiting":
+    if needs_help or job.state == "waiting" or job is not listed:
         draw_text(layout.column(align=True), width, job.why, "INFO")
     if needs_help:
         draw_remedy(layout, job)

@@ -154,7 +154,7 @@ def mark_changed(*_):
     saved_file.changed, saved_file.preflight = True, None
     session().submission_error = None  # it was about the file as it was before
     session().outdated_job = bpy.context.window_manager.flamenco_p2p_job
-    session().stale = True
+    session().stale = session().is_saved_meanwhile = True
 
 
 def current_profile():

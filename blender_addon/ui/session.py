@@ -44,6 +44,7 @@ class Session:
         self.file_problems: list[str] = []
         self.submitted_file = ""
         self.outdated_job = ""  # the last one after whose submission a file was saved or opened
+        self.is_saved_meanwhile = False  # during the running submission
         self.submitted_choices: object = None  # see `job_settings.choices`
         self.told_failures: set[tuple[str, str]] = set()  # jobs of sets, each with its end
         self.stale = True  # the panels have to be drawn again
@@ -90,6 +91,7 @@ class Session:
         self.submission_error, self.warning = None, ""
         self.files_summary, self.file_problems = "", []
         self.submitting_name, self.submitted_file = name, bpy.data.filepath
+        self.is_saved_meanwhile = False
         self.submitting = Background("submission", work, Submission())
         self.stale = True
 

@@ -120,6 +120,8 @@ def _finish_submission(current):
     current.watch.refresh_soon()
     if work.error is None:
         bpy.context.window_manager.flamenco_p2p_job = work.result
+        if current.is_saved_meanwhile:
+            current.outdated_job = work.result
         current.watch.expect_end_of(work.result)
         current.unlisted_job, current.submitted_s = work.result, time.monotonic()
         if current.warning:

@@ -48,7 +48,9 @@ async def find_profile(blender: Sequence[str], blendfile: Path) -> BlenderProfil
 
 
 def _has_other_addons() -> bool:
-    return any(map(_enables_bundled_addons, _versioned_folders())) or any(
+    own = os.environ.get("BLENDER_USER_CONFIG")
+    configs = [Path(own)] if own else [one / "config" for one in _versioned_folders()]
+    return any(map(_enables_bundled_addons, configs)) or any(
         not one.name.startswith(_IGNORED_PREFIXES)
         for folder in _addon_folders()
         if folder.is_dir() and not folder.name.startswith(".")
@@ -56,9 +58,9 @@ def _has_other_addons() -> bool:
     )
 
 
-def _enables_bundled_addons(versioned: Path) -> bool:
+def _enables_bundled_addons(config: Path) -> bool:
     with suppress(OSError):
-        return bool(_BUNDLED.search((versioned / "config" / "userpref.blend").read_bytes()))
+        return bool(_BUNDLED.search((config / "userpref.blend").read_bytes()))
     return False
 
 

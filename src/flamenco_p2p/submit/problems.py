@@ -164,7 +164,8 @@ def unsaved(used_by: str) -> Problem:
 def unbaked(path: str, used_by: str) -> Problem:
     sentence = (
         f"A simulation of the {used_by} is not baked: each machine evaluates all earlier frames, "
-        "but the result may not be what the viewport shows. Cloth may not move at all."
+        "but the result may not be what the viewport shows. Cloth may not move at all, and "
+        "a fluid may be missing."
     )
     return _problem("unbaked", path, used_by, sentence, _BAKE)
 

@@ -249,7 +249,10 @@ class SecondAttempts(ManagerPart):
 
     async def _is_unused(self, worker: WorkerId, task: TaskKey) -> bool:
         """Return whether a worker's second attempt has ended, and the task is another one's."""
-        found = await self._reads.task(task) if self._last_begun.get(worker) == task else None
+        if self._last_begun.get(worker) != task:
+            return False
+        async with self._taking_over:  # its result may be about to be used
+            found = await self._reads.task(task)
         return found is not None and found[0].worker != worker
 
     async def _store(self, worker: WorkerId, pictures: Sequence[Picture]) -> None:

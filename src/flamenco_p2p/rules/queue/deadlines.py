@@ -220,6 +220,7 @@ def with_known_end(
     """
     outlook = outlook_of(job)
     is_on_time = outlook is not None and outlook.state is DeadlineState.ON_TIME
+    is_on_time &= estimate.middle_s <= (present or estimate).middle_s
     if is_on_time and now_ms + 1000 * (estimate.likely_s or 0) > job.conditions.done_by_ms > now_ms:
         return JobEstimate(why="It is expected to meet its deadline.")  # by the better measurement
     left_s = (outlook.end_ms - now_ms) // 1000 if outlook and outlook.state.needs_attention else 0
