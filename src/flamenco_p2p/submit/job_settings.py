@@ -220,7 +220,8 @@ class OpenScene:
             raise Refused(
                 f"The override {describe_overrides({name: overrides[name]})} does not fit the "
                 f"scene: {why.removesuffix('.')}.",
-                remedy="Compare it with the scene in Blender.",
+                remedy="Compare it with the scene in Blender."
+                + " Properties of add-ons are not known here." * ("has no attribute" in why),
             )
         if answer.errors:
             listed = " ".join(f'"{key}": {why}' for key, why in answer.errors.items())

@@ -220,7 +220,7 @@ class _Session:
         frames, replay, image = request["frames"], request["frames_before"], request["image"]
         why_whole = "no slices" if image["is_whole"] else ""
         if replay or self._simulates or self._remembers:
-            why_whole = "a simulation or script that may depend on earlier frames"
+            why_whole = "a simulation, script or enabled add-on that may depend on earlier frames"
         moment = frames[0], image["subframe"]
         self._image.open(scene, moment, Path(image["folder"]), why_whole=why_whole)
         if image["slices"] is not None:
