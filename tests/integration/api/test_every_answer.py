@@ -47,6 +47,7 @@ FIELDS_ELSEWHERE = {
         "can_retry",
         "failure",
         "failures",
+        "has_deleted_tag",
         "is_test",
         "reason",
         "repair",

@@ -76,6 +76,7 @@ def test_a_deleted_tag_is_not_shown_any_more(farm: Farm, tag: str) -> None:
     job = farm.submit(worker_tag=tag)["id"]
     farm.ask("DELETE", f"{V3}/worker-mgt/tag/{tag}").says(204)
     assert "worker_tag" not in farm.job(job)
+    assert farm.job(job)["summary"]["has_deleted_tag"]
     assert all("worker_tag" not in one for one in farm.get("/jobs")["jobs"] if one["id"] == job)
 
 
