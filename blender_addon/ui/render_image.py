@@ -97,7 +97,10 @@ def _show(scene, client, job):
 
 
 def _is_as_submitted(scene, job):
-    """Else the compositor and the stamps would make another image, and save it as another frame."""
+    """Return whether the open scene is still the job's.
+
+    Otherwise its compositor and stamps would make another image, and save it as another frame.
+    """
     wanted = job.settings.get("scene", scene.name), str(job.settings.get("frames"))
     is_edited = has_unsaved_changes() or session().outdated_job == job.id
     is_same_file = session().job_of_file == job.id and not is_edited

@@ -307,7 +307,7 @@ class Failure(Struct, frozen=True, kw_only=True):
     worker: WorkerId
     ended_ms: int
     message: str
-    is_requeued: bool = False  # its task, since
+    is_requeued: bool = False  # its task was requeued after it
 
 
 class ErrorGroup(Struct, frozen=True, kw_only=True):

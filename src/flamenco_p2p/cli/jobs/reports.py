@@ -117,15 +117,8 @@ def errors(*, name: str) -> None:
         details = call(routes.FETCH_JOB_DETAILS, job.id)
         remarks = (*(f"At submission: {one}" for one in details.warnings), *details.remarks)
         files = as_record(call_farm(FarmClient.job_files, job.id), JobFiles)
-        obstacles = [
-            *filter(
-                None,
-                (
-                    job.summary.failure,
-                    files.delivery_trouble(job.id, is_done=job.status == "completed"),
-                ),
-            )
-        ]
+        undelivered = files.delivery_trouble(job.id, is_done=job.status == "completed")
+        obstacles = [one for one in (job.summary.failure, undelivered) if one]
         but = ", but remarks:" if remarks else "."
         print_line(
             f"Nothing has failed in {label(job)}, but:"

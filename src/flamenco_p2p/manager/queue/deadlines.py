@@ -171,8 +171,8 @@ class Deadlines(ManagerPart):
             state = DeadlineState.LATE if estimate.likely_s > left_s else DeadlineState.ON_TIME
             found = Finding(state, estimate.likely_s)
         else:
-            may_fit = left_s > (estimate.earliest_s or 0 if own.pace else 0)
-            found = Finding(DeadlineState.MEASURING if may_fit else DeadlineState.LATE)
+            least_s = (estimate.earliest_s or 0) if own.pace else 0  # else it is only a guess
+            found = Finding(DeadlineState.MEASURING if left_s > least_s else DeadlineState.LATE)
         if found.probes:
             await self._add_probes(job, tasks, found)
         end_ms = 0 if found.state is DeadlineState.ON_TIME else _instant_ms(now_ms, found.end_s)

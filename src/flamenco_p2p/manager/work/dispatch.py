@@ -279,6 +279,7 @@ class Dispatch(ManagerPart):
         begins_anew = can_end_earlier and await self._begins_anew(lease)
         returned = [one for one in others if one.has_seen_sign_on and not one.steps_done]
         for one in [*returned, lease] if begins_anew else returned:
+            # 0 would mean now; without a report, the attempt ends where it has begun.
             decision = HandBackTasks(
                 worker=one.worker, attempt=one.attempt, activity=_RESTARTED,
                 heard_ms=max(1, one.heard_ms) if can_end_earlier else UNSET,
