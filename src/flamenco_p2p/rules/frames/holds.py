@@ -163,6 +163,6 @@ def hold_summary(job: Job, copied: int, saved_s: float, frames: int) -> HoldSumm
 
 def _duration(seconds: float) -> str:
     if seconds < 59.5:
-        return f"{seconds:.{1 if seconds < 10 else 0}f} s"
+        return f"{max(seconds, 0.1):.{1 if seconds < 10 else 0}f} s"
     hours, minutes = divmod(round(seconds / 60), 60)
     return f"{hours} h {minutes} min" if hours else f"{minutes} min"
