@@ -112,6 +112,7 @@ class Job:
     overrides: Mapping[str, Any] = field(default_factory=dict)
     at_work: tuple[str, ...] = ()
     left_s: int | None = None  # estimated
+    frame_done: float = 0.0  # of 1, if only one frame is being rendered
     tasks: tuple[Task, ...] = ()
     folder: str = ""  # where its frames arrive; "" if unknown or on another machine
     missing: int = 0  # files that have not arrived yet
@@ -166,9 +167,11 @@ class Job:
 class Problem:
     kind: str = ""
     sentence: str = ""
+    remedy: str = ""
     path: str = ""
     blocks: bool = False  # people must agree to continue without the file
     found_at: str = ""  # where a missing file seems to be now
+    library: str = ""  # the linked file that has its path
 
     @property
     def folder_now(self) -> str:
@@ -306,6 +309,7 @@ def read_job(raw: Json) -> Job:
         overrides=raw.get("overrides") or {},
         at_work=tuple(str(row.get("name")) for row in raw.get("at_work") or ()),
         left_s=eta.get("likely_s"),
+        frame_done=float((raw.get("frame") or {}).get("done") or 0),
         needs_card=bool(device.get("gpu")) and not device.get("cpu_allowed"),
         why="" if dismissed else str(summary.get("failure") or summary.get("waits_for") or ""),
         repair=None if dismissed else read_repair(summary),

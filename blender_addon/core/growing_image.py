@@ -58,7 +58,10 @@ def follow_image(
         machines = machines or sum(one.is_ready for one in client.workers("", 0, {}))
         job = client.job(job_id)
         why = "" if job.at_work or job.has_ended else client.why(job_id)
-        text, share = growth_text(job, machines, why), job.done / max(1, job.total)
+        text, share = (
+            growth_text(job, machines, why),
+            (job.done + job.frame_done) / max(1, job.total),
+        )
         reporter.report(replace(reporter.progress, text=text, share=share))
         _fetch_ranges(client, job_id, folder, reporter)
         return job

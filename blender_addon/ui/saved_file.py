@@ -140,6 +140,8 @@ def _finding(problem):
     label, operator = BUTTONS.get(problem.kind, ("", ""))
     if problem.found_at:
         label = ""  # one button is for all of them
+    if problem.library:  # Blender cannot change linked data from here
+        return Finding(f"{problem.short_sentence} {problem.remedy}", hint=not problem.blocks)
     arguments = {"path": problem.path} if label == "Copy It" else {}
     when = "At the last save: " if has_unsaved_changes() else ""
     sentence = f"{when}{problem.short_sentence}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Annotated, Final
 
 from msgspec import UNSET, Meta, Struct, UnsetType, structs
@@ -61,10 +62,19 @@ Overrides = dict[str, OverrideValue]
 """Values that replace those in a job's .blend; see `rules/frames/overrides`."""
 
 
+def overridden_engine(overrides: Mapping[str, object]) -> str:
+    """Return the engine that an override chooses, in capitals; "" if none does."""
+    return _last_of(overrides, "engine", "render.engine")
+
+
 def _avoid_cycles_on_cards(overrides: Overrides) -> bool:
-    chosen = {name.removeprefix("scene."): str(one).upper() for name, one in overrides.items()}
-    engine = chosen.get("engine") or chosen.get("render.engine", "CYCLES")
-    return engine != "CYCLES" or "CPU" in (chosen.get("device"), chosen.get("cycles.device"))
+    is_cycles = overridden_engine(overrides) in ("", "CYCLES")
+    return not is_cycles or _last_of(overrides, "device", "cycles.device") == "CPU"
+
+
+def _last_of(overrides: Mapping[str, object], *names: str) -> str:
+    found = [one for name, one in overrides.items() if name.removeprefix("scene.") in names]
+    return str(found[-1]).upper() if found else ""
 
 
 class ChosenBlender(Struct, frozen=True, kw_only=True, order=True):
@@ -149,11 +159,16 @@ class JobSpec(Struct, frozen=True, kw_only=True):
         return BlenderNeed(major=chosen.major, minor=chosen.minor, newer_allowed=False)
 
     @property
+    def overridden_device(self) -> DeviceNeed:
+        """Its `device`; processors are allowed for as long as an override avoids the cards."""
+        if self.device.gpu and _avoid_cycles_on_cards(self.overrides):
+            return structs.replace(self.device, cpu_allowed=True)
+        return self.device
+
+    @property
     def device_of_frames(self) -> DeviceNeed:
         """What a worker must have: also the features of secondary scenes, if others have them."""
-        need = self.device
-        if need.gpu and _avoid_cycles_on_cards(self.overrides):
-            need = structs.replace(need, cpu_allowed=True)  # for as long as it has this override
+        need = self.overridden_device
         if self.blender is None or self.blender.chosen is None or not self.blender.chosen.complete:
             return need
         features = {*need.features, *need.secondary}

@@ -45,3 +45,4 @@ UNDIVIDED_IMAGES: Final = 14
 """A job records that Blender could not divide its images."""
 STRAY_ATTEMPTS = UNDIVIDED_IMAGES  # one that holds no task can be ended while its worker is busy
 PROLONGED_ATTEMPTS = UNDIVIDED_IMAGES  # a lost one counts for as long as its worker was at it
+MEASURED_ATTEMPTS = UNDIVIDED_IMAGES  # those of a batch, and restored ones, last as measured

@@ -47,11 +47,11 @@ def missing(
 
 
 def in_library(moved: Problem, library: str) -> Problem:
-    """Without `found_at`, the add-on does not offer to change the open file."""
+    """With `library` and without `found_at`, the add-on does not offer to change the open file."""
     name = library.rpartition("/")[2].encode(errors="replace").decode()
     sentence = f"{moved.sentence} Its path is in the linked “{name}”."
     remedy = moved.remedy.replace("now: choose", f"now: open “{name}”, choose")
-    return structs.replace(moved, sentence=sentence, remedy=remedy, found_at="")
+    return structs.replace(moved, sentence=sentence, remedy=remedy, found_at="", library=name)
 
 
 def sequence_gap(path: str, used_by: str) -> Problem:

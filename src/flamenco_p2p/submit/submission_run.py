@@ -280,10 +280,8 @@ class SubmissionRun:
         if scan.blocking_problems and not self._request.missing_ok:
             first, *others = scan.blocking_problems
             rest = "is 1 more problem" if len(others) == 1 else f"are {len(others)} more problems"
-            raise Refused(
-                first.sentence + (f" There {rest}." if others else ""),
-                remedy=first.remedy or "Fix this, or submit the job anyway.",
-            )
+            remedy = first.remedy or "Fix this, or submit the job anyway."
+            raise Refused(first.sentence, remedy=remedy + (f" There {rest}." if others else ""))
 
     async def _upload_files(self, path: Path, job: AnyJson, tries: int = SCAN_TRIES) -> None:
         """Store the job's files, and adapt the paths in its settings."""

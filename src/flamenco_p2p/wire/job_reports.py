@@ -31,6 +31,7 @@ class JobDetails(jobs.Job, frozen=True, kw_only=True, omit_defaults=True):
     when it may be completed; left out once it has ended. `remarks`: what is missing or may differ
     in its results, such as the preview video, in sentences. `warnings`: what its submitter knew,
     such as missing files. `earlier_results`: those that are older than its `overrides`, if any.
+    `frame`: Blender's progress, while one machine renders the job and has only one frame or image.
     """
 
     tasks: dict[TaskStatus, int]
@@ -42,6 +43,7 @@ class JobDetails(jobs.Job, frozen=True, kw_only=True, omit_defaults=True):
     warnings: tuple[str, ...] = ()
     holds: HoldSummary | UnsetType = UNSET
     earlier_results: job_reports.EarlierResults | UnsetType = UNSET
+    frame: farm_jobs.FrameProgress | UnsetType = UNSET
 
 
 class JobCounts(Struct, frozen=True, kw_only=True):

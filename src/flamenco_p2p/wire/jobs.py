@@ -401,7 +401,7 @@ def render_job(job: farm_jobs.Job, summary: JobSummary) -> Job:
         ended=optional_time(job.ended_ms),
         binned_at=optional_time(job.deleted_ms),
         blender=UNSET if spec.blender is None else render_need(spec.blender),
-        device=UNSET if spec.device == NO_DEVICE_NEED else spec.device,
+        device=UNSET if spec.device == NO_DEVICE_NEED else spec.overridden_device,
         overrides=spec.overrides,
         conditions=render_conditions(job.conditions),
         submitter=spec.submitter,

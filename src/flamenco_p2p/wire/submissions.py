@@ -79,7 +79,8 @@ class Problem(Struct, frozen=True, kw_only=True):
 
     `blocks`: the job is only submitted if `missing_ok` is set. `path`: the file or folder.
     `used_by`: what uses it in the scene. `sentence` and `remedy`: texts for people. `found_at`:
-    where a missing file seems to be now.
+    where a missing file seems to be now. `library`: the linked file in which its path has to be
+    changed.
     """
 
     kind: str
@@ -89,6 +90,7 @@ class Problem(Struct, frozen=True, kw_only=True):
     sentence: str
     remedy: str
     found_at: str = ""
+    library: str = ""
 
 
 class Preflight(Struct, frozen=True, kw_only=True):

@@ -240,6 +240,9 @@ def test_a_moved_file_of_a_library_is_to_be_mended_there():
     )
     assert "library.blend" in problem.sentence
     assert not problem.found_at
+    finding = module("saved_file")._finding(problem)
+    assert not finding.button
+    assert "open “library.blend”" in finding.sentence
 
 
 def test_an_addon_that_comes_with_blender_counts_if_it_moves_things_between_frames():

@@ -194,9 +194,7 @@ def detail_lines(job: JobReport) -> Iterator[str]:
     if job.summary.noun != "frame":
         counted = ", ".join(f"{number} {status}" for status, number in job.tasks.items())
         yield f"Tasks: {counted or 'none'}."
-    if job.at_work:
-        kind = "Machines that check frames" if job.status == "completed" else "Active machines"
-        yield f"{kind}: {', '.join(worker.name for worker in job.at_work)}."
+    yield from _work_lines(job)
     deadline = job.summary.deadline
     if job.eta and not (deadline and deadline.state.needs_attention):  # its sentence has the time
         yield _estimate_text(job.eta)
@@ -220,6 +218,15 @@ def detail_lines(job: JobReport) -> Iterator[str]:
         yield f"Job note: {job.note}"
 
 
+def _work_lines(job: JobReport) -> Iterator[str]:
+    if job.at_work:
+        kind = "Machines that check frames" if job.status == "completed" else "Active machines"
+        yield f"{kind}: {', '.join(worker.name for worker in job.at_work)}."
+    if job.frame:
+        left = f", {duration(job.frame.left_s)} left" if job.frame.left_s else ""
+        yield f"Blender last reported {int(100 * job.frame.done)} % of the present frame{left}."
+
+
 def _earlier_result_lines(job: JobReport) -> Iterator[str]:
     if earlier := job.earlier_results:
         yield earlier.sentence
@@ -232,8 +239,11 @@ def doubtful_frame_lines(frames: Iterable[DoubtfulFrame]) -> Iterator[str]:
     for one in frames:
         by_fault.setdefault(one.fault, []).append(one.frame)
     if by_fault:
-        described = (f"{format_frames(some)} ({fault})" for fault, some in by_fault.items())
-        yield f"Suspicious frames: {', '.join(described)}."
+        described = (
+            f"frame{'s' * (len(some) > 1)} {format_frames(some)} ({fault})"
+            for fault, some in by_fault.items()
+        )
+        yield f"Suspicious: {', '.join(described)}."
 
 
 def machine_time_lines(time: JobMachineTime) -> Iterator[str]:

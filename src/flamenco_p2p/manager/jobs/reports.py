@@ -15,7 +15,7 @@ from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import DismissFailure
-from flamenco_p2p.farm.jobs import Attempt, Job, Task
+from flamenco_p2p.farm.jobs import Attempt, FrameProgress, Job, Task
 from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.farm.text import join_names
@@ -38,6 +38,7 @@ from flamenco_p2p.rules.errors import (
     tasks_to_describe,
 )
 from flamenco_p2p.rules.frames.holds import hold_summary
+from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.jobs import waiting_reasons
 from flamenco_p2p.rules.jobs.approval import NOT_APPROVED, PAUSE, PendingPause
 from flamenco_p2p.rules.jobs.estimates import rendering_report
@@ -89,7 +90,19 @@ class JobReports(ManagerPart):
             details,
             holds=hold_summary(job, *copies, frames) or UNSET,
             earlier_results=await self._history.earlier_results(job) or UNSET,
+            frame=self._only_frame(job) or UNSET,
         )
+
+    def _only_frame(self, job: Job) -> FrameProgress | None:
+        """Return none for a divided image: Blender's progress is that of some samples or rows."""
+        leases = [one for one in self._claims.leases.values() if one.task.job == job.id]
+        if len(leases) != 1 or (job.spec.type == IMAGE_JOB_TYPE and not job.undivided):
+            return None
+        frame = leases[0].frame
+        is_rendering = (
+            leases[0].suspended_ms is None and leases[0].worker not in self._live_state.absent
+        )
+        return frame if is_rendering and frame and frame.is_evaluating is UNSET else None
 
     async def _remarks(self, job: Job) -> list[str]:
         remarks = [version_remark(job, self._live_state.workers.values()), late_remark(job)]

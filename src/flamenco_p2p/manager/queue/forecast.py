@@ -143,7 +143,10 @@ class Forecast(ManagerPart):
             if shown[job.id].latest_s is not None and renders_first_test(job):
                 shown[job.id] = JobEstimate(why="After its test frames, it may wait for approval.")
             elif job.tally.active and _only_joins(job):
-                shown[job.id] = JobEstimate(why="Its last step is running.")
+                why = (
+                    "It is rendered in one piece." if job.undivided else "Its last step is running."
+                )
+                shown[job.id] = JobEstimate(why=why)
         return shown
 
     async def _estimates(self) -> tuple[rules.Queue, dict[JobId, JobEstimate]]:

@@ -12,7 +12,7 @@ from typing import Final
 from msgspec import UNSET, structs
 
 from flamenco_p2p.farm.devices import FEATURES, OVERRIDABLE, DeviceNeed, Drawing, RenderDevices
-from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, JobSpec
+from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, JobSpec, overridden_engine
 from flamenco_p2p.farm.workers import InstalledBlender
 
 BEST_BLENDER: Final = ("blender", "blender.exe")
@@ -92,10 +92,9 @@ def _need_with_overrides(spec: JobSpec) -> DeviceNeed:
 
 def with_overridden_engine(need: DeviceNeed, overrides: Mapping[str, object]) -> DeviceNeed:
     """Return a scene's need with the engine that an override chooses, instead of its own."""
-    names = ("engine", "render.engine", "scene.render.engine")
-    if not (engines := [str(one).upper() for name, one in overrides.items() if name in names]):
+    if not (engine := overridden_engine(overrides)):
         return need
-    draws = engines[-1].removeprefix("BLENDER_").startswith(("EEVEE", "WORKBENCH"))
+    draws = engine.removeprefix("BLENDER_").startswith(("EEVEE", "WORKBENCH"))
     features = tuple(one for one in need.features if one in FEATURES)
     return structs.replace(need, features=features, eevee=draws, gpu=need.gpu and not draws)
 

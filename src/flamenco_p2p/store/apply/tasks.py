@@ -6,6 +6,7 @@ The manager may have chosen from an outdated view, so every node checks the choi
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import compress
 
 from msgspec import structs
 
@@ -19,6 +20,7 @@ from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.levels import (
     DEVICE_NEEDS,
+    MEASURED_ATTEMPTS,
     OUTDATED_RESULTS,
     SEVERAL_TASKS,
     SKIPPED_FRAMES,
@@ -356,17 +358,28 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
         return
     epoch, _, started_ms = row
     others = [found for one in decision.batch if (found := _still_wanted(work, first, one))]
-    rendered = sum(_is_rendered(result) for _, result in others)
-    each_ms = max(0, work.now_ms - started_ms) // max(1, _is_rendered(decision) + rendered)
-    ended_ms = work.now_ms - each_ms * rendered
+    weights = _weights([decision, *(result for _, result in others)], work.level)
+    total_ms, whole = max(0, work.now_ms - started_ms), max(1, sum(weights))
+    durations = [total_ms * weight // whole for weight in weights[1:]]
+    ended_ms = work.now_ms - sum(durations)
     insert_results(work, first, decision.attempt, decision.files)
     if epoch == first.epoch and first.state is not TaskState.DONE:
         _complete_attempt(work, first, decision.worker, decision.attempt, decision, ended_ms)
-    for task, result in others:
-        began_ms, ended_ms = ended_ms, ended_ms + each_ms * _is_rendered(result)
+    for (task, result), duration_ms in zip(others, durations, strict=True):
+        began_ms, ended_ms = ended_ms, ended_ms + duration_ms
         _complete_unassigned(work, task, decision.worker, result, began_ms, ended_ms)
     if epoch != first.epoch:
         raise Conflict("The task was requeued meanwhile; this result is of an earlier round.")
+
+
+def _weights(results: Sequence[jd.CompleteWithResults | TaskResult], level: int) -> list[int]:
+    """Return in which proportion the results of a batch share its time."""
+    times = [one.completion and one.completion.times for one in results]
+    measured = [round(1000 * sum(structs.astuple(one))) if one else 0 for one in times]
+    rendered = [int(_is_rendered(one)) for one in results]
+    if level < MEASURED_ATTEMPTS or not all(compress(measured, rendered)):
+        return rendered
+    return [ms * counts for ms, counts in zip(measured, rendered, strict=True)]
 
 
 def _is_rendered(result: jd.CompleteWithResults | TaskResult) -> bool:
@@ -483,9 +496,10 @@ def restore_lost_results(work: UnitOfWork, decision: jd.RestoreLostResults) -> N
         or task.attempt is not None
     ):
         raise Conflict("These results are not missed any more.")
-    _, epoch, worker, started_ms = attempt
+    _, epoch, worker, started_ms, ended_ms = attempt
+    ended_ms = ended_ms if work.level >= MEASURED_ATTEMPTS else work.now_ms
     begin_attempt(work, task, decision.again, worker, started_ms)
-    _end_attempt(work, task, decision.again, ended_ms=work.now_ms, message=decision.activity)
+    _end_attempt(work, task, decision.again, ended_ms=ended_ms, message=decision.activity)
     work.db.execute(FILES["copy_results"], (*task.key, decision.attempt, decision.again, work.mod))
     moved = (work.mod, task.epoch, work.stamp, *task.key, epoch)
     work.db.execute(FILES["move_holdings"], moved)

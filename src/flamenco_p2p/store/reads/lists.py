@@ -296,7 +296,7 @@ def _summary(
     facts = stored_completion(completion, message)
     if (times := facts.times) is not None:  # only the time of its frames
         took_ms -= 1000 * (times.starting + times.reopening + times.copying)
-        if job.type != IMAGE_JOB_TYPE:  # the tasks of a batch share its time equally
+        if job.type != IMAGE_JOB_TYPE:  # before `MEASURED_ATTEMPTS`, a batch shared equally
             took_ms = max(took_ms, 1000 * times.rendering)
     if facts.skipped + (facts.holds.copied if facts.holds else 0) >= steps > 0:
         took_ms = 0  # else all renders would seem slow

@@ -18,7 +18,7 @@ UPDATE tasks SET away = (
 -- name: is_away
 SELECT away FROM tasks WHERE job_id = ? AND task_no = ?
 -- name: attempt_to_reclaim
-SELECT attempt_id, epoch, worker_id, started_ms FROM attempts
+SELECT attempt_id, epoch, worker_id, started_ms, ended_ms FROM attempts
  WHERE job_id = ?1 AND task_no = ?2 AND attempt_id = ?3 AND outcome = 'completed'
    AND EXISTS (SELECT 1 FROM results WHERE results.job_id = ?1 AND results.task_no = ?2
                                        AND results.attempt_id = ?3)

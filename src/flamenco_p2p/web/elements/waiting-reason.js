@@ -11,6 +11,7 @@ import { pauseFarm } from '../lib/farm/settings.js';
 import { html, repeat } from '../vendor/lit-html.js';
 import { continueAnyway } from '../lib/jobs/conditions.js';
 import { allowCpu, repairJob, runJobAction, setPriority, setTag } from '../lib/jobs/jobs.js';
+import { jobsIn } from '../lib/jobs/sets.js';
 import { summaryOf } from '../lib/jobs/summary.js';
 import { changeTags, isGone, presenceText, runMachineAction, statusOf } from '../lib/machines/machines.js';
 import { followTopic } from '../lib/component.js';
@@ -53,7 +54,7 @@ function reasonsOf(job) {
   const { state } = summaryOf(job);
   const away = [...farm.workers.values()].filter((worker) => !['awake', 'busy'].includes(statusOf(worker))).map(presenceText);
   const version = [state, job.status, job.updated, job.priority, job.worker_tag, job.tally.ready > 0, farm.work.size, farm.workers.size, away, farm.status, farm.settingsVersion, Math.floor(Date.now() / RECHECK_MS), queueDigest(), summaryOf(job).waits_for, JSON.stringify(job.conditions)].join();
-  const answer = cachedGet(pathOf(job), version, hasStrandedWork(job.id) ? 1000 : 5000); // its sentence counts down
+  const answer = cachedGet(pathOf(job), version, jobsIn([job]).some(({ id }) => hasStrandedWork(id)) ? 1000 : 5000); // its sentence counts down
   if (!answer.version.startsWith(`${state},`)) return []; // it explains a state that the job has left
   return (answer.data?.reasons ?? []).filter((/** @type {Reason} */ reason) => reason.code !== 'running' || isHeldUp(reason));
 }

@@ -65,6 +65,7 @@ DETAILS = {
     "tasks": dict, "at_work": [TASK_WORKER], "time_zone?": str,
     "blocklist": [{"worker_id": UUID, "task_type": str, "worker_name": str}],
     "eta?": {"earliest_s?": int, "likely_s?": int, "latest_s?": int, "why?": str},
+    "frame?": {"done": float, "left_s?": int},
 }  # fmt: skip
 
 

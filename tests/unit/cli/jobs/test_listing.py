@@ -38,11 +38,13 @@ def test_all_known_details_are_shown() -> None:
         "blender": {"version": "4.2", "newer_allowed": True},
         "submitter": "rosa",
         "comment": "last try",
+        "frame": {"done": 0.625, "left_s": 75},
     }
     text = "\n".join(detail_lines(as_record(JOB | more, JobReport)))
     assert "Active machines: anna, berta." in text
     assert "time left: 12:30 (between 10:00 and 1:02:03)" in text
     assert "carla (blender)" in text
+    assert "62 % of the present frame, 1:15 left." in text
     assert "Blender 4.2 or newer." in text
     assert "Submitted by rosa" in text
     assert "Comment: last try" in text
@@ -82,7 +84,7 @@ def test_a_missing_estimate_is_explained() -> None:
 def test_suspicious_frames_are_listed_by_their_fault() -> None:
     frames = [{"frame": n, "fault": "black" if n < 9 else "another size"} for n in (3, 4, 5, 7, 9)]
     assert list(doubtful_frame_lines(as_record(frames, list[DoubtfulFrame]))) == [
-        "Suspicious frames: 3-5,7 (black), 9 (another size)."
+        "Suspicious: frames 3-5,7 (black), frame 9 (another size)."
     ]
     assert not list(doubtful_frame_lines([]))
 

@@ -12,6 +12,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.cluster import Contact, NodeView
+from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.files import (
     JOB_INPUTS,
     Blob,
@@ -24,6 +25,7 @@ from flamenco_p2p.farm.files import (
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.jobs import Assignment, JobSpec
+from flamenco_p2p.farm.levels import MEASURED_ATTEMPTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.files.output_tracking import CHECK_INTERVAL_S
 from flamenco_p2p.manager.jobs.rerendering import Rerendering
@@ -215,6 +217,23 @@ async def test_lost_results_that_reappear_in_time_are_restored(farm: SmallFarm) 
     (results,) = await farm.manager.files.undelivered(submitting_node=HOME)
     assert results.holders == (OTHER,)
     assert await farm.manager.files.outputs(task) == [FRAME]
+
+
+async def test_restored_results_do_not_count_their_absence_as_render_time(
+    farm: SmallFarm, wait
+) -> None:
+    await farm.replica.propose(RaiseLevel(level=MEASURED_ATTEMPTS))
+    up(farm, HOME, OTHER)
+    worker = await farm.worker(node=OTHER)
+    await job_with_files(farm)
+    task = await renders(farm, worker, FRAME)
+    up(farm, HOME, down=(OTHER,))
+    await run_checks(farm, 601)
+    wait(900)
+    up(farm, HOME, OTHER)
+    await run_checks(farm, 900)
+    first, restored = await farm.manager.job_reports.attempts(task)
+    assert restored.ended_ms - restored.started_ms == first.ended_ms - first.started_ms
 
 
 async def test_results_from_before_a_requeue_do_not_count_as_new_ones(farm: SmallFarm) -> None:

@@ -8,8 +8,10 @@ import pytest
 from msgspec import UNSET
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.job_reports import Code
+from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Availability, Takes
 from flamenco_p2p.manager.queue import forecast
@@ -144,3 +146,17 @@ async def test_a_machine_with_a_suspended_frame_is_not_at_work(farm: SmallFarm) 
     assert not (await farm.manager.job_reports.details(job)).at_work
     _, (reason,) = await farm.manager.job_reports.why_job(job)
     assert reason.sentence == "It waits on anna (on battery)."
+
+
+async def test_details_tell_how_far_the_only_running_frame_is(farm: SmallFarm) -> None:
+    job, anna = await farm.job(Task(), Task()), await farm.worker("anna")
+    progress = FrameProgress(0.6, 75)
+    await farm.manager.dispatch.report(anna, await farm.gets(anna), TaskUpdate(frame=progress))
+    assert (await farm.manager.job_reports.details(job)).frame == progress
+    await farm.gets(await farm.worker("berta"))
+    assert (await farm.manager.job_reports.details(job)).frame is UNSET
+
+
+async def test_a_job_whose_override_chooses_the_processor_asks_for_no_card(farm: SmallFarm) -> None:
+    job = await farm.job(Task(), device=DeviceNeed(gpu=True), overrides={"device": "cpu"})
+    assert (await farm.manager.job_reports.details(job)).device.cpu_allowed

@@ -10,10 +10,12 @@ from msgspec import structs
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.events import TaskChanged, TaskLeaseChanged, TasksReady
+from flamenco_p2p.farm.files import Blob, Checkout, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId, uuid7
-from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS
+from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS, MEASURED_ATTEMPTS
 from flamenco_p2p.farm.statuses import AttemptOutcome, JobStatus, WorkerStatus
 from tests.unit.store.in_memory_farm import BEGINNING_MS, FarmOnPaper
 
@@ -413,3 +415,31 @@ def test_an_attempt_can_only_be_handed_back_while_it_is_running(farm: FarmOnPape
     present = farm.task_row(job, 1).attempt
     farm.decide(jd.HandBackTasks(worker=anna, activity="", attempt=present))
     assert farm.holder(job, 1) is None
+
+
+@pytest.mark.parametrize(
+    ("level", "expected_s"), [(MEASURED_ATTEMPTS - 1, [2, 2, 2]), (MEASURED_ATTEMPTS, [1, 4, 1])]
+)
+def test_the_frames_of_a_batch_share_its_time_as_their_worker_has_measured(
+    tmp_path, level: int, expected_s: list[int]
+) -> None:
+    with closing(FarmOnPaper(tmp_path / "batch.db", level)) as farm:
+        anna = farm.worker()
+        job = farm.job(((), (), ()), checkout=Checkout(manifest=Blob("ab" * 32, 24)))
+        given = farm.assign(job, 1, anna)
+        farm.wait(6)
+        first, *others = (
+            {"activity": "", "files": (), "completion": Completion(times=TaskTimes(rendering=s))}
+            for s in (0.5, 2.0, 0.5)
+        )
+        batch = tuple(
+            TaskResult(task=no, attempt=AttemptId(farm.fresh()), epoch=1, **one)
+            for no, one in enumerate(others, 2)
+        )
+        farm.decide(
+            jd.CompleteWithResults(
+                job=job, task=1, worker=anna, attempt=given.attempt, batch=batch, **first
+            )
+        )
+        took = farm.query("SELECT ended_ms - started_ms FROM attempts ORDER BY task_no")
+    assert [round(ms / 1000) for (ms,) in took] == expected_s

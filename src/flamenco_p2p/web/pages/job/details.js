@@ -18,6 +18,8 @@ import { afterMenu } from '../jobs/actions.js';
 
 /** A job that has had a test stores it as false, so that frames that are added later get none. */
 const TEST_FIRST = 'test_first';
+/** Settings whose names would mislead. @type {Record<string, string>} */
+const LABELS = { has_previews: 'JPEG Beside Each EXR' };
 
 /** Say which results lack the present overrides, with a button for them. @param {Job} job @param {{sentence: string, frames: string}} earlier */
 export const earlierResults = (job, { sentence, frames }) => html`${sentence}${frames && job.status !== 'canceled' ? html` <button
@@ -48,7 +50,7 @@ export function jobDetails(job) {
       ${row('ID', html`<code>${job.id}</code>`)}
     </dl></section>
     <section><h2>Settings</h2><p class="dim small">The job was made from these values. To render what is left with others, set overrides; to change anything else, submit the job again.</p>
-      <dl>${settings.map(([name, value]) => row(titleCase(name), html`<code>${String(name === TEST_FIRST || value)}</code>${name === 'frames' ? html` <more-frames .job=${job}></more-frames>` : ''}`))}</dl></section>
+      <dl>${settings.map(([name, value]) => row(LABELS[name] ?? titleCase(name), html`<code>${String(name === TEST_FIRST || value)}</code>${name === 'frames' ? html` <more-frames .job=${job}></more-frames>` : ''}`))}</dl></section>
     <section ?hidden=${!Object.keys(job.metadata).length}><h2>Metadata</h2><dl>${Object.entries(job.metadata).map(([name, value]) => row(name, value))}</dl></section>
   </div>`;
 }

@@ -42,7 +42,7 @@ class JobFiles extends Component {
     });
     const next = pages.at(-1)?.next;
     const listed = pages.flatMap((page) => page?.outputs ?? []);
-    return html`${outputSummary(data, listed.some((one) => one.in_video), listed.some((one) => one.replaced))}
+    return html`${outputSummary(data, listed)}
       ${data.outputs.files ? html`<a class="button" download href=${`/api/p2p/v1/jobs/${job.id}/outputs.zip`}>Download all, ${formatSize(data.outputs.size_bytes)}</a>` : ''}
       <p class="dim" ?hidden=${!listed.some(isUnreachable)}>Some files are on machines that cannot be reached. A download lists what it lacks in “missing files.txt”.</p>
       <ul class="outputs">${listed.map(outputRow)}</ul>
@@ -70,8 +70,9 @@ class FileTransfers extends Component {
   }
 }
 
-/** Return where the output files are, in a sentence or two. @param {any} files @param {boolean} isVideo frames of it were deleted @param {boolean} hasReplaced */
-function outputSummary({ outputs, home, folder, trouble }, isVideo, hasReplaced) {
+/** Return where the output files are, in a sentence or two. @param {any} files @param {any[]} listed */
+function outputSummary({ outputs, home, folder, trouble }, listed) {
+  const [isVideo, hasReplaced, hasMissing] = ['in_video', 'replaced', 'missing'].map((mark) => listed.some((one) => one[mark]));
   const where = folder ? html`<code>${folder}</code>` : home ? home.name || 'a removed machine' : '';
   const { files, delivered, safe } = outputs;
   const undelivered = files - delivered;
@@ -80,6 +81,7 @@ function outputSummary({ outputs, home, folder, trouble }, isVideo, hasReplaced)
         : undelivered ? `${formatNumber(delivered)} of ${counted(files, 'file')} delivered` : `${files === 1 ? 'The file was' : `All ${counted(files, 'file')} were`} delivered`
     }${files && home ? html` to ${where}, ${formatSize(outputs.size_bytes)} in all.` : ''}
     ${isVideo ? html`<span>The frames marked “in the video” were deleted there when it arrived.</span>` : ''}
+    ${hasMissing ? html`<span>Those marked “no longer there” have been moved or deleted since.</span>` : ''}
     ${hasReplaced ? html`<span class="dim">That includes those marked “replaced”: there, a later job’s file was kept or has taken its place.</span>` : ''}
     ${files && !home ? html`<span class="dim">In a terminal: <code>flamenco-p2p fetch</code>.</span>` : ''}
     ${undelivered && home && !home.online ? html`<span>${home.name} cannot be reached. The remaining files are delivered when it is back.</span>` : ''}</p>

@@ -44,7 +44,9 @@ function taskDetails(job) {
   const status = at < 0 || isTest ? cell[STATUS] : /** @type {any} */ (farm.tasks).statusAt(at);
   const isInPieces = at >= 0 && farm.tasks?.isInPieces(at);
   const took = isInPieces ? `${formatDuration(farm.tasks?.secondsAt(at) ?? 0)}, summed over its steps` : formatDuration(cell[SECONDS] / Math.max(1, frames));
-  const attempts = settled ? (polledGet(`/api/p2p/v1/tasks/${id}/attempts`, `${cell[STATUS]} ${cell[WORKER]} ${farm.taskResets}`).data?.attempts ?? []) : [];
+  const listed = settled ? (polledGet(`/api/p2p/v1/tasks/${id}/attempts`, `${cell[STATUS]} ${cell[WORKER]} ${farm.taskResets}`).data?.attempts ?? []) : [];
+  // The status arrives before the end of its attempt has been fetched.
+  const attempts = listed.filter((/** @type {any} */ one) => one.ended || !['completed', 'failed'].includes(cell[STATUS]));
   const waits = settled && ['queued', 'soft-failed'].includes(cell[STATUS]);
   const reason = waits ? polledGet(`/api/p2p/v1/tasks/${id}/why`, job.updated, 5000).data?.reasons?.[0] : null;
   return html`
