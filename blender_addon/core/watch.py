@@ -30,7 +30,7 @@ from .set_rows import grouped, leading, pictured, set_row, set_warnings, with_ex
 from .when_done import Plan, read_plans
 
 VIEWED_FOR_S = 3.0  # the panel counts as visible for this long after it was drawn
-VIEWED_PAUSE_S, HIDDEN_PAUSE_S = 1.0, 5.0
+VIEWED_PAUSE_S, HIDDEN_PAUSE_S = 1.0, 2.0
 SLOW_REFRESH_EVERY_S = 15.0  # for job types, tags and graphics cards
 RESULTS_EVERY_S = 4.0  # how often the newest job's results are looked for in its folder
 SEARCH_EVERY_S = 60.0
@@ -141,6 +141,7 @@ class Watch:
 
     def refresh(self) -> View:
         with self._lock:
+            began_s = time.monotonic()
             if not self.view.job_types:
                 self._show(replace(self.view, job_types=load_job_types(self.cache_file)))
             try:
@@ -151,13 +152,13 @@ class Watch:
                 self._show(self._offline_view(error))
             except (LookupError, TypeError, ValueError, AttributeError):
                 self._show(self._offline_view(INCOMPATIBLE))
-            self._refreshed_s = time.monotonic()
+            self._refreshed_s = began_s
             return self.view
 
     @property
-    def is_outdated(self) -> bool:
-        """Whether the view is from before a pause in which nothing showed it."""
-        return time.monotonic() - self._refreshed_s > 2 * HIDDEN_PAUSE_S
+    def age_s(self) -> float:
+        """How long ago the farm was asked for the present view."""
+        return time.monotonic() - self._refreshed_s
 
     def _run(self) -> None:
         while not self._closed.is_set():
@@ -350,13 +351,13 @@ def _with_details(client: FarmClient, job: Job, known_job: Job | None, *, newest
             is_known = full.waits_for or (full.why and not full.needs_card)
             why, lacks_card = ("", False) if is_known else client.first_reason(job.id)
             full = replace(full, why=full.why or why, needs_card=full.needs_card and lacks_card)
+        elif full.state == "waiting":  # it has begun, and lost its machines
+            full = replace(full, why=full.why or client.why(job.id))
         elif full.repair is None and has_failure:
             why, repair = client.first_error(job.id)
             full = replace(full, why=full.reason or why, repair=repair)
         elif full.is_failing and not full.why:
             full = replace(full, why=client.first_error(job.id)[0])
-        elif full.state == "waiting" and not full.why:  # it has begun, and lost its machines
-            full = replace(full, why=client.why(job.id))
         full = with_files(client, replace(full, why=f"{full.why} {full.holds_up}".strip()))
     except RequestRefused:  # the job has just been deleted
         return job

@@ -135,7 +135,7 @@ def _check_simulations(scene):
         yield Finding(f"{subject} not baked", "Select", arguments={"what": "SIMULATIONS"})
 
 
-def _check_order(scene):
+def _check_animation(scene):
     job_type = session().watch.view.job_type(scene.flamenco_p2p.job_type)
     if job_type is None or job_type.name in (IMAGE_JOB_TYPE, SCRIPT_JOB_TYPE):
         return
@@ -145,6 +145,8 @@ def _check_order(scene):
         why = "the job type has no other way, or the farm's manager needs an update"
     if why:
         yield Finding(f"Frames are rendered in order: {why}", hint=True)
+    if scene.render.use_single_layer and sum(one.use for one in scene.view_layers) > 1:
+        yield Finding("Animations ignore Render Single Layer, and get all view layers", hint=True)
 
 
 CHECKS = (
@@ -152,7 +154,7 @@ CHECKS = (
     check_camera,
     _check_images,
     _check_simulations,
-    _check_order,
+    _check_animation,
     _check_engine,
     _check_nodes,
 )

@@ -13,7 +13,7 @@ from ..core.frames import count_frames
 from ..core.growing_image import IMAGE_JOB_TYPE
 from ..core.remedies import earlier_versions, job_to_speed_up, jobs_to_help, superseded_job
 from ..core.submission import FilesMoved, FramesExist, NeedsConsent
-from ..core.watch import MAX_JOBS
+from ..core.watch import MAX_JOBS, VIEWED_PAUSE_S
 from . import combinations, farm, job_settings, many_files, widgets
 from .checks import Finding, checks, uses_gpu
 from .job_settings import FRAMES, VIDEO_FOLDER, has_scene_output
@@ -124,7 +124,7 @@ def _draw_speed_up(layout, width, scene, jobs):
 def _draw_superseded(layout, width, jobs):
     """Its late frames would lie among those of the newest job."""
     if (old := superseded_job(jobs)) is not None:
-        sentence = f"{old.title} still renders to the same files as {jobs[0].title}"
+        sentence = f"{old.title} is not finished, and {jobs[0].title} includes all its frames"
         finding = Finding(sentence, f"Cancel {old.title}", CHANGE, {"job": old.id, "wish": CANCEL})
         _draw_finding(layout.column(), width, finding, "INFO")
 
@@ -339,7 +339,7 @@ class FLAMENCO_P2P_OT_open_panel(bpy.types.Operator):
 
 def _is_complete(scene, waited_s):
     view = session().watch.view
-    if view.looking or session().watch.is_outdated:
+    if view.looking or session().watch.age_s > waited_s + VIEWED_PAUSE_S:
         return False
     has_files = not saved_file.is_due or waited_s > FILES_S
     is_checked = (checks.is_done and has_files) or waited_s > CHECKS_S

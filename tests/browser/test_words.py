@@ -268,3 +268,15 @@ def test_a_percentage_beside_a_chunk_is_said_to_be_one_frames(
     anna.report(anna.gets()["uuid"], frame={"done": 0.5}).says(204)
     page.goto(f"{node.url}/machines")
     expect(page.locator("#main")).to_contain_text("frames 1-3, this frame 50 %")
+
+
+def test_a_frames_time_left_counts_from_its_report_also_in_a_new_tab(
+    page: Page, node: NodeInAThread, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    farm = Farm(node.url)
+    farm.made_to_measure({"name": "render-1", "commands": [{"name": "echo", "parameters": {}}]})
+    anna, now_ms = farm.worker("anna"), clock.now_ms
+    anna.report(anna.gets()["uuid"], frame={"done": 0.0, "left_s": 50}).says(204)
+    monkeypatch.setattr(clock, "now_ms", lambda: now_ms() + 25_000)
+    page.goto(f"{node.url}/machines")
+    expect(page.locator("#main")).to_contain_text(re.compile(r"frame 1, [5-9]\d %, \d+ s left"))

@@ -106,8 +106,9 @@ def test_all_settings_are_judged_and_unknown_ones_prevent_sharing(blender: str, 
     assert "denoiser" in judged["denoiser"]
 
 
-def test_render_single_layer_gives_the_active_layer(started: Farm) -> None:
-    folder = started.folder / "single_layer"
+@pytest.mark.parametrize("scene", ["single_layer", "furry"])
+def test_the_active_layer_and_hair_are_those_of_f12(started: Farm, scene: str) -> None:
+    folder = started.folder / scene
     run_script("embedded", "images_in_one_piece", folder)
     started.run("submit", str(folder / "shot.blend"), "--still", "--wait")
     (delivered,) = folder.glob("render/shot/*")

@@ -64,10 +64,8 @@ def test_after_a_split_nothing_is_running_replaced_or_credited_wrongly(
     studio.wait((tmp_path / "frames/2.frame").exists, "bert's frame is delivered", LONG_S)
 
     assert "replaced" not in anna.run("files", job)
-    listed = re.search(
-        r"(?m)^1\.frame .* delivered \(from another attempt\)(.*)", anna.run("files", job)
-    )
-    assert listed[1].strip() == "anna", "only she has the picture in her folder"
+    assert "another attempt" not in anna.run("files", job)
+    assert re.search(r"frame 1 .* anna", anna.run("tasks", job)), "hers is in the folder"
     assert re.search(r"frame 2 .* bert", anna.run("tasks", job))
     assert "repeated" in anna.get(f"/api/p2p/v1/jobs/{job}/machine-time")["uses"]
     studio.wait(lambda: "running" not in anna.run("attempts", f"{job}/2"), "her attempt has ended")
@@ -113,7 +111,8 @@ def test_a_frame_that_was_rendered_twice_needs_only_one_of_its_machines(
     studio.wait(lambda: anna.get(path)["status"] == "completed", "anna has done all", LONG_S)
     studio.wait((tmp_path / "frames/2.png").exists, "her frames are delivered", LONG_S)
     studio.lan.heal()
-    studio.wait(lambda: re.search(r"frame 1 .* bert", anna.run("tasks", job)), "merged", LONG_S)
+    attempts = partial(anna.run, "attempts", f"{job}/1")
+    studio.wait(lambda: attempts().count("completed") == 2, "merged", LONG_S)
     studio.wait_voters(2)
     bert.stop()
 
@@ -187,4 +186,4 @@ def test_a_frame_that_was_rendered_twice_keeps_its_other_name(
     studio.lan.heal()
     studio.wait((tmp_path / "frames/2.frame").exists, "bert's frame is delivered", LONG_S)
 
-    assert re.search(r"(?m)^1 \(farm\)\.frame .* \(from another attempt\)", anna.run("files", job))
+    assert re.search(r"(?m)^1 \(farm\)\.frame .* delivered", anna.run("files", job))

@@ -35,5 +35,22 @@ def save_single_layer(folder):
     bpy.ops.wm.save_as_mainfile(filepath=str(folder / "shot.blend"))
 
 
-save_single_layer(Path(sys.argv[-1]))
-Path(sys.argv[-1], "judged.json").write_text(json.dumps(judge_settings()), encoding="utf-8")
+def save_furry(folder):
+    """Save uncombed hair on a mesh that is stretched since the first frame, and its picture."""
+    scene, cube = plain_scene(), bpy.data.objects["Cube"]
+    scene.render.engine, scene.display.render_aa = "BLENDER_WORKBENCH", "OFF"
+    scene.render.resolution_x = 70
+    for frame, scale in ((1, (1, 1, 1)), (FRAME, (3, 1, 2))):
+        cube.scale = scale
+        cube.keyframe_insert("scale", frame=frame)
+    cube.modifiers.new("Hair", "PARTICLE_SYSTEM")
+    settings = cube.particle_systems[0].settings
+    settings.type, settings.count, settings.hair_length = "HAIR", 30, 1
+    scene.render.filepath = f"{folder}/alone/{FRAME:06}"
+    bpy.ops.render.render(write_still=True)
+    bpy.ops.wm.save_as_mainfile(filepath=str(folder / "shot.blend"))
+
+
+folder = Path(sys.argv[-1])
+(save_furry if folder.name == "furry" else save_single_layer)(folder)
+(folder / "judged.json").write_text(json.dumps(judge_settings()), encoding="utf-8")

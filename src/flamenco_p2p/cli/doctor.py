@@ -120,6 +120,9 @@ async def _collect_facts(target: TargetNode, *, farm_only: bool) -> DoctorFacts:
     )
     if cluster is not None:
         facts = await probe_peers(cluster, facts, responders)
+        if any(one.online and not one.reached for one in facts.other_nodes):
+            # A machine that has only just gone counts as online for some seconds.
+            facts = await probe_peers(await query_own_node(url) or cluster, facts, responders)
         facts = replace(facts, failing_workers=await _failing_workers(url))
     sensor = PresenceSensor()
     try:

@@ -9,7 +9,7 @@ from typing import Final
 from flamenco_p2p import routes
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.activity import ALL_FAIL_ALIKE, FAILED, in_frames
+from flamenco_p2p.farm.activity import ALL_FAIL_ALIKE, FAILED, TEST_FRAMES_READY, in_frames
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import JobState, Repair
 from flamenco_p2p.farm.statuses import JobStatus
@@ -37,6 +37,7 @@ _STATUSES_OF: Final = {
 }
 """The statuses that jobs in a state can have; all others have the same name."""
 
+_PAUSED: Final = (JobStatus.PAUSED, JobStatus.PAUSE_REQUESTED)
 _STOPS: Final = (
     FAILED, ALL_FAIL_ALIKE, JobAction.PAUSE.value, JobAction.CANCEL.value, JobAction.FAIL.value,
 )  # fmt: skip
@@ -59,9 +60,10 @@ def state_phrase(job: Job) -> str:
 def activity_text(job: Job) -> str:
     """Return what last happened to a job; "" if its status has moved on from that."""
     was_started = job.activity.startswith((JobAction.RUN.value, JobAction.REQUEUE.value, "Frame"))
-    has_stopped = job.status in (JobStatus.CANCELED, JobStatus.PAUSED)
+    has_stopped = job.status in (JobStatus.CANCELED, *_PAUSED)
     goes_on = job.status in SCHEDULABLE and job.activity.startswith(_STOPS)
     is_outdated = job.status in ENDED_STATUSES and job.activity.startswith(JobAction.PAUSE.value)
+    is_outdated |= job.activity == TEST_FRAMES_READY and job.status not in _PAUSED
     is_over = job.status == JobStatus.COMPLETED or (was_started and has_stopped) or goes_on
     return "" if is_over or is_outdated else in_frames(job.activity)
 

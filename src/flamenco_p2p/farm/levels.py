@@ -46,3 +46,5 @@ UNDIVIDED_IMAGES: Final = 14
 STRAY_ATTEMPTS = UNDIVIDED_IMAGES  # one that holds no task can be ended while its worker is busy
 PROLONGED_ATTEMPTS = UNDIVIDED_IMAGES  # a lost one counts for as long as its worker was at it
 MEASURED_ATTEMPTS = UNDIVIDED_IMAGES  # those of a batch, and restored ones, last as measured
+RESUMED_BEFORE_STOPS = UNDIVIDED_IMAGES  # one is also resumed if a pause or sleep waits for it
+ONE_TEST_ENTRY = UNDIVIDED_IMAGES  # all branches write the same journal entry about test frames

@@ -204,7 +204,8 @@ class EphemeralState(ManagerPart):
             return []
         self._live_state.update_steps(lease, steps)
         lease.steps_ms = progress.steps_ms or lease.steps_ms
-        lease.frame = progress.frame
+        if progress.frame != lease.frame:
+            lease.frame, lease.frame_ms = progress.frame, clock.now_ms()
         return self._live_state.progress_events(lease, progress.touched_ms)
 
 

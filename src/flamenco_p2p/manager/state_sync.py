@@ -115,7 +115,9 @@ class StateSync(ManagerPart):
 
     def _changed_jobs(self, changes: ChangeSet) -> Iterable[Job]:
         """Return the changed jobs, those that wait for them, and those with other workers now."""
-        waiting = {one.task.job for id_ in changes.workers for one in self._claims.leases_of(id_)}
+        waiting = set[JobId]()
+        if changes.workers:  # also one that has begun or ended a second attempt
+            waiting.update(one.task.job for one in self._claims.leases.values())
         if changes.has_new_status:  # a job's obstacle depends on which workers are there
             ready = (job.id for job in self._live_state.jobs.values() if job.tally.ready)
             waiting.update(islice(ready, MAX_RECHECKED_JOBS))
@@ -185,6 +187,7 @@ def _work(lease: Claim, *others: Claim) -> Work:
         since=rfc3339(lease.started_ms),
         heard=rfc3339(lease.last_progress_ms),
         frame=UNSET if lease.frame is None else lease.frame,
+        frame_at=UNSET if lease.frame is None else rfc3339(lease.frame_ms),
         others=[*map(_work, others)],
         held=lease.suspended_ms is not None,
     )

@@ -448,13 +448,13 @@ def _check_outgoing_connections(facts: DoctorFacts) -> Iterator[Finding]:
 
 def _without_answer(other: OtherNode, address: str, facts: DoctorFacts) -> Finding:
     no_answer = f"does not answer at {address} ({other.unreachable_reason})."
+    if facts.searches and all(one.loopback for one in facts.farm_interfaces):
+        return Finding("reaching", "warning", f"Without a network, {other.name} is not reached.")
     if other.online or other.multicast:
         return Finding(
             "reaching", "problem", f"{other.name} is running, but {no_answer}",
             f"Open {other.port}/tcp in the firewall of {other.name}, and run the doctor there.",
         )  # fmt: skip
-    if facts.searches and all(one.loopback for one in facts.farm_interfaces):
-        return Finding("reaching", "warning", f"Without a network, {other.name} is not reached.")
     if other.refuses:
         return Finding(
             "reaching", "warning", f"The connection to {other.name}, at {address}, is refused.",

@@ -174,10 +174,10 @@ def damage_in_text(path: Path) -> str | None:
 def queries(noun: str, section: str = "name") -> Mapping[str, str]:
     """Return the named queries of `sql/<noun>.sql`: each follows a line `-- name: some_name`.
 
-    What several queries share follows `-- part: some_part`, and stands for `@some_part`. The
-    scripts that create the tables follow `-- migration: 1`, and so on.
+    What several queries share follows `-- part: some_part`, there or in `shared.sql`, and stands
+    for `@some_part`. The scripts that create the tables follow `-- migration: 1`, and so on.
     """
-    text = (HERE / "sql" / f"{noun}.sql").read_text(encoding="utf-8")
+    text = "".join((HERE / "sql" / f"{one}.sql").read_text("utf-8") for one in ("shared", noun))
     _, *pieces = re.split(r"^-- (name|part|migration): (\w+)\n", text, flags=re.MULTILINE)
     found: dict[str, dict[str, str]] = {"name": {}, "part": {}, "migration": {}}
     for kind, name, sql in zip(pieces[::3], pieces[1::3], pieces[2::3], strict=True):

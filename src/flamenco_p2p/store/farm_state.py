@@ -22,12 +22,13 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import AnyDecision, Envelope
 from flamenco_p2p.farm.errors import InternalError, Refused, how_to_report
 from flamenco_p2p.farm.events import Event
-from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.farm.ids import JobId, NodeId
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.journal import Requester
+from flamenco_p2p.farm.levels import ONE_TEST_ENTRY
 from flamenco_p2p.raft.in_memory_log import apply_to_metadata
 from flamenco_p2p.raft.types import Entry, EntryKind, SnapshotMetadata
-from flamenco_p2p.rules.journal import journal_action
+from flamenco_p2p.rules.journal import job_end_id, journal_action
 from flamenco_p2p.store import released, schema
 from flamenco_p2p.store.apply import farm, holds, jobs, merge, requeueing, tasks
 from flamenco_p2p.store.database import closed_on_error, open_reader, queries
@@ -216,8 +217,11 @@ class FarmState:
             return
         asker = asker or Requester("", "")
         name, submitter = self.db.execute(FARM["name_of"], (action.about,)).fetchone() or ("", "")
+        id_ = work.stamp
+        if action.deed == "to-look-at" and work.level >= ONE_TEST_ENTRY:
+            id_ = job_end_id(action.about, work.job(JobId(action.about)).epoch, action.deed)
         work.insert(
-            schema.JournalEntries, "IGNORE", id=work.stamp, hlc=work.time, place=asker.place,
+            schema.JournalEntries, "IGNORE", id=id_, hlc=work.time, place=asker.place,
             who=asker.name or (submitter if action.deed == "submitted" else ""),
             deed=action.deed, about=action.about, name=action.name or name, detail=action.detail,
         )  # fmt: skip

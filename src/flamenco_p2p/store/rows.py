@@ -180,7 +180,9 @@ class JobRow(schema.Jobs, LoadedRow):
         """Return when the job ended, if it has; its last change if nothing else tells the time."""
         if (action := JOB_END_ACTIONS.get(self.status)) is not None:
             id_ = job_end_id(self.id, self.since, action)
-            if (entry := db.execute(FARM["place_of"], (id_,)).fetchone()) is not None:
+            # Another branch may have completed it without knowing that people had resumed it.
+            first = job_end_id(self.id, 0, "") if self.status is JobStatus.COMPLETED else id_
+            if (entry := db.execute(FARM["last_end"], (first, id_, action)).fetchone()) is not None:
                 return int(entry[0]) >> 16
         elif self.status is JobStatus.CANCELED and self.desired is DesiredState.CANCELED:
             return min(stamps.time_of(self.stamp_of("desired")), self.updated_ms)
@@ -224,9 +226,10 @@ class TaskRow(schema.Tasks, LoadedRow):
     def is_untried(self) -> bool:
         return self.state is TaskState.WAITING and self.attempt is None and not self.failed_at
 
-    def is_assignable(self) -> bool:
-        is_wanted = self.job.status in SCHEDULABLE and self.job.delete_requested_ms is None
-        return is_wanted and self.tally_key() == "ready"
+    def is_assignable(self, *, while_paused: bool = False) -> bool:
+        is_paused = self.job.status in (JobStatus.PAUSED, JobStatus.PAUSE_REQUESTED)
+        is_wanted = self.job.status in SCHEDULABLE or (while_paused and is_paused)
+        return is_wanted and self.job.delete_requested_ms is None and self.tally_key() == "ready"
 
     def was_failed_by(self, db: sqlite3.Connection, worker: WorkerId) -> bool:
         return bool(db.execute(TASKS["has_failed"], (*self.key, worker, self.epoch)).fetchone())

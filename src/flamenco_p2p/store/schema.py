@@ -330,7 +330,7 @@ class Outputs(Table, table="outputs"):
 
 
 class Results(Table, table="results"):
-    """Files that the farm copies. The view `made` has those whose attempt completed its task."""
+    """Files that the farm copies. `made` in `sql/shared` has those that count for their task."""
 
     job_id = f.key(JOB)
     task_no = f.key(INTEGER)

@@ -281,8 +281,8 @@ class Work(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The task that a worker has; without `task_id`, it has none.
 
     `since`: when the worker got the task. `heard`: when it last reported a step or a line of its
-    log. `frame`: how far its present frame is. `others`: tasks that the worker runs at the same
-    time. `held`: the task waits, as a person needs the machine.
+    log. `frame`: how far its present frame was at `frame_at`. `others`: tasks that the worker runs
+    at the same time. `held`: the task waits, as a person needs the machine.
     """
 
     worker_id: str
@@ -294,6 +294,7 @@ class Work(Struct, frozen=True, kw_only=True, omit_defaults=True):
     since: Timestamp | UnsetType = UNSET
     heard: Timestamp | UnsetType = UNSET
     frame: FrameProgress | UnsetType = UNSET
+    frame_at: Timestamp | UnsetType = UNSET
     others: list[Work] = []
     held: bool = False
 

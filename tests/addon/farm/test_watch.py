@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import io
+import math
 import socket
+import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -135,6 +137,13 @@ def test_the_journal_names_the_artist(farm: Farm, client: FarmClient) -> None:
     client.set_status(farm.submit(initial_status="paused")["id"], "queued", "changed in Blender")
     newest = farm.ask("GET", "/api/p2p/v1/journal").says(200).json()["lines"][0]
     assert newest["name"] == submitter()
+
+
+def test_the_view_knows_when_the_farm_was_asked(watch: Watch) -> None:
+    began_s = time.monotonic()
+    assert watch.age_s == math.inf
+    watch.refresh()
+    assert 0 < watch.age_s <= time.monotonic() - began_s
 
 
 def test_a_job_that_was_overtaken_says_who_is_ahead(watch: Watch, farm: Farm) -> None:

@@ -53,6 +53,7 @@ class JobProgress:
     activities: dict[str, str] = field(default_factory=dict)  # by task
     totals: JobDetails | None = None  # for a job whose tasks are too many to follow each
     left_s: float | None = None  # the farm's estimate
+    absent: set[str] = field(default_factory=set)  # workers that have gone with a task
 
     @property
     def is_finished(self) -> bool:
@@ -82,14 +83,19 @@ class JobProgress:
 
     def update_task(self, event: EventTaskUpdate) -> None:
         if (known := self.tasks.get(event.id)) is not None:
+            worker = known.worker
+            if event.worker:
+                worker = structs.replace(worker, id=event.worker.uuid, name=event.worker.name)
             self.tasks[event.id] = structs.replace(
                 known,
                 status=event.status,
                 steps_completed=event.steps_completed,
                 steps_total=event.steps_total,
-                worker=structs.replace(known.worker, name=(event.worker or known.worker).name),
+                worker=worker,
             )
-            if event.activity:
+            if event.previous_status:  # its activity tells how the last attempt has ended
+                self.activities.pop(event.id, None)
+            elif event.activity:
                 self.activities[event.id] = event.activity
 
     def counts(self) -> Counter[str]:
@@ -228,7 +234,7 @@ class TerminalDisplay(Display):
     def _detail_lines(self, job: JobProgress) -> list[Text]:
         if self._notice:
             return [Text(self._notice, "yellow")]
-        active = job.active_tasks()
+        active = [task for task in job.active_tasks() if task.worker.id not in job.absent]
         lines = []
         for task in active[:ACTIVE_SHOWN]:
             steps = f" {task.steps_completed}/{task.steps_total}" if task.steps_total > 1 else ""

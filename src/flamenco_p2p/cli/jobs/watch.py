@@ -87,7 +87,6 @@ class _Watcher:
         self._told_deadline = "", 0
         self._seen: set[tuple[str, str]] = set()  # failed tasks with their status
         self._causes: set[str] = set()
-        self._absent: set[str] = set()  # workers
 
     async def poll(self) -> bool:
         """Load the job and its tasks from the farm; return whether the job has ended."""
@@ -133,11 +132,11 @@ class _Watcher:
         """Name each machine once that has gone with a task of the job."""
         gone = {task.worker.id for task in self.job.active_tasks() if task.worker.id}
         gone -= {one.id for one in details.at_work}
-        self._absent &= gone
-        for worker in gone - self._absent:
+        self.job.absent &= gone
+        for worker in gone - self.job.absent:
             with suppress_status(HTTPStatus.NOT_FOUND):
                 if line := presence_line(await farm.call(routes.FETCH_WORKER, worker)):
-                    self._absent.add(worker)
+                    self.job.absent.add(worker)
                     self._display.message(line)
 
     async def _load_tasks(self, farm: FarmClient, details: JobDetails) -> list[TaskSummary]:

@@ -366,10 +366,8 @@ async def _run_node(
             print_line(f"Leaving the farm: {reason}.")
             return 0
         if signals.received or not node.update.done():
-            print_note(
-                "Stopping; running frames are requeued. Press Ctrl+C again to stop at once, "
-                "without saving the newest ones."
-            )
+            again = " Press Ctrl+C again to stop at once, without saving the newest ones."
+            print_note(f"Stopping; running frames are requeued.{again if signals.received else ''}")
     if signals.received:
         return 0
     options = () if config.port == node.port else (f"--port={node.port}",)

@@ -96,6 +96,7 @@ class Claim(Struct, eq=False):
     is_interrupted_in_log: bool = False  # a second attempt has written last
     activity: str = ""
     frame: FrameProgress | None = None
+    frame_ms: int = 0  # when this node heard of that
 
     @property
     def lane(self) -> Lane:

@@ -252,13 +252,15 @@ class Dispatch(ManagerPart):
         state, node = self._live_state, worker.node
         return node is not None and (worker.id in state.absent or node in state.turned_off)
 
+    async def _mark_present(self, worker: WorkerId) -> None:
+        """A worker that was marked as silent is here, so nobody has to wake it."""
+        if self._live_state.worker(worker).status is WorkerStatus.ERROR:
+            await self._proposer.propose(SetWorkerStatus(worker=worker, status=WorkerStatus.AWAKE))
+
     async def _require_awake(self, worker_id: WorkerId) -> Worker:
         worker = self._live_state.worker(worker_id)
-        if worker.requested is None and worker.status is WorkerStatus.ERROR:
-            # It was marked as silent, but it is here, so nobody has to wake it.
-            await self._proposer.propose(
-                SetWorkerStatus(worker=worker_id, status=WorkerStatus.AWAKE)
-            )
+        if worker.requested is None:
+            await self._mark_present(worker_id)
             worker = self._live_state.worker(worker_id)
         if worker.requested is None and worker.status is not WorkerStatus.AWAKE:
             raise Conflict(
@@ -315,7 +317,7 @@ class Dispatch(ManagerPart):
         Each part of a split farm takes the other's workers for silent, so a merge would stop all.
         """
         worker = self._live_state.worker(worker_id)
-        if worker.node is None or worker.requested is not None:
+        if worker.node is None or (worker.requested is not None and not worker.requested.is_lazy):
             return False
         if await self._reads.level() < RESUMED_ATTEMPTS:
             return False
@@ -331,7 +333,7 @@ class Dispatch(ManagerPart):
                     at_once=len(self._claims.leases_of(worker_id)) + 1, resumes=True,
                 )  # fmt: skip
                 with suppress(Refused):
-                    await self._require_awake(worker_id)
+                    await self._mark_present(worker_id)
                     await self._proposer.propose(decision)
         return self._claims.find(worker_id, task, attempt) is not None
 

@@ -91,7 +91,7 @@ class TaskUpdates(ManagerPart):
         if update.activity is not UNSET:
             lease.activity = update.activity
         if update.frame is not UNSET:
-            lease.frame = update.frame
+            lease.frame, lease.frame_ms = update.frame, clock.now_ms()
             self._bus.publish(self._live_state.progress_events(lease, clock.now_ms())[:1])
         if update.steps_completed is not UNSET and update.steps_completed != lease.steps_done:
             steps = min(max(0, update.steps_completed), lease.steps_total)

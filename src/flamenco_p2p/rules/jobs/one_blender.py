@@ -39,7 +39,7 @@ def version_remark(job: Job, workers: Collection[Worker]) -> str:
     need = job.spec.blender
     if need is None or need.chosen is None or need.chosen.major == need.major:
         return ""
-    verb = "rendered" if job.status is JobStatus.COMPLETED else "renders"
+    verb = "rendered" if job.status is JobStatus.COMPLETED else "was chosen for"
     return (
         f"Blender {need.chosen.series} {verb} this file of Blender {need.major}.{need.minor}, as "
         f"{_why_newer(job, need, workers)}. Some things may look a little different."

@@ -22,6 +22,7 @@ from flamenco_p2p.farm.levels import (
     DEVICE_NEEDS,
     MEASURED_ATTEMPTS,
     OUTDATED_RESULTS,
+    RESUMED_BEFORE_STOPS,
     SEVERAL_TASKS,
     SKIPPED_FRAMES,
     STRAY_ATTEMPTS,
@@ -53,10 +54,14 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
         return _assignment(work, task)
     held = work.db.execute(TASKS["held_by_worker"], (worker.id,)).fetchall()
     attempt = (*task.key, decision.attempt)
+    request, finishes = (
+        worker.open_request(),
+        decision.resumes and work.level >= RESUMED_BEFORE_STOPS,
+    )
     if (
         worker.status is not WorkerStatus.AWAKE
-        or worker.open_request() is not None
-        or not task.is_assignable()
+        or (request is not None and not (finishes and request.is_lazy))
+        or not task.is_assignable(while_paused=finishes)
         or (task.failed_at and not may_repeat and task.was_failed_by(work.db, worker.id))
         or job.blocks(work.db, worker.id, task.type)
         or len(held) >= (decision.at_once if work.level >= SEVERAL_TASKS else 1)

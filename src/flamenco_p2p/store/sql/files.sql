@@ -8,6 +8,7 @@ SELECT epoch, how FROM holdings WHERE job_id = ? AND task_no = ? AND node_id = ?
 UPDATE holdings SET mod = ?1, epoch = ?2, stamp = ?3
  WHERE job_id = ?4 AND task_no = ?5 AND epoch = ?6 AND how = 1
 -- name: derive_away
+-- With the stored view, as in all versions. Other queries also ask which result was delivered.
 UPDATE tasks SET away = (
        state = 3
        AND EXISTS (SELECT 1 FROM made WHERE made.job_id = ?1 AND made.task_no = ?2)
@@ -23,13 +24,13 @@ SELECT attempt_id, epoch, worker_id, started_ms, ended_ms FROM attempts
    AND EXISTS (SELECT 1 FROM results WHERE results.job_id = ?1 AND results.task_no = ?2
                                        AND results.attempt_id = ?3)
 -- name: results_of_task
-SELECT path, sha, size FROM made WHERE job_id = ? AND task_no = ? AND path > ? ORDER BY path LIMIT ?
+SELECT path, sha, size FROM @made WHERE job_id = ? AND task_no = ? AND path > ? ORDER BY path LIMIT ?
 -- name: first_paths
-SELECT path FROM made WHERE job_id = ? AND path NOT GLOB '.ranges/*' LIMIT ?
+SELECT path FROM @made WHERE job_id = ? AND path NOT GLOB '.ranges/*' LIMIT ?
 -- name: has_ranges
 SELECT 1 FROM results WHERE job_id = ? AND path GLOB '.ranges/*' LIMIT 1
 -- name: contested_paths
-SELECT path FROM made WHERE job_id = ? GROUP BY path HAVING min(sha) <> max(sha)
+SELECT path FROM @made WHERE job_id = ? GROUP BY path HAVING min(sha) <> max(sha)
 -- name: results_at
 -- Also those of earlier attempts.
 SELECT DISTINCT sha, size FROM results WHERE job_id = ? AND path = ?
@@ -43,7 +44,7 @@ SELECT sha, size FROM results JOIN attempts USING (job_id, task_no, attempt_id)
 SELECT task_no, away FROM tasks
  WHERE job_id = ? AND task_no >= ? AND state = 3 ORDER BY task_no LIMIT ?
 -- name: result
-SELECT sha, size FROM made WHERE job_id = ? AND task_no = ? AND path = ?
+SELECT sha, size FROM @made WHERE job_id = ? AND task_no = ? AND path = ?
 -- name: who_made
 SELECT epoch, commands, (SELECT max(ended_ms) FROM attempts
                           WHERE job_id = ?1 AND task_no = ?2 AND outcome = 'completed')
@@ -56,7 +57,7 @@ SELECT EXISTS (SELECT 1 FROM tasks WHERE job_id = ? AND task_no >= ?)
 -- name: count_results
 -- A frame of a chunk that is rendered again has a second task.
 SELECT count(*), total(size), total(away = 0)
-  FROM (SELECT max(size) AS size, max(away) AS away FROM made
+  FROM (SELECT max(size) AS size, max(away) AS away FROM @made
          WHERE job_id = ? AND path NOT GLOB '.ranges/*' GROUP BY path)
 -- name: has_dependencies
 SELECT before > 0 FROM tasks WHERE job_id = ? AND task_no = ?
@@ -85,7 +86,7 @@ SELECT tasks.job_id, tasks.task_no, tasks.epoch, jobs.checkout,
  ORDER BY tasks.job_id, tasks.task_no LIMIT ?
 -- name: count_safe
 -- The job's undelivered results that are on two nodes.
-SELECT count(DISTINCT path) FROM made JOIN tasks USING (job_id, task_no)
+SELECT count(DISTINCT path) FROM @made JOIN tasks USING (job_id, task_no)
  WHERE made.job_id = ?1 AND made.away = 1 AND path NOT GLOB '.ranges/*'
    AND 2 <= (SELECT count(*) FROM holdings
               WHERE holdings.job_id = ?1 AND holdings.task_no = made.task_no
@@ -95,7 +96,7 @@ SELECT count(DISTINCT path) FROM made JOIN tasks USING (job_id, task_no)
 SELECT EXISTS (SELECT 1 FROM tasks INDEXED BY tasks_away JOIN holdings USING (job_id, task_no)
                 WHERE tasks.job_id = ? AND away = 1 AND holdings.epoch = tasks.epoch AND how > 0)
 -- name: awaited
-SELECT path FROM made
+SELECT path FROM @made
  WHERE job_id = ?1 AND away = 1 AND path NOT GLOB '.ranges/*'
    AND EXISTS (SELECT 1 FROM holdings
                 WHERE holdings.job_id = ?1 AND holdings.task_no = made.task_no

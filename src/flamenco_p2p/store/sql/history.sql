@@ -19,12 +19,8 @@ SELECT attempts.worker_id, coalesce(completion, ''), coalesce(message, activity)
 -- name: copies
 SELECT total(json_extract(completion, '$.holds.copied')), total(json_extract(completion, '$.holds.saved_s'))
   FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
- WHERE job_id = ? AND instr(completion, '"copied":') AND attempts.attempt_id = (
-       -- Both parts of a split farm may have completed a task.
-       SELECT attempt_id FROM attempts AS done
-        WHERE done.job_id = tasks.job_id AND done.task_no = tasks.task_no
-          AND done.outcome = 'completed' AND done.epoch = tasks.epoch
-        ORDER BY ended_ms, attempt_id LIMIT 1)
+ WHERE job_id = ? AND instr(completion, '"copied":')
+   AND attempts.attempt_id = (SELECT counted.attempt_id @counted_attempt)
 -- name: lacking_overrides
 -- A result from before the change stays, unless its task was requeued after it, or done with it, too.
 SELECT task_no FROM jobs CROSS JOIN attempts USING (job_id) CROSS JOIN tasks USING (job_id, task_no)

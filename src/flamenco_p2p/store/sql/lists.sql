@@ -26,15 +26,9 @@ SELECT job_id FROM jobs WHERE binned = 1 AND binned_stamp < ? AND delete_request
 -- part: condition
 -- 4 * state, plus 2 if a worker has the task, plus 1 if a worker failed it.
 4 * state + 2 * (attempt_id IS NOT NULL) + (failed_at > 0)
--- part: first_completion
--- Both parts of a split farm may have completed a task. The first result counts, as in the view `made`.
-      FROM attempts
-     WHERE attempts.job_id = tasks.job_id AND attempts.task_no = tasks.task_no
-       AND tasks.state = 3 AND attempts.outcome = 'completed' AND attempts.epoch = tasks.epoch
-     ORDER BY attempts.ended_ms, attempts.attempt_id LIMIT 1
 -- part: worker
 -- After a merge, the last worker of a finished task may be one that has only begun it, or was second.
-coalesce((SELECT attempts.worker_id @first_completion), worker_id)
+coalesce((SELECT counted.worker_id @counted_attempt), worker_id)
 -- part: matching_tasks
   FROM tasks
  WHERE job_id = :job
@@ -64,7 +58,7 @@ SELECT tasks.task_no, tasks.name, tasks.type, tasks.steps, tasks.state, tasks.at
     ON task_commands.job_id = tasks.job_id AND task_commands.task_no = tasks.task_no
   LEFT JOIN attempts AS done
     ON done.job_id = tasks.job_id AND done.task_no = tasks.task_no AND done.attempt_id = (
-        SELECT attempt_id @first_completion)
+        SELECT counted.attempt_id @counted_attempt)
  WHERE tasks.job_id = :job AND tasks.task_no > :after AND tasks.mod > :since
  ORDER BY tasks.task_no LIMIT :limit
 -- name: jobs_since

@@ -69,7 +69,7 @@ function currentTask(worker, details) {
   const picture = details?.pictures.find((/** @type {any} */ one) => one.worker_id === worker.id);
   return html`<a class="at-work" href=${`/jobs/${work.job_id}?task=${taskNumber(work.task_id ?? '')}`}>
     ${thumbnail(picture, picture ? `Frame ${picture.frame}, the newest one of this machine` : '')}<span><strong>${farm.jobs.get(work.job_id)?.name}</strong><br>
-    <span class="small dim">${taskNames(work)}${(work.steps_total ?? 0) > 1 ? `, ${work.steps_completed ?? 0} of ${counted(work.steps_total ?? 0, 'frame')}` : ''}${frameText(work) ? `, ${work.frame?.is_evaluating ? '' : 'this frame '}${frameText(work)}` : ''}</span></span></a>`;
+    <span class="small dim">${taskNames(work)}${(work.steps_total ?? 0) > 1 ? `, ${work.steps_completed ?? 0} of ${counted(work.steps_total ?? 0, 'frame')}` : ''}${frameText(work) ? `, ${(work.steps_total ?? 0) > 1 && !work.frame?.is_evaluating ? 'this frame ' : ''}${frameText(work)}` : ''}</span></span></a>`;
 }
 
 /** Return the worker's programs, tags and sleep schedule. @param {Worker} worker @param {string} address */

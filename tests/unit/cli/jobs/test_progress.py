@@ -81,6 +81,14 @@ def test_an_event_updates_its_task_at_once() -> None:
     ]
 
 
+def test_a_task_that_moves_does_not_take_the_last_words_of_its_old_machine_along() -> None:
+    job = watched(task(1, "queued"))
+    moved = {"previous_status": "queued", "worker": {"uuid": "b", "name": "berta"}}
+    event = {**task(1, "active"), **moved, "activity": "Its machine stopped reporting"}
+    job.update_task(as_record(event, EventTaskUpdate))
+    assert (job.activities, job.active_tasks()[0].worker.id) == ({}, "b")
+
+
 def test_an_event_about_an_unlisted_task_is_ignored() -> None:
     job = watched(task(1, "queued"))
     job.update_task(as_record(task(9, "active"), EventTaskUpdate))

@@ -17,9 +17,11 @@ from flamenco_p2p.farm.levels import (
     EARLIER_END,
     PROLONGED_ATTEMPTS,
     RESUMED_ATTEMPTS,
+    RESUMED_BEFORE_STOPS,
     STRAY_ATTEMPTS,
 )
-from flamenco_p2p.farm.statuses import WorkerStatus
+from flamenco_p2p.farm.statuses import JobStatus, WorkerStatus
+from flamenco_p2p.farm.workers import StatusRequest
 from flamenco_p2p.manager.work.claims import Extra
 from flamenco_p2p.manager.workers.presence import WorkerHistory
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
@@ -68,11 +70,13 @@ async def test_a_picture_is_not_that_of_a_worker_that_had_the_task_before(farm: 
     assert [*farm.manager.worker_history.pictures] == [bert]
 
 
-@pytest.mark.parametrize("meanwhile", ["nothing", "another worker", "an override"])
+@pytest.mark.parametrize(
+    "meanwhile", ["nothing", "a pause", "sleep", "another worker", "an override"]
+)
 async def test_a_silent_worker_that_returns_keeps_its_task_if_that_is_unchanged(
     farm: SmallFarm, meanwhile: str
 ) -> None:
-    await farm.replica.propose(RaiseLevel(level=RESUMED_ATTEMPTS))
+    await farm.replica.propose(RaiseLevel(level=RESUMED_BEFORE_STOPS))
     job = await farm.job(Task())
     anna, manager = await farm.worker(node=NodeId(b"N" * 16)), farm.manager
     task = await farm.gets(anna)
@@ -82,9 +86,17 @@ async def test_a_silent_worker_that_returns_keeps_its_task_if_that_is_unchanged(
         assert await farm.gets(await farm.worker("bert")) == task
     elif meanwhile == "an override":
         await manager.job_control.set_overrides(job, {"samples": 8}, clock.fresh_request_id())
+    elif meanwhile == "a pause":
+        await manager.job_control.set_job_status(
+            job, JobStatus.PAUSE_REQUESTED, "", clock.fresh_request_id()
+        )
+    elif meanwhile == "sleep":
+        wish = StatusRequest(status=WorkerStatus.ASLEEP, is_lazy=True)
+        await manager.worker_administration.request_status(anna, wish, clock.fresh_request_id())
     goes_on = (await manager.dispatch.may_run(anna, task)).may_keep_running
+    assert (manager.live_state.worker(anna).requested is not None) == (meanwhile == "sleep")
     first, *_ = await manager.job_reports.attempts(task)
-    assert goes_on == (meanwhile == "nothing")
+    assert goes_on == (meanwhile in ("nothing", "a pause", "sleep"))
     assert first.outcome == ("" if goes_on else "handed-back")
 
 

@@ -259,5 +259,5 @@ def test_a_choice_is_read_as_it_was_stored(chosen: ChosenBlender | None) -> None
 def test_people_learn_why_a_much_newer_blender_renders_their_file(other: Worker, why: str) -> None:
     newer = job(chosen="5.0@1", device=DeviceNeed(features=(DENOISER,)))
     remark = version_remark(newer, [machine("5.0"), other])
-    assert remark.startswith(f"Blender 5.0 renders this file of Blender 3.4, as {why}. ")
+    assert remark.startswith(f"Blender 5.0 was chosen for this file of Blender 3.4, as {why}. ")
     assert version_remark(job(chosen="3.6@1"), []) == version_remark(job(), []) == ""

@@ -8,6 +8,7 @@ import pytest
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.events import (
     FarmIdAdded,
@@ -488,3 +489,30 @@ def test_attempts_at_an_unchanged_job_are_sent_in_a_form_that_released_versions_
     anna, _ = split()
     anna.render(job, 1, 2, 3, 4, worker=worker)
     assert max(one.level for payload in anna.payloads(anna.known) for one in unpack(payload)) == 9
+
+
+def test_a_job_has_ended_when_one_part_completed_it_although_the_other_had_resumed_it(farm, split):
+    job, worker = farm.job(), farm.worker()
+    anna, bert = split()
+    anna.want(job, DesiredState.PAUSED)
+    anna.want(job, DesiredState.ACTIVE)
+    bert.render(job, 1, worker=worker)
+    ended_ms = bert.job_record(job).ended_ms
+    heal(anna, bert)
+    anna.wait(600)
+    anna.decide(jd.SetPriority(job=job, priority=70))
+    assert anna.job_record(job).ended_ms == ended_ms
+
+
+def test_test_frames_that_both_parts_have_finished_are_in_the_journal_once(farm, split):
+    job = farm.job(FILM)
+    anna, bert = split()
+    for part in (anna, bert):
+        part.decide(
+            jd.SetDesiredState(
+                job=job, desired=DesiredState.PAUSED, activity="", cause=Cause.TEST_FRAMES,
+                by_itself=True,
+            )
+        )  # fmt: skip
+    heal(anna, bert)
+    assert anna.query("SELECT count(*) FROM journal WHERE deed = 'to-look-at'") == [(1,)]

@@ -125,7 +125,7 @@ async def test_a_video_whose_codec_or_container_does_not_work_gets_another_one(
         (video,) = (tmp_path / file).glob("film*")
         assert video.name == "film_0005-0005.mp4"
         assert streams_of(video)[0]["codec_name"] == "h264"
-        size, codec = context.remarks
+        codec, size = context.remarks
         assert size.startswith("The video has 34 by 16 pixels")
         assert "cannot make videos with the scene's codec" in codec
 
@@ -182,6 +182,22 @@ async def test_a_video_has_the_overridden_format_or_fails(
     assert (video["codec_name"], video["r_frame_rate"]) == ("ffv1", "30/1")
     with pytest.raises(CommandFailed, match=r"render\.ffmpeg\.format does not hold"):
         await make_with({"render.ffmpeg.format": "WEBM", "render.ffmpeg.codec": "H264"})
+
+
+@pytest.mark.usefixtures("_film")
+async def test_a_video_keeps_an_odd_size_if_it_can_and_is_never_split(
+    program: BlenderProgram, tmp_path: Path
+) -> None:
+    context = RecordingContext(programs=Programs((program,), installed()))
+    picture(tmp_path / "frames" / "000005.png", 5, (33, 17))
+    order = values(tmp_path / "frames", "png", "5", asTheScene=True)
+    overrides = {"render.ffmpeg.codec": "WEBM", "render.ffmpeg.use_autosplit": True}
+    (command,) = apply_overrides([{"name": "frames-to-video", "parameters": order}], overrides)
+    await run_command("frames-to-video", command["parameters"], context)
+    video = streams_of(tmp_path / "frames" / "film_0005-0005.mkv")[0]
+    assert (video["codec_name"], video["width"], video["height"]) == ("vp9", 33, 17)
+    (remark,) = context.remarks
+    assert "ignores Autosplit" in remark
 
 
 def samples_of(video: Path) -> array[float]:

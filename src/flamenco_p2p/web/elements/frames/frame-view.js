@@ -226,7 +226,7 @@ function whyNoPicture(frame) {
   if (frame === null) {
     if (tasks.thumbnails.size && !shownFrame().followsNewest) return 'This task renders no frame.';
     if (tasks.thumbnails.size) return 'Loading…'; // which of them is the newest
-    return firstProgress() || (farm.jobs.get(route.id)?.tally.done ? `This machine has no previews of these frames.${elsewhere()}` : 'No frame rendered yet.');
+    return firstProgress() || (tasks.hasFinishedFrame() ? `This machine has no previews of these frames.${elsewhere()}` : 'No frame rendered yet.');
   }
   const state = stateOf(frame);
   if (state?.status === 'completed') return `Frame ${frame} has no preview here. Click to see it in full size.`;

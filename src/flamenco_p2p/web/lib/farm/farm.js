@@ -29,7 +29,7 @@ import { publish } from './topics.js';
  * }} Worker
  * @typedef {{
  *   worker_id: string, job_id?: string, task_id?: string, name?: string, steps_completed?: number,
- *   steps_total?: number, since?: string, heard?: string, frame?: {done: number, left_s?: number | null, is_evaluating?: boolean, at?: number}, others?: Work[], held?: boolean
+ *   steps_total?: number, since?: string, heard?: string, frame?: {done: number, left_s?: number | null, is_evaluating?: boolean}, frame_at?: string, others?: Work[], held?: boolean
  * }} Work
  * @typedef {{id: string, name: string, description?: string}} Tag
  * @typedef {{job_id: string, frame: number, task: number, at: number}} Thumbnail
@@ -126,7 +126,7 @@ export function applyUpdate(update, position) {
   const workersChanged = update.workers?.some((/** @type {Worker} */ worker) => apartFromWork(worker) !== apartFromWork(farm.workers.get(worker.id)));
   for (const worker of update.workers ?? []) farm.workers.set(worker.id, worker);
   for (const work of update.work ?? []) {
-    if (work.task_id) farm.work.set(work.worker_id, withTimes(work, farm.work.get(work.worker_id)));
+    if (work.task_id) farm.work.set(work.worker_id, work);
     else farm.work.delete(work.worker_id);
   }
   if (update.gone?.length) farm.deletions++;
@@ -147,14 +147,6 @@ export function applyUpdate(update, position) {
   for (const id of update.rendered ?? []) publish(`pictures/${id}`);
   if (update.job) updateTasks(update.job);
   farm.position = position;
-}
-
-/** Note when the progress inside a frame was reported: it comes only every half minute. @param {Work} work @param {Work} [before] @returns {Work} */
-function withTimes(work, before) {
-  const { frame } = work;
-  if (!frame) return work;
-  const same = before?.task_id === work.task_id && before?.frame?.done === frame.done;
-  return { ...work, frame: { ...frame, at: (same && before?.frame?.at) || now() } };
 }
 
 /** Return the job status that changes all waiting tasks, if the job has one. @param {Job} [job] */

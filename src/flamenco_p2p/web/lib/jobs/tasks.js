@@ -125,6 +125,11 @@ export class Tasks {
     return parts[index] < done ? 'completed' : parts[index] === done ? 'active' : 'queued';
   }
 
+  /** Whether a frame is finished; the slices of an image may be done long before. */
+  hasFinishedFrame() {
+    return this.frames.frames.some((_, at) => this.statusAt(at) === 'completed');
+  }
+
   /** Return the tasks that render a frame with other cameras than its own task. @param {number} index */
   otherCameras(index) {
     return (this.frames.pieces.get(this.frames.rows[index]) ?? []).map((at) => this.rows[at]).filter((one) => one[NAME].startsWith('render-'));

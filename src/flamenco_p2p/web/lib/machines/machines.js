@@ -161,10 +161,10 @@ export function interruption(work) {
  */
 export function frameProgress(work) {
   if (!work?.frame || 'is_evaluating' in work.frame || interruption(work)) return null;
-  const { done, left_s, at = now() } = work.frame;
-  if (!left_s) return { done, left: null };
-  const left = Math.max(0, left_s - (now() - at) / 1000);
-  return { done: 1 - ((1 - done) * left) / left_s, left };
+  const { done, left_s } = work.frame;
+  if (!left_s || !work.frame_at) return { done, left: null };
+  const left = left_s - Math.max(0, now() - Date.parse(work.frame_at)) / 1000; // reports come only every half minute
+  return left > 0 ? { done: 1 - ((1 - done) * left) / left_s, left } : null;
 }
 
 /** Whether Blender evaluates the frames on which that of a task depends. @param {import('../farm/farm.js').Work} work */

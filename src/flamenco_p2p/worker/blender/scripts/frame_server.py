@@ -243,13 +243,13 @@ class _Session:
         batch: Any,
         *,
         replay: bool,
-        subframe: float = 0.0,
+        subframe: float | None = None,
         holds: Any = None,
     ) -> int:
         """Render frames; return how many neither existed already nor were copied.
 
         `batch`: see `render_calls.Batch`; None: the frames are one task. `replay`: let the file's
-        scripts see all earlier frames first.
+        scripts see all earlier frames first. `subframe`: of a single image; None: an animation.
         """
         _remove_guards()
         needs_earlier = replay or self._simulates or self._remembers
@@ -273,7 +273,7 @@ class _Session:
             is_alone = needs_earlier or _calls.wants_preview(scene)
             run = left[:1] if is_alone else _calls.first_run(scene, left)
             run, began_s = holds.first_run(run) if holds else run, time.perf_counter()
-            hair = self._hair_as_in_an_animation(scene) if not subframe else nullcontext()
+            hair = self._hair_as_in_an_animation(scene) if subframe is None else nullcontext()
             with hair, holds.watching_render() if holds else nullcontext():
                 saved = _calls.render_run(scene, run, render_frames, batch)
             # After a frame that has failed, the others of a task are still rendered.

@@ -23,7 +23,18 @@ import bpy
 SCENE_LINEAR_EXTENSIONS = (".exr", ".hdr", ".cin", ".dpx")
 """Formats that are saved without the scene's colour settings."""
 
-ODD_SIZE_CODECS = ("FFV1", "HUFFYUV", "PNG", "QTRLE")
+ODD_SIZE_CODECS = (
+    "FFV1",
+    "HUFFYUV",
+    "PNG",
+    "QTRLE",
+    "WEBM",
+    "THEORA",
+    "MPEG1",
+    "MPEG2",
+    "MPEG4",
+    "FLASH",
+)
 """Codecs for pictures of any size; others need even numbers of pixels."""
 
 MOVIES = ("FFMPEG", "AVI_JPEG", "AVI_RAW")
@@ -32,6 +43,7 @@ COMMON_FORMATS = (("MPEG4", "H264"), ("MPEG4", "MPEG4"))
 """Containers and codecs, best first: all players support the first one, every FFmpeg the last."""
 
 FORMAT_CHANGED = "This Blender cannot make videos with the scene's codec, so the video uses {}."
+NOT_SPLIT = "The video is one file: the farm ignores Autosplit Output."
 SIZE_CHANGED = "The video has {} by {} pixels, as its codec needs an even width and height."
 
 HDR_LOSSES = {
@@ -321,21 +333,29 @@ def save_video(
     keep_strip_colours(copy, pictures, first.colorspace_settings.name)
     if request["video"] == "scene" and (loss := HDR_LOSSES.get(first.colorspace_settings.name)):
         sys.stdout.write(f"Remark: {loss}\n")
-    odd = 0 if render.ffmpeg.codec in ODD_SIZE_CODECS else 1
-    size = [side + side % 2 * odd for side in first.size]
-    render.resolution_x, render.resolution_y = size
-    if request["video"] == "scene" and size != [*first.size]:
-        sys.stdout.write(f"Remark: {SIZE_CHANGED.format(*size)}\n")
+    if request["video"] == "scene" and render.ffmpeg.use_autosplit:
+        sys.stdout.write(f"Remark: {NOT_SPLIT}\n")
+    render.ffmpeg.use_autosplit = False
     render.resolution_percentage = 100
     copy.frame_start, copy.frame_end, copy.frame_step = start, place - 1, 1
     render.use_sequencer, render.use_compositing = True, False
     render.use_border = render.use_multiview = render.use_stamp = False
     render.use_stamp_filename = False  # the metadata would name this machine's copy
     render.use_overwrite, render.use_file_extension = True, False
-    return encode(copy, scene, request)
+    path = encode(copy, scene, request, [*first.size])
+    size = [render.resolution_x, render.resolution_y]
+    if request["video"] == "scene" and size != [*first.size]:
+        sys.stdout.write(f"Remark: {SIZE_CHANGED.format(*size)}\n")
+    return path
 
 
-def encode(edit: Any, scene: Any, request: dict[str, Any]) -> str:
+def size_for_codec(render: Any, size: list[int]) -> list[int]:
+    uses_ffmpeg = render.image_settings.file_format == "FFMPEG"
+    needs_even = uses_ffmpeg and render.ffmpeg.codec not in ODD_SIZE_CODECS
+    return [side + side % 2 * needs_even for side in size]
+
+
+def encode(edit: Any, scene: Any, request: dict[str, Any], size: list[int]) -> str:
     """Render an edit in the scene's video format, or else in the next best one; return its path.
 
     Codecs come and go with Blender's versions and builds, and a container takes only some of them.
@@ -353,6 +373,7 @@ def encode(edit: Any, scene: Any, request: dict[str, Any]) -> str:
     for choice in formats:
         if choice is not None:
             use_video_format(edit.render, *choice)
+        edit.render.resolution_x, edit.render.resolution_y = size_for_codec(edit.render, size)
         path = video_path(scene, edit.render, request)
         edit.render.filepath = escape_braces(path)
         # Blender puts the frames' numbers in place of a "#", which is part of the name here.
