@@ -43,7 +43,7 @@ class FLAMENCO_P2P_MT_when_done(bpy.types.Menu):
 
     def draw(self, _context):
         self._draw_group("This Machine, This Time")
-        self._draw_group("All Machines, This Time", all_machines=True)
+        self._draw_group("Connected Machines, This Time", all_machines=True)
         self._draw_group("This Machine, Always", always=True)
 
     def _draw_group(self, label, *, all_machines=False, always=False):

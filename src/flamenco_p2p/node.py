@@ -51,6 +51,7 @@ from flamenco_p2p.manager.missing_nodes import MissingNodes
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.store.integrity_check import IntegrityCheck
 from flamenco_p2p.store.local import DigestCache, OutputFolders
+from flamenco_p2p.store.reads.history import TaskHistory
 from flamenco_p2p.submit import job_sources
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.file_upload import AT_ONCE
@@ -150,7 +151,7 @@ class _Node:
             node=self.id, parts=parts, logs=self.logs, previews=self.previews,
             thumbnails=self.thumbnails, removed=self.reads.removed_jobs,
             members=lambda: connected_members(self.cluster.status.other_nodes()),
-            stamp=self.cluster.replica.stamp,
+            renderers=TaskHistory(self.reads).renderers, stamp=self.cluster.replica.stamp,
         )  # fmt: skip
 
     async def open_manager(self) -> None:

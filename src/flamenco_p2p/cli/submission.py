@@ -46,7 +46,7 @@ from flamenco_p2p.cli.summary import failure_lines, speed_up_lines, why_waiting
 from flamenco_p2p.cli.tables import console
 from flamenco_p2p.cli.target import TargetNode, node_options, target_node
 from flamenco_p2p.client import answers
-from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused, single_error
 from flamenco_p2p.farm.ids import short_id
@@ -539,7 +539,8 @@ async def _print_confirmation(target: TargetNode, submitted: Submitted, *, wait:
     if job.storage and job.storage.files and not job.storage.files.home and not wait:
         print_note(f"Download its {results} with `flamenco-p2p fetch {short_id(job.id)} FOLDER`.")
     elif submitted.folder:
-        print_note(f"{results.title()} go to {submitted.folder}")
+        is_video = as_record(job.settings, AnyJson).get("video_folder")
+        print_note(f"{'Results' if is_video else results.title()} go to {submitted.folder}")
     with suppress(FarmError):  # this is only a note
         async with target.connect() as farm:
             if before := (await farm.call(routes.FETCH_MACHINE_TIME, job.id)).before:

@@ -119,13 +119,19 @@ async def _no_job(farm: FarmClient, text: str, searched: Sequence[Job]) -> NoMat
         queries.append({})
     for query in queries:
         with suppress(Refused):
-            job = match_one(text, "job", as_record(await farm.jobs(query), list[Job]))
+            jobs = as_record(await farm.jobs(query), list[Job])
+            newest = {one.name: one for one in jobs}  # of several versions, any tells the state
+            sets = [one for one in fold_sets(jobs) if isinstance(one, ListedSet)]
+            named = next((one for one in sets if text in (one.id, one.name)), newest.get(text))
+            both: list[Job | ListedSet] = [*sets, *jobs]
+            found = named or match_one(text, "job", both)
+            job = jobs_in(found)[-1]
             state, remedy = "not deleted", ""
             if job.delete_requested_at:
                 state = "being deleted permanently"
             elif job.binned_at:
-                state, remedy = "deleted", f"Restore it: flamenco-p2p restore {short_id(job.id)}"
-            return NoMatch("job", text, problem=f"“{title(job)}” is {state}.", remedy=remedy)
+                state, remedy = "deleted", f"Restore it: flamenco-p2p restore {short_id(found.id)}"
+            return NoMatch("job", text, problem=f"“{title(found)}” is {state}.", remedy=remedy)
     return NoMatch("job", text)
 
 

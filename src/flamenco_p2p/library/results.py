@@ -161,7 +161,8 @@ async def fetch_results(
     with closing(await asyncio.to_thread(download_history)) as records:
         of_job = records.deliveries_of(JobId(parse_id(job) or b""))
         for output in newest.values():
-            if unavailable[holders := frozenset(output.holders)] >= _MOST_TRIES:
+            is_out_of_reach = unavailable[holders := frozenset(output.holders)] >= _MOST_TRIES
+            if is_out_of_reach and not await asyncio.to_thread(_is_in, folder, output):
                 continue
             try:
                 path, is_new = await _fetch_file(farm, output, folder, of_job, say)
@@ -179,6 +180,10 @@ async def fetch_results(
         with suppress(FarmError):  # the next download reports it again
             await _report_delivered(farm, job, undelivered)
     return count
+
+
+def _is_in(folder: Path, output: wire.MadeFile) -> bool:
+    return bool(find_delivered(folder, output.path, Blob(output.sha, output.size), os_name()))
 
 
 def _incomplete(fetched: int, total: int, first: FarmSaid) -> FarmSaid:

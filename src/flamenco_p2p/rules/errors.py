@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence, Set
 from itertools import chain
 from typing import Final, NamedTuple
 
-from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text, split_frame
+from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text, split_frame, with_frame
 from flamenco_p2p.farm.completion import MAYBE_WRONG
 from flamenco_p2p.farm.ids import UUID, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import ErrorGroup, Failure, RepairKind
@@ -41,7 +41,6 @@ _CRASHED: Final = "blender crashed"
 _GPU_MESSAGES: Final = r"\b(?:cuda|optix|oneapi|hip|gpus?|graphics card)\b"
 _MISSING_FILE: Final = r"no such file|file is missing|cannot find the (?:file|path)|not there"
 LIKELY_MEMORY: Final = ", most likely because the machine ran out of memory"
-_LITTLE_MEMORY: Final = 400_000_000  # bytes; Blender with a plain scene
 _THAT_MACHINE: Final = "that machine"  # replaced by the names of machines
 _WORTH_MENTIONING: Final = 10_000_000  # bytes; less was measured before the program had begun
 
@@ -315,10 +314,12 @@ def add_memory_use(why: str, used_bytes: int, installed_bytes: int) -> str:
     """Return why a task failed; if memory ran out, with how much was used and installed."""
     if used_bytes < _WORTH_MENTIONING or not is_out_of_memory(why):
         return why
-    if used_bytes < min(_LITTLE_MEMORY, installed_bytes // 10):
+    if used_bytes < installed_bytes // 10:
         why = why.replace(LIKELY_MEMORY, "")
     used, installed = used_bytes / 1e9, installed_bytes / 1e9
-    return f"{why} It used up to {used:.2f} GB of memory; its machine has {installed:.2f} GB."
+    why, frame = split_frame(why)
+    why += f" It used up to {used:.2f} GB of memory; its machine has {installed:.2f} GB."
+    return why if frame is None else with_frame(why, frame)
 
 
 def error_in(line: str) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import re
 import sqlite3
+from base64 import b64encode
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
 from functools import cache
@@ -51,6 +52,7 @@ def connect(path: Path, *, durable: bool) -> sqlite3.Connection:
     create_private(path)  # SQLite gives its other files the same permissions
     db = sqlite3.connect(path, isolation_level=None, check_same_thread=False, timeout=20)
     with closed_on_error(db):
+        _add_functions(db)
         db.execute("PRAGMA journal_mode = WAL")
         db.execute(f"PRAGMA synchronous = {'FULL' if durable else 'NORMAL'}")
         db.execute("PRAGMA fullfsync = 1")
@@ -93,9 +95,14 @@ def migrate(db: sqlite3.Connection, script: str, version: int) -> None:
 def open_reader(path: Path) -> sqlite3.Connection:
     """Open an existing database for any one thread; it never writes or checkpoints."""
     where = f"{path.absolute().as_uri()}?mode=ro"
-    return sqlite3.connect(
-        where, uri=True, isolation_level=None, check_same_thread=False, timeout=20
-    )
+    db = sqlite3.connect(where, uri=True, isolation_level=None, check_same_thread=False, timeout=20)
+    _add_functions(db)
+    return db
+
+
+def _add_functions(db: sqlite3.Connection) -> None:
+    """JSON columns have ids in Base64."""
+    db.create_function("base64", 1, lambda id_: id_ and b64encode(id_).decode(), deterministic=True)
 
 
 def check_version(db: sqlite3.Connection, kind: str, newest: int) -> int:

@@ -28,7 +28,7 @@ from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.farm.levels import ONE_TEST_ENTRY
 from flamenco_p2p.raft.in_memory_log import apply_to_metadata
 from flamenco_p2p.raft.types import Entry, EntryKind, SnapshotMetadata
-from flamenco_p2p.rules.journal import job_end_id, journal_action
+from flamenco_p2p.rules.journal import journal_action
 from flamenco_p2p.store import released, schema
 from flamenco_p2p.store.apply import farm, holds, jobs, merge, requeueing, tasks
 from flamenco_p2p.store.database import closed_on_error, open_reader, queries
@@ -219,7 +219,8 @@ class FarmState:
         name, submitter = self.db.execute(FARM["name_of"], (action.about,)).fetchone() or ("", "")
         id_ = work.stamp
         if action.deed == "to-look-at" and work.level >= ONE_TEST_ENTRY:
-            id_ = job_end_id(action.about, work.job(JobId(action.about)).epoch, action.deed)
+            # Each branch derives the same stamp for this pause.
+            id_ = action.about + work.job(JobId(action.about)).stamp_of("desired")
         work.insert(
             schema.JournalEntries, "IGNORE", id=id_, hlc=work.time, place=asker.place,
             who=asker.name or (submitter if action.deed == "submitted" else ""),

@@ -180,10 +180,12 @@ class JobRow(schema.Jobs, LoadedRow):
         """Return when the job ended, if it has; its last change if nothing else tells the time."""
         if (action := JOB_END_ACTIONS.get(self.status)) is not None:
             id_ = job_end_id(self.id, self.since, action)
-            # Another branch may have completed it without knowing that people had resumed it.
-            first = job_end_id(self.id, 0, "") if self.status is JobStatus.COMPLETED else id_
-            if (entry := db.execute(FARM["last_end"], (first, id_, action)).fetchone()) is not None:
+            if (entry := db.execute(FARM["place_of"], (id_,)).fetchone()) is not None:
                 return int(entry[0]) >> 16
+            # Another branch may have completed it without knowing that people had resumed it.
+            if self.status is JobStatus.COMPLETED and self.since > 1:
+                (completed_ms,) = db.execute(JOBS["completed_ms"], (self.id,)).fetchone()
+                return completed_ms or self.updated_ms
         elif self.status is JobStatus.CANCELED and self.desired is DesiredState.CANCELED:
             return min(stamps.time_of(self.stamp_of("desired")), self.updated_ms)
         return self.updated_ms if self.status in ENDED_STATUSES else None

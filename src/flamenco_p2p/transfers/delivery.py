@@ -108,8 +108,8 @@ class Delivery(TransferPart):
     def lost_folders_notice(self, job: JobId | None = None) -> str:
         """Tell which folders a job, or all jobs, lost while they were rendered; "" if none."""
         return " ".join(
-            f"“{folder}” was renamed or deleted after a job had begun. Its later results are in "
-            f"a new folder with that name. To get all of them, {_how_to_get(one)}."
+            f"“{folder}” was renamed or deleted after a job had begun, and a new folder with "
+            f"that name was made for later results. To get all results, {_how_to_get(one)}."
             for one, folder in self._lost_folders.items()
             if one in self._jobs and job in (None, one)  # others are deleted
         )

@@ -78,8 +78,12 @@ class Node:
         self.replication = ArtifactSync(
             node=self.id, parts=self.parts, logs=self.logs, previews=self.previews,
             thumbnails=self.thumbnails, members=self.members, removed=self.removed,
-            stamp=lambda: farm_state.terms << 16,
+            renderers=self.renderers, stamp=lambda: farm_state.terms << 16,
         )  # fmt: skip
+        self.rendered_by: dict[int, bytes] = {}
+
+    async def renderers(self, _job: JobId) -> dict[int, bytes]:
+        return self.rendered_by
 
     def members(self) -> list[Member]:
         """Return all other nodes that are up; the first four vote."""

@@ -65,7 +65,6 @@ WHOLE_JOBS_ALLOWED = {
     "tasks.end_repeated_test": "as above",
     "history.recent_jobs": "stops at the first range of an image; else reads its few results",
     "history.may_be_copied": "only in jobs with holds, when the pace is measured anew",
-    "history.names": "only the job's own row",
     "history.overridden_ms": "as above",
     "files.is_withdrawn": "as above",
     "farm.name_of": "as above",
@@ -73,15 +72,12 @@ WHOLE_JOBS_ALLOWED = {
     "history.timeline": "any attempt may belong to that time",
     "history.frame_times": "the last attempts; it stops after a few",
     "reads.commands_of_others": "only jobs of the same minutes, for a file with a doubtful time",
-    "reads.precedes_overrides": "only the job's own row",
-    "reads.has_changed_priority": "only the job's own row",
     "reads.commands_before": "once for a task that makes a video of the frames",
     "reads.blocks_of_job": "has a row per blocked worker, not per task",
     "lists.count_tasks": "each task may match",
     "history.machine_time": "sums up all attempts, when a person asks or the pace is measured anew",
     "files.has_ranges": "once for an image; the first row is one if there are any",
     "history.repeated_ms": "sums up the attempts of the job before, together with its machine time",
-    "history.job_before": "only the job's own row",
     "history.all_": "summarizes all tasks, when a person asks",
     "history.remarks": "collects the remarks of all tasks, when a person asks",
     "history.copies": "only in jobs with holds, when a person asks or the pace is measured anew",
@@ -94,7 +90,6 @@ WHOLE_JOBS_ALLOWED = {
     "history.troubled_before": "only tasks that failed or were canceled",
     "lists.by_name": "only when a person requests frames; names have no index",
     "files.awaited": "a row per undelivered result when a person asks; else only the first",
-    "files.lost": "only the job's own row, for each such task",
     "files.away": "as above",
     "files.count_": "counts all results, when a person asks",
     "files.contested_paths": "compares the results of a script, when a person asks",
@@ -119,11 +114,9 @@ WHOLE_JOBS_ALLOWED = {
     "history.task_frames": "once for a job that follows another one frame by frame",
     "hooks.of_tasks": "once for 200 events, and for a tenth of the time at most",
     "hooks.completion": "as above, and only after a merge",
-    "hooks.is_arriving": "only the job's own row",
     "hooks.any_undelivered": "stops at the first, by a partial index",
-    "lists.is_known": "only the job's own row",
+    "jobs.completed_ms": "only for a completed job whose end the journal lacks",
     "lists.dependencies": "once for a page of its tasks, when a person exports",
-    "merge.open_attempts": "only the job's own row, for each open attempt",
 }
 
 
@@ -149,10 +142,9 @@ def plan(db: sqlite3.Connection, sql: str) -> list[str]:
 
 
 def goes_through_a_job(lines: list[str]) -> bool:
-    """Return whether a plan reads all rows of a job in a table."""
-    return any(
-        re.search(r"(PRIMARY KEY|failures_by_worker) \(job_id=\?\)$", line) for line in lines
-    )
+    """Return whether a plan reads all rows of a job in a table; `jobs` has only one."""
+    pattern = r"SEARCH (?!jobs ).*(PRIMARY KEY|failures_by_worker) \(job_id=\?\)$"
+    return any(re.search(pattern, line) for line in lines)
 
 
 def scanned(lines: list[str]) -> set[str]:

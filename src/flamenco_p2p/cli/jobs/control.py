@@ -135,7 +135,8 @@ def priority(*, job: str, number: int, dry_run: bool) -> None:
     Jobs with a higher priority go first. Their time still counts against their owner's share.
     """
     if dry_run:
-        job_id, query = call_farm(find_job, job).id, {"priority": number}
+        named = call_farm(find_job_or_set, job).id  # `last` may be a set, which is refused next
+        job_id, query = call_farm(find_job, named).id, {"priority": number}
         print_line(call_for_result(routes.FETCH_PRIORITY_OUTLOOK, job_id, query=query).sentence)
     else:
         _change_jobs((job,), partial(FarmClient.set_job_priority, priority=number))
@@ -190,7 +191,7 @@ def _warn_of_changed_files(job: Job) -> None:
                     f"{label(job)} renders its files as they were submitted, although "
                     f"{join_names(causes)}. To render the present ones, submit it again."
                 )
-                if job.summary.warnings:
+                if job.summary.warnings and any(one.endswith(" is new") for one in causes):
                     print_note(
                         "A file that was missing is read, though, by machines that have it at its "
                         "absolute path. Their frames then differ from the others."

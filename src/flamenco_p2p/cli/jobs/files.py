@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import aclosing
+from http import HTTPStatus
 from pathlib import Path
 
 import click
@@ -16,6 +17,7 @@ from flamenco_p2p.cli.summary import label, state_text
 from flamenco_p2p.cli.tables import print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.base_client import AnyJson, as_record
+from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import short_id
@@ -157,12 +159,21 @@ def fetch(*, job: str, folder: Path | None) -> None:
     def show(count: FetchCount, _path: Path) -> None:
         notes.show(f"Fetching: {output.count_text(total.files + count.files, 'result')} so far.")
 
+    incomplete = []
     for one, inside in zip(jobs, folders, strict=True):
         if one in shared:
             output.print_note(_shared_text(one))
             continue
-        fetched = call_farm(fetch_job, one, target / inside, token, show, output.print_note)
+        try:
+            fetched = call_farm(fetch_job, one, target / inside, token, show, output.print_note)
+        except FarmSaid as error:
+            if len(jobs) == 1 or error.answered != HTTPStatus.SERVICE_UNAVAILABLE:
+                raise
+            incomplete.append(f"{label(one)}: {error.message}")  # the others may be within reach
+            continue
         total = FetchCount(total.files + fetched.files, total.new + fetched.new)
+    if incomplete:
+        raise FarmSaid(HTTPStatus.SERVICE_UNAVAILABLE, "\n".join(incomplete))
     output.exit_if_json({"folder": str(target), "files": total.files, "fetched": total.new})
     output.print_line(
         f"{total.files} results of {label(found)} are in {target}; {total.new} of them are new."

@@ -11,7 +11,7 @@ import io
 import logging
 import struct
 from collections import OrderedDict, defaultdict
-from collections.abc import AsyncIterator, Iterable, Sequence
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -25,7 +25,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.events import LastRendered, ThumbnailsCopied, ThumbnailStored
-from flamenco_p2p.farm.ids import JobId, TaskKey
+from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.files.artifacts.store import ArtifactFolder, PartWriter, append, require_space
 from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, FrameLook
 from flamenco_p2p.system.disk import replace
@@ -46,6 +46,8 @@ BUDGET_BYTES: Final = 1 << 30
 _TIDY_EVERY_BYTES: Final = BUDGET_BYTES // 64
 _MAX_INDEXES: Final = 64  # jobs whose indexes stay in memory
 _THUMBNAIL_HEAD: Final = struct.Struct(">IIQI")  # frame, task, milliseconds since 1970, size
+_THUMBNAIL_TAIL: Final = struct.Struct(">16s7s")  # worker, mark; older versions ignore it
+_TAIL_MARK: Final = b"worker1"
 
 _RANGE_MARK: Final = b'{"image":'  # how the comment of a `ShownRange` begins
 _RANGE_MARK_WITHIN: Final = 64  # bytes of a JPEG
@@ -297,15 +299,25 @@ class _Location(NamedTuple):
             file.seek(self.start)
             return file.read(min(self.size, most))
 
+    def picture_and_worker(self) -> tuple[bytes, bytes]:
+        """The worker is b"" if it is unknown."""
+        if not (data := self.read(self.size)).endswith(_TAIL_MARK):
+            return data, b""
+        return data[: -_THUMBNAIL_TAIL.size], _THUMBNAIL_TAIL.unpack(data[-_THUMBNAIL_TAIL.size :])[
+            0
+        ]
+
 
 class _Index(Struct):
     """Where a job's thumbnails are. `read`: up to which offset each file is indexed.
 
-    `whole`: the newest ones that show more than ranges of an image.
+    `whole`: the newest ones that show more than ranges of an image. `hidden`: those behind a newer
+    one of another manager.
     """
 
     locations: dict[int, _Location] = field(default_factory=dict)
     whole: dict[int, _Location] = field(default_factory=dict)
+    hidden: list[_Location] = field(default_factory=list)
     read: dict[Path, int] = field(default_factory=dict)
 
 
@@ -333,12 +345,17 @@ class Thumbnails(PartWriter):
         """Raises `OSError`."""
         await self.add_each([(task, frame, picture)])
 
-    async def add_each(self, thumbnails: Iterable[tuple[TaskKey, int, bytes]]) -> None:
+    async def add_each(
+        self, thumbnails: Iterable[tuple[TaskKey, int, bytes]], worker: WorkerId | None = None
+    ) -> None:
         """Raises `OSError`."""
+        tail = b"" if worker is None else _THUMBNAIL_TAIL.pack(worker, _TAIL_MARK)
         records, events = defaultdict[ArtifactPart, bytearray](bytearray), []
         for task, frame, picture in thumbnails:
             at_ms = self._last_ms = max(clock.now_ms(), self._last_ms + 1)
-            record = _THUMBNAIL_HEAD.pack(frame, task.no, at_ms, len(picture)) + picture
+            record = (
+                _THUMBNAIL_HEAD.pack(frame, task.no, at_ms, len(picture + tail)) + picture + tail
+            )
             records[artifacts.thumbnails_part(task.job, self._period)] += record
             events.append(ThumbnailStored(key=task, frame=frame, at_ms=at_ms))
         for part, data in records.items():
@@ -372,7 +389,7 @@ class Thumbnails(PartWriter):
         def read() -> list[tuple[int, _Location, bytes]]:
             index = self._update_index(job)
             return [
-                (newest.thumbnail.at_ms, one, one.read(one.size))
+                (newest.thumbnail.at_ms, one, one.picture_and_worker()[0])
                 for frame, one in index.whole.items()
                 if (newest := index.locations[frame]).path != one.path
             ]
@@ -383,6 +400,27 @@ class Thumbnails(PartWriter):
             (TaskKey(job, at.thumbnail.task), at.thumbnail.frame, jpeg) for _, at, jpeg in found
         ]
 
+    async def show_own_pictures(self, job: JobId, renderers: Mapping[int, WorkerId]) -> None:
+        """Store again the thumbnails of results that count, if those of others hide them.
+
+        `renderers`: by task. Both parts of a split farm may have rendered one. Raises `OSError`.
+        """
+
+        def find() -> dict[int, tuple[int, int, bytes]]:
+            index, found = self._update_index(job), {}
+            for one in sorted(index.hidden, key=lambda one: one.thumbnail.at_ms):
+                frame, task, _ = one.thumbnail
+                newest, wanted = index.locations[frame], renderers.get(task)
+                is_wrong = newest.picture_and_worker()[1] not in (b"", wanted)
+                picture, worker = one.picture_and_worker()
+                if newest.thumbnail.task == task and is_wrong and worker == wanted:
+                    found[frame] = task, newest.thumbnail.at_ms, picture
+            return found
+
+        for frame, (task, newest_ms, picture) in (await self._thread.run(find)).items():
+            self._last_ms = max(self._last_ms, newest_ms)  # the other manager's clock may be ahead
+            await self.add_each([(TaskKey(job, task), frame, picture)], renderers[task])
+
     async def of_job(self, job: JobId) -> list[Thumbnail]:
         """Return the thumbnails of a job, sorted by frame."""
         locations = await self._thread.run(lambda: self._update_index(job).locations.values())
@@ -391,7 +429,7 @@ class Thumbnails(PartWriter):
     async def read(self, job: JobId, frame: int) -> bytes | None:
         def read() -> bytes | None:
             location = self._update_index(job).locations.get(frame)
-            return None if location is None else location.read(location.size)
+            return None if location is None else location.picture_and_worker()[0]
 
         return await self._thread.run(read)
 
@@ -444,6 +482,8 @@ class Thumbnails(PartWriter):
                     break  # not complete yet
                 location = _Location(Thumbnail(frame, task, at_ms), path, start, length)
                 is_range = _RANGE_MARK in file.read(min(length, _RANGE_MARK_WITHIN))
+                if (rival := index.locations.get(frame)) and rival.path != path:
+                    index.hidden.append(min(rival, location, key=lambda one: one.thumbnail.at_ms))
                 for known in (index.locations,) if is_range else (index.locations, index.whole):
                     if frame not in known or known[frame].thumbnail.at_ms <= at_ms:
                         known[frame] = location

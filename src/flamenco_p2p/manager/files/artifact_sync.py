@@ -20,7 +20,7 @@ from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.peer_files import PeerFiles
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id, format_task_id
+from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.files.artifacts.previews import Previews, QueueFull, Thumbnails
 from flamenco_p2p.files.artifacts.store import ArtifactStore
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
@@ -30,6 +30,7 @@ from flamenco_p2p.wire.files import artifacts as wire
 log = logging.getLogger(__name__)
 
 COLLECT_INTERVAL_S: Final = 5.0
+MERGE_S: Final = 30.0  # rows may arrive so much later than thumbnails
 SWEEP_INTERVAL_S: Final = 600.0
 QUERY_TIMEOUT_S: Final = 2.0
 FETCH_TIMEOUT_S: Final = 10.0
@@ -52,12 +53,14 @@ class ArtifactSync:
     thumbnails: Thumbnails
     members: Callable[[], Sequence[Member]]
     removed: Callable[[Sequence[JobId]], Awaitable[Sequence[JobId]]]  # the permanently deleted ones
+    renderers: Callable[[JobId], Awaitable[Mapping[int, WorkerId]]]  # of the results that count
     stamp: Callable[[], int]  # of the hybrid clock, later than all earlier decisions
 
     def __post_init__(self) -> None:
         self._peers = PeerFiles(self.node)
         self.replicator = ArtifactReplicator(self.parts, self._peers, self.members)
         self._collected_from: set[NodeId] = set()  # since this node became the manager
+        self._copied_s: dict[JobId, float] = {}  # when thumbnails of another manager came
         for source in (self.logs, self.previews, self.thumbnails):
             source.listen(self.replicator.enqueue)
 
@@ -98,6 +101,7 @@ class ArtifactSync:
             await self.previews.add_replicated(part)
             if is_managing:
                 self.replicator.enqueue(part)
+        self._copied_s |= dict.fromkeys(jobs, clock.steady_s())
         for job in jobs:  # the other part of a split farm may have been still at an image
             with suppress(OSError, QueueFull):
                 if images := await self.thumbnails.hidden_images(job):
@@ -125,6 +129,15 @@ class ArtifactSync:
                 if not (isinstance(error, FarmSaid) and error.answered == 404):
                     continue  # on 404 its version has no such files
             collected.add(member.id)
+        await self._show_results_that_count()
+
+    async def _show_results_that_count(self) -> None:
+        since_s = clock.steady_s() - MERGE_S
+        for job, at_s in [*self._copied_s.items()]:
+            if at_s < since_s and self._copied_s[job] == at_s:
+                del self._copied_s[job]
+            with suppress(OSError):
+                await self.thumbnails.show_own_pictures(job, await self.renderers(job))
 
     async def _fetch_all(self, member: Member) -> None:
         is_removed: dict[JobId, bool] = {}

@@ -16,7 +16,7 @@ from msgspec import UNSET
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.activity import TEST_REPEATED, Cause
+from flamenco_p2p.farm.activity import STOPPED_REPORTING, TEST_REPEATED, Cause
 from flamenco_p2p.farm.decisions import AcceptFarmMerge, AddTrustedNetwork, AnyDecision, Proposer
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict, Refused, Unfitting, Unknown, single_error
@@ -24,7 +24,7 @@ from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.ids import FarmId, JobId, RequestId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job, JobEdit, Overrides, Task
 from flamenco_p2p.farm.journal import requested_by
-from flamenco_p2p.farm.levels import DEVICE_NEEDS, OVERRIDES
+from flamenco_p2p.farm.levels import DEVICE_NEEDS, EARLIER_END, OVERRIDES
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.manager.context import ManagerPart, find_job, find_task
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
@@ -117,6 +117,8 @@ class JobControl(ManagerPart):
         if approves and (pause := await self._reads.pending_pause(job_id)):
             key, approval = TaskKey(job_id, pause.no), derive_request_id(request, b"approval")
             await self.set_task_status(key, TaskStatus.COMPLETED, "", approval)
+        if action is rules.JobAction.CANCEL:
+            await self._end_stranded_attempts(job_id)
         if action is rules.JobAction.FAIL:
             decision = jd.FailJob(job=job_id, epoch=job.epoch, activity=activity, cause=Cause.OTHER)
         else:
@@ -124,6 +126,18 @@ class JobControl(ManagerPart):
                 job=job_id, desired=DESIRED[action], activity=activity, cause=Cause.OTHER
             )
         await self._proposer.propose(decision, request=request)
+
+    async def _end_stranded_attempts(self, job: JobId) -> None:
+        """End those of absent machines at their loss; else the time since would count as work."""
+        leases = [one for one in self._claims.leases.values() if one.task.job == job]
+        for one in leases if await self._reads.level() >= EARLIER_END else ():
+            if since_ms := self._live_state.absent_since_ms.get(one.worker):
+                decision = jd.HandBackTasks(
+                    worker=one.worker, attempt=one.attempt, activity=STOPPED_REPORTING,
+                    heard_ms=since_ms,
+                )  # fmt: skip
+                with suppress(Refused):
+                    await self._proposer.propose(decision)
 
     async def jobs_of_set(self, set_id: str) -> list[Job]:
         """Return those that are not deleted, oldest first. Raises `Unknown`."""

@@ -226,8 +226,8 @@ class Deadlines(ManagerPart):
     async def _add_probes(self, job: Job, tasks: Sequence[rules.FrameTask], found: Finding) -> None:
         model, *_ = await find_task(self._reads, TaskKey(job.id, min(tasks).no))
         before = number_ranges(await DeadlineReads(self._reads).predecessors(model.key))  # a bake
-        page, free = TaskPage([], []), PROBE_TASKS[sum(one.is_probe for one in tasks) :]
-        for no, frame in zip(free, found.probes, strict=False):
+        page, used = TaskPage([], []), {one.no for one in tasks}
+        for no, frame in rules.probe_numbers(found.samples, found.probes, used):
             name = f"test-{found.samples}-samples-{frame}"
             commands = rules.probe_commands(model.commands, frame, found.samples)
             page.tasks.append((no, name, model.type, _PROBE_PRIORITY, 0, commands))

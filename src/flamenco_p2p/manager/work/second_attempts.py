@@ -256,7 +256,7 @@ class SecondAttempts(ManagerPart):
         return found is not None and found[0].worker != worker
 
     async def _store(self, worker: WorkerId, pictures: Sequence[Picture]) -> None:
-        await self._thumbnails.add_each(pictures)
+        await self._thumbnails.add_each(pictures, worker)
         await self._frame_checks.add(pictures, worker)
 
     # --- judgement

@@ -101,6 +101,9 @@ class CapableWorkers(ManagerPart):
         """
         if not self.probation.is_pausing(worker):
             return False
+        streak = self.probation.streak_of(worker)
+        if not (streak.is_proven or streak.spans_jobs or job.id in streak.jobs):
+            return False  # it has failed only one job, which nobody else has tried
         there = await self.available(job, task_type)
         failed = self.failed_jobs(worker)
         may_try = not there and job.id not in failed and len(failed) < _MOST_JOBS_TRIED

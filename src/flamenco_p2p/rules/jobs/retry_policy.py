@@ -147,7 +147,7 @@ class LosingStreak(Struct, frozen=True, kw_only=True):
     def sentence(self) -> str:
         if self.spans_jobs and not self.is_proven:
             return end_sentence(
-                f"It failed everything in the last {len(self.jobs)} jobs: {self.message}"
+                f"It failed {self.tries} times in a row, in {len(self.jobs)} jobs: {self.message}"
             )
         if not self.is_proven:
             return ""

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Sequence, Set
 from datetime import UTC, datetime, timedelta
+from itertools import islice
 from statistics import median_low
 from typing import Final, NamedTuple
+from zlib import crc32
 
 from msgspec import json, structs
 
@@ -94,6 +96,19 @@ def with_machine_times(
         return (one.seconds + usual.get(key, of_any)) * share
 
     return [one._replace(seconds=seconds(one)) for one in tasks]
+
+
+def probe_numbers(samples: int, frames: Iterable[int], used: Set[int]) -> list[tuple[int, int]]:
+    """Return a free task number with each frame, in the order of the numbers.
+
+    They follow from samples and frame, so that two parts of a split farm agree on what a task is.
+    """
+    taken: dict[int, int] = {}
+    for frame in frames:
+        at = crc32(f"{samples} {frame}".encode()) % len(PROBE_TASKS)
+        free = (no for no in (*PROBE_TASKS[at:], *PROBE_TASKS[:at]) if no not in used)
+        taken |= dict.fromkeys(islice((no for no in free if no not in taken), 1), frame)
+    return sorted(taken.items())
 
 
 def samples_of(job: Job) -> int:

@@ -32,11 +32,14 @@ AWAY_STATUSES: Final = (*_SIGNED_OFF, WorkerStatus.ERROR)
 
 
 class Others(Enum):
-    """Whether other machines can take the tasks of an absent one, and where these move then."""
+    """Whether other machines can take the tasks of an absent one, and where these move then.
+
+    A free machine may repeat them sooner.
+    """
 
     NONE = "back to the queue in {}"
-    BUSY = "to another machine in {}, if one is free by then"
-    FREE = "to another machine in {} at the latest"  # it may repeat them sooner
+    BUSY = "to another machine in {} at the latest, if one is free by then"
+    FREE = "to another machine in {} at the latest"
 
 
 def absence_of(

@@ -21,6 +21,7 @@ from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.levels import (
     DEVICE_NEEDS,
     MEASURED_ATTEMPTS,
+    OUTDATED_BATCHES,
     OUTDATED_RESULTS,
     RESUMED_BEFORE_STOPS,
     SEVERAL_TASKS,
@@ -37,6 +38,8 @@ from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.rows import JobRow, TaskRow, UnitOfWork
 
 FILES, TASKS = queries("files"), queries("tasks")
+
+_LONGEST_S = 1e9  # workers may report any number
 
 FINAL_STATES = {
     AttemptOutcome.CANCELED: TaskState.CANCELED,
@@ -362,7 +365,9 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
         _complete_reserved(work, first, decision)
         return
     epoch, _, started_ms = row
-    others = [found for one in decision.batch if (found := _still_wanted(work, first, one))]
+    # Their attempts begin here, so these would be recorded with the job's present overrides.
+    batch = () if _lacks_overrides(work, first, decision.attempt) else decision.batch
+    others = [found for one in batch if (found := _still_wanted(work, first, one))]
     weights = _weights([decision, *(result for _, result in others)], work.level)
     total_ms, whole = max(0, work.now_ms - started_ms), max(1, sum(weights))
     durations = [total_ms * weight // whole for weight in weights[1:]]
@@ -377,10 +382,18 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
         raise Conflict("The task was requeued meanwhile; this result is of an earlier round.")
 
 
+def _lacks_overrides(work: UnitOfWork, task: TaskRow, attempt: AttemptId) -> bool:
+    if work.level < OUTDATED_BATCHES or not task.job.overridden_ms:
+        return False
+    (overridden_ms,) = work.db.execute(TASKS["overridden_ms"], (*task.key, attempt)).fetchone()
+    return bool(overridden_ms < task.job.overridden_ms)
+
+
 def _weights(results: Sequence[jd.CompleteWithResults | TaskResult], level: int) -> list[int]:
     """Return in which proportion the results of a batch share its time."""
     times = [one.completion and one.completion.times for one in results]
-    measured = [round(1000 * sum(structs.astuple(one))) if one else 0 for one in times]
+    seconds = [min(sum(structs.astuple(one)), _LONGEST_S) if one else 0 for one in times]
+    measured = [round(1000 * one) for one in seconds]
     rendered = [int(_is_rendered(one)) for one in results]
     if level < MEASURED_ATTEMPTS or not all(compress(measured, rendered)):
         return rendered

@@ -143,7 +143,7 @@ class TaskHistory(Reads):
 
     @query
     def renderers(self, db: sqlite3.Connection, job: JobId) -> dict[int, WorkerId]:
-        """Return who has completed each task last."""
+        """Return whose result counts for each task that is done."""
         return dict(db.execute(HISTORY["renderers"], (job,)))
 
     @query

@@ -34,8 +34,6 @@ UNION ALL SELECT name, '' FROM worker_tags WHERE tag_id = ?1
 DELETE FROM journal WHERE hlc <= (SELECT hlc FROM journal ORDER BY hlc DESC LIMIT 1 OFFSET ?)
 -- name: place_of
 SELECT hlc FROM journal WHERE id = ?
--- name: last_end
-SELECT hlc FROM journal WHERE id BETWEEN ? AND ? AND deed = ? ORDER BY id DESC LIMIT 1
 -- name: lines
 SELECT id, hlc, who, place, deed, about, name, detail FROM journal
  WHERE (hlc, id) < (?, ?) ORDER BY hlc DESC, id DESC

@@ -8,7 +8,7 @@ SELECT epoch, how FROM holdings WHERE job_id = ? AND task_no = ? AND node_id = ?
 UPDATE holdings SET mod = ?1, epoch = ?2, stamp = ?3
  WHERE job_id = ?4 AND task_no = ?5 AND epoch = ?6 AND how = 1
 -- name: derive_away
--- With the stored view, as in all versions. Other queries also ask which result was delivered.
+-- With the stored view, as in all versions. It may have another attempt than `made` in `shared`.
 UPDATE tasks SET away = (
        state = 3
        AND EXISTS (SELECT 1 FROM made WHERE made.job_id = ?1 AND made.task_no = ?2)
@@ -46,8 +46,7 @@ SELECT task_no, away FROM tasks
 -- name: result
 SELECT sha, size FROM @made WHERE job_id = ? AND task_no = ? AND path = ?
 -- name: who_made
-SELECT epoch, commands, (SELECT max(ended_ms) FROM attempts
-                          WHERE job_id = ?1 AND task_no = ?2 AND outcome = 'completed')
+SELECT epoch, commands, (SELECT counted.ended_ms @counted_attempt)
   FROM tasks JOIN task_commands USING (job_id, task_no) WHERE job_id = ?1 AND task_no = ?2
 -- name: finished_at
 SELECT task_no, max(ended_ms) FROM attempts

@@ -52,7 +52,8 @@ SELECT job_id FROM jobs WHERE mod >= ? AND complete = 1 AND (overridden_ms > 0 O
 -- name: small_tests
 SELECT task_no FROM tasks WHERE job_id = ? AND name GLOB 'test-*'
 -- name: renderers
-SELECT task_no, worker_id FROM attempts WHERE job_id = ? AND outcome = 'completed' ORDER BY ended_ms
+SELECT task_no, (SELECT counted.worker_id @counted_attempt) AS renderer FROM tasks
+ WHERE job_id = ? AND renderer IS NOT NULL
 -- name: tasks_for_holds
 SELECT task_no, priority, name, commands FROM tasks CROSS JOIN task_commands USING (job_id, task_no)
  WHERE job_id = ? AND type = 'blender' AND state = 0 AND failed_at = 0 AND epoch <= ?
@@ -103,10 +104,10 @@ SELECT worker_id,
                  WHERE tasks.job_id = attempts.job_id AND tasks.task_no = attempts.task_no
             ) THEN 'repeated'
             WHEN EXISTS (  -- both parts of a split farm have completed it
-                SELECT 1 FROM attempts AS first
-                 WHERE first.job_id = attempts.job_id AND first.task_no = attempts.task_no
-                   AND first.epoch = attempts.epoch AND first.outcome = 'completed'
-                   AND (first.ended_ms, first.attempt_id) < (attempts.ended_ms, attempts.attempt_id)
+                SELECT 1 FROM attempts AS other CROSS JOIN tasks USING (job_id, task_no)
+                 WHERE other.job_id = attempts.job_id AND other.task_no = attempts.task_no
+                   AND other.attempt_id <> attempts.attempt_id
+                   AND other.attempt_id = (SELECT counted.attempt_id @counted_attempt)
             ) THEN 'repeated' END,
        json_group_array(json_array(ended_ms - started_ms, completion, message))
   FROM attempts WHERE job_id = ?1 AND ended_ms IS NOT NULL GROUP BY 1, 2
@@ -270,7 +271,8 @@ SELECT name, commands FROM tasks CROSS JOIN task_commands USING (job_id, task_no
  WHERE job_id = ? AND task_no = ?
 -- name: ends
 -- Of the tasks ?2 to ?3: when each was last completed, and whether it still is.
-SELECT (SELECT coalesce(max(ended_ms), 0) FROM attempts
-         WHERE job_id = ?1 AND task_no = tasks.task_no AND outcome = 'completed'),
+SELECT coalesce((SELECT counted.ended_ms @counted_attempt),
+                (SELECT max(ended_ms) FROM attempts
+                  WHERE job_id = ?1 AND task_no = tasks.task_no AND outcome = 'completed'), 0),
        task_no, state = 3
   FROM tasks WHERE job_id = ?1 AND task_no BETWEEN ?2 AND ?3

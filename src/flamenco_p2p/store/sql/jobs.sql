@@ -21,3 +21,8 @@ SELECT job_id FROM jobs INDEXED BY jobs_alive
  WHERE (status NOT IN ('completed', 'failed', 'canceled') OR delete_requested_ms IS NOT NULL)
    AND instr(after_jobs, ?) AND desired = 'active' AND complete = 1
  ORDER BY job_id
+-- name: completed_ms
+-- When each task of the job had a result.
+SELECT max(first_ms) FROM (SELECT min(ended_ms) AS first_ms
+                             FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
+                            WHERE job_id = ? AND outcome = 'completed' GROUP BY task_no)

@@ -81,6 +81,8 @@ UPDATE attempts SET mod = ?, ended_ms = max(ended_ms, ?), message = ?
  WHERE job_id = ? AND task_no = ? AND attempt_id = ? AND outcome IN ('handed-back', 'canceled')
 -- name: attempt
 SELECT epoch, worker_id, started_ms FROM attempts WHERE job_id = ? AND task_no = ? AND attempt_id = ?
+-- name: overridden_ms
+SELECT overridden_ms FROM attempts WHERE job_id = ? AND task_no = ? AND attempt_id = ?
 -- name: resumable_attempt
 SELECT started_ms FROM attempts
  WHERE job_id = ? AND task_no = ? AND attempt_id = ? AND worker_id = ? AND epoch = ?

@@ -40,7 +40,7 @@ export function whenDone(node) {
   const nodes = machinesThatAreOn().filter(({ id }) => !node || id === node.id);
   if (!nodes.length || farm.readOnly) return '';
   return html`<section><h2>When the queue is done</h2>
-    ${node ? [choices(nodes, 'once'), choices(nodes, 'setting')] : choices(nodes, 'once', 'All machines, this time')}
+    ${node ? [choices(nodes, 'once'), choices(nodes, 'setting')] : choices(nodes, 'once', 'Connected machines, this time')}
     ${nodes.map(({ name, power }) => (power?.text ? html`<p class="small">${name} ${withCode(power.text)}.</p>` : ''))}</section>`;
 }
 

@@ -284,6 +284,22 @@ async def test_a_range_from_another_part_of_the_farm_does_not_hide_a_whole_image
         assert shown.getpixel((0, 0)) == (255, 255, 255)
 
 
+@pytest.mark.parametrize("counts", [b"hers", b"his"])
+async def test_of_two_thumbnails_of_a_frame_that_of_its_result_is_shown(farm, farm_state, counts):
+    anna, berta, _ = farm
+    await anna.thumbnails.add_each([(TASK, 1, b"hers")], b"hers".ljust(16))
+    farm_state.elect(berta)
+    berta.thumbnails._last_ms = clock.now_ms() + 5000
+    await berta.thumbnails.add_each([(TASK, 1, b"his")], b"his".ljust(16))
+    await berta.replication.collect_from_members()
+    berta.rendered_by = {TASK.no: counts.ljust(16)}  # the rows are merged later
+    await berta.replication.collect_from_members()
+    assert await berta.thumbnails.read(JOB, 1) == counts
+    stored = await berta.stored_parts(), await berta.thumbnails.of_job(JOB)
+    await berta.replication.collect_from_members()
+    assert (await berta.stored_parts(), await berta.thumbnails.of_job(JOB)) == stored
+
+
 async def test_a_longer_copy_replaces_the_managers_own(
     farm: list[Node], farm_state: FarmState
 ) -> None:

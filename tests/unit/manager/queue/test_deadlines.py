@@ -28,8 +28,9 @@ from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
 from flamenco_p2p.manager.queue.deadlines import Deadlines
 from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
 from flamenco_p2p.rules.journal import NOTIFIED_ACTIONS
-from flamenco_p2p.rules.queue.deadlines import describe
+from flamenco_p2p.rules.queue.deadlines import describe, probe_numbers
 from flamenco_p2p.store.reads.journal import Journal, JournalQuery
+from flamenco_p2p.store.reads.lists import TaskQuery
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 FRAMES = 40
@@ -350,11 +351,22 @@ def test_a_deadline_that_has_passed_is_no_longer_in_doubt() -> None:
     assert describe(outlook, 70_000) == "It was due at 00:01."
 
 
+def test_two_parts_of_a_farm_give_one_number_only_to_the_same_probe() -> None:
+    hers, his = (dict(probe_numbers(samples, [1, 125, 250], set())) for samples in (90, 45))
+    assert hers.keys().isdisjoint(his)
+    assert hers == dict(probe_numbers(90, [250, 125, 1], {*his}))
+    assert hers.keys().isdisjoint(dict(probe_numbers(90, [1, 125, 250], {*hers})))
+    assert probe_numbers(90, [1], {*PROBE_TASKS}) == []
+
+
 async def test_a_failed_probe_does_not_fail_its_job(evening: Evening) -> None:
     await evening.submit(8)
     await evening.render()
+    probe, *_ = await evening.farm.manager.job_reports.lists.tasks(
+        evening.job, TaskQuery(after=PROBE_TASKS[0] - 1), 1
+    )
     await evening.farm.manager.job_control.set_task_status(
-        TaskKey(evening.job, PROBE_TASKS[0]), TaskStatus.FAILED, "", clock.fresh_request_id()
+        TaskKey(evening.job, probe.no), TaskStatus.FAILED, "", clock.fresh_request_id()
     )
     assert await evening.finish() == {512}
 

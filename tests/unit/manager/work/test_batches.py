@@ -7,10 +7,12 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId, format_id
 from flamenco_p2p.farm.jobs import Assignment, JobDependency
+from flamenco_p2p.farm.levels import OUTDATED_BATCHES
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.queue import fair_queue
 from flamenco_p2p.manager.work import claims
@@ -66,6 +68,16 @@ async def report(farm: SmallFarm, worker: WorkerId, batch: Assignment, others: i
 async def results(farm: SmallFarm, batch: Assignment) -> dict[int, str]:
     found = await farm.manager.files.results(batch.task.job)
     return {one.task.no: one.file.path for one in found}
+
+
+async def test_frames_of_a_batch_that_lack_new_overrides_are_rendered_again(farm, workers) -> None:
+    await farm.replica.propose(RaiseLevel(level=OUTDATED_BATCHES))
+    anna, _ = workers
+    batch, request = await begin_batch(farm, anna), clock.fresh_request_id()
+    await farm.manager.job_control.set_overrides(batch.task.job, {"samples": 8}, request)
+    await report(farm, anna, batch)
+    assert await results(farm, batch) == {2: "2.png"}
+    assert (await farm.gets(anna)).no == 3
 
 
 async def test_each_task_of_a_batch_gets_its_own_result(farm: SmallFarm, workers) -> None:

@@ -197,6 +197,16 @@ async def test_a_machine_that_completes_its_trial_is_as_good_as_the_others(
     assert farm.manager.live_state.availability[workers["bert"]].trouble == ""
 
 
+async def test_a_machine_that_alone_has_failed_one_job_gets_the_next_one(
+    farm: SmallFarm, time: Time
+) -> None:
+    anna = await farm.worker("anna")
+    await render(farm, time, await farm.job(*[Task()] * 5), {"anna": anna}, lambda *_: True)
+    await farm.worker("bert")
+    fixed = await farm.job(*[Task()] * 5)
+    assert (await farm.gets(anna)).job == fixed
+
+
 async def test_people_end_the_trial_of_a_machine_by_waking_it(farm: SmallFarm, time: Time) -> None:
     workers = {name: await farm.worker(name) for name in ("anna", "bert")}
     job = await farm.job(*[Task()] * 20)

@@ -100,6 +100,17 @@ async def test_a_silent_worker_that_returns_keeps_its_task_if_that_is_unchanged(
     assert first.outcome == ("" if goes_on else "handed-back")
 
 
+async def test_canceling_a_job_does_not_count_a_machines_absence_as_work(farm, wait) -> None:
+    await farm.replica.propose(RaiseLevel(level=RESUMED_ATTEMPTS))
+    job, anna = await farm.job(Task()), await farm.worker(node=NodeId(b"N" * 16))
+    task, manager = await farm.gets(anna), farm.manager
+    manager.live_state.absent_since_ms = {anna: (lost_ms := clock.now_ms() + 8000)}
+    wait(50)
+    await manager.job_control.set_job_status(job, JobStatus.CANCELED, "", clock.fresh_request_id())
+    (attempt,) = await manager.job_reports.attempts(task)
+    assert attempt.ended_ms == lost_ms
+
+
 @pytest.mark.parametrize("has", ["gone on", "slept", "restarted"])
 async def test_a_lost_attempt_counts_for_as_long_as_its_worker_was_at_it(
     farm: SmallFarm, monkeypatch: pytest.MonkeyPatch, has: str

@@ -85,7 +85,9 @@ async def test_no_time_is_promised_while_the_other_machines_are_busy(farm: Small
     await farm.job(Task(name="render-3"), Task())
     await farm.gets(box := await farm.worker("box", node=BOX))
     await farm.gets(await farm.worker())
-    assert said(farm, box, Contact.SILENT).endswith("machine in 55 s, if one is free by then")
+    assert said(farm, box, Contact.SILENT).endswith(
+        "machine in 55 s at the latest, if one is free by then"
+    )
 
 
 async def test_the_estimate_includes_the_wait_for_a_silent_machine(

@@ -37,7 +37,9 @@ def test_memory_use_is_added_only_if_memory_ran_out() -> None:
     why = "Blender was ended from outside, most likely because the machine ran out of memory."
     numbers = "It used up to 7.50 GB of memory; its machine has 8.00 GB."
     assert add_memory_use(why, 7_500_000_000, 8 * 10**9) == f"{why} {numbers}"
-    assert "what ends Blender" in remedy_for(add_memory_use(why, 230_000_000, 25 * 10**9))
+    assert "what ends Blender" in remedy_for(add_memory_use(why, 900_000_000, 25 * 10**9))
+    at_frame = add_memory_use(f"{why} (at frame 7)", 7_500_000_000, 8 * 10**9)
+    assert at_frame == f"{why} {numbers} (at frame 7)"
     assert add_memory_use(why, 0, 8 * 10**9) == why
     assert (
         add_memory_use("The scene has no camera.", 10**9, 8 * 10**9) == "The scene has no camera."

@@ -9,7 +9,7 @@ import { lossToConfirm, runningWork, statusOf } from '../machines/machines.js';
 import { refetchJob } from './job-search.js';
 import { jobsIn } from './sets.js';
 import { confirmWaiting } from './conditions.js';
-import { ENDED_KINDS, awaitsApproval, summaryOf, titleOf } from './summary.js';
+import { ENDED_KINDS, awaitsApproval, keepsItsFiles, summaryOf, titleOf } from './summary.js';
 import { counted, joinNames } from '../format.js';
 
 /** @typedef {import('../farm/farm.js').Job} Job */
@@ -126,7 +126,7 @@ const ACTION = {
   again: {
     name: 'Re-render all',
     fits: ({ status }) => status === 'completed',
-    confirm: (all) => `Re-render all frames of ${all.length === 1 ? 'the job' : counted(all.length, 'job')}${all.every((job) => job.storage?.files && !job.conditions?.after?.length) ? ', from the files as they were submitted' : ''}?`,
+    confirm: (all) => `Re-render all frames of ${all.length === 1 ? 'the job' : counted(all.length, 'job')}${all.every(keepsItsFiles) ? ', from the files as they were submitted' : ''}?`,
     act: (all) => runAction(all, requeue, said('requeued with all frames.')),
   },
   delete: {
@@ -215,7 +215,7 @@ export const allowCpu = (all) =>
 export function setOverrides(job, overrides) {
   const before = job.overrides ?? {};
   const set = (/** @type {Record<string, unknown>} */ to) => request('PUT', `/api/p2p/v1/jobs/${job.id}/overrides`, { overrides: to });
-  return runAction([job], () => set(overrides), () => `The other frames of “${titleOf(job)}” are rendered with these overrides.`, () => set(before));
+  return runAction([job], () => set(overrides), () => `The overrides of “${titleOf(job)}” are saved. Finished frames stay as they are.`, () => set(before));
 }
 
 /** Restrict jobs to workers with a tag, or allow all workers. @param {Job[]} all @param {string} tag its id, or "" */

@@ -78,6 +78,9 @@ export const ENDED_KINDS = { completed: 'done', failed: 'fails', canceled: 'over
 /** Whether a job runs a script: it has items and files, but no frames to show. @param {Job | undefined} job */
 export const runsScript = (job) => job?.type === 'run-script';
 
+/** Whether a job reads nothing but its copied files. A warning may be about a missing one, which may be back. @param {Job} job */
+export const keepsItsFiles = (job) => Boolean(job.storage?.files) && !job.conditions?.after?.length && !summaryOf(job).warnings;
+
 /** Whether somebody should look at a job that failed or cannot begin. @param {Job} job */
 export const needsAttention = (job) => (job.summary ? Boolean(job.summary.needs_attention) : job.status === 'failed');
 

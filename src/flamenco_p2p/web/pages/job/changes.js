@@ -7,7 +7,7 @@ import { html } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { navigate, route } from '../../lib/browser/route.js';
 import { runAction } from '../../lib/farm/actions.js';
-import { ENDED_KINDS } from '../../lib/jobs/summary.js';
+import { ENDED_KINDS, keepsItsFiles } from '../../lib/jobs/summary.js';
 
 const SHOWN_CAUSES = 3;
 /** The jobs whose files are being submitted. @type {Set<string>} */
@@ -41,7 +41,7 @@ class JobChanges extends Component {
     const isOfSkipped = !data.causes.length && data.since_skipped?.length;
     const causes = isOfSkipped ? data.since_skipped : data.causes;
     const shown = `${causes.slice(0, SHOWN_CAUSES).join(', ')}${causes.length > SHOWN_CAUSES ? ' and more' : ''}.`;
-    if (isPausedCopy) return data.causes.length ? html`<span><strong>Out of date:</strong> ${shown} The job renders its files as they were submitted.</span>` : '';
+    if (isPausedCopy) return data.causes.length ? html`<span><strong>Out of date:</strong> ${shown} ${keepsItsFiles(job) ? 'The job renders its files as they were submitted.' : ''}</span>` : '';
     return html`<button title=${`Submit ${data.blendfile} as it is now, in the same way`} ?disabled=${submitting.has(job.id)}
         @click=${() => this.#renderAgain(job.id)}>${submitting.has(job.id) ? 'Submitting…' : 'Render again'}</button>
       ${causes.length ? html`<span title=${causes.slice(0, 30).join('\n')}><strong>${isOfSkipped ? 'Frames that it has skipped are out of date:' : 'Out of date:'}</strong> ${shown}</span>` : html`<span class="dim">Its scene has not changed.</span>`}

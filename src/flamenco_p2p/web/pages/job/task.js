@@ -12,7 +12,7 @@ import { Component, withCode } from '../../lib/component.js';
 import { route, withQuery } from '../../lib/browser/route.js';
 import { shownFrame } from '../../lib/jobs/shown-frame.js';
 import { isFarmPaused } from '../../lib/farm/settings.js';
-import { ENDED_KINDS, awaitsApproval, isInTest, runsScript, summaryOf } from '../../lib/jobs/summary.js';
+import { ENDED_KINDS, awaitsApproval, isInTest, keepsItsFiles, runsScript, summaryOf } from '../../lib/jobs/summary.js';
 import { FRAMES, NAME, NO, SECONDS, STATUS, WORKER, countFrames, taskId } from '../../lib/jobs/tasks.js';
 import { counted, formatDateTime, formatDuration, formatNumber } from '../../lib/format.js';
 
@@ -127,7 +127,7 @@ export function renderFrames(job, frames, verb = 're-rendered') {
   return runAction(
     [frames],
     () => request('POST', `/api/p2p/v1/jobs/${job.id}/frames`, { frames }),
-    () => `Frame${/[,-]/.test(frames) ? 's' : ''} ${frames} will be ${verb}${job.storage?.files && !job.conditions?.after?.length ? ', from the files as they were submitted' : ''}.${waits}`,
+    () => `Frame${/[,-]/.test(frames) ? 's' : ''} ${frames} will be ${verb}${keepsItsFiles(job) ? ', from the files as they were submitted' : ''}.${waits}`,
   );
 }
 
