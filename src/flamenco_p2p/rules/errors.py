@@ -41,6 +41,7 @@ _CRASHED: Final = "blender crashed"
 _GPU_MESSAGES: Final = r"\b(?:cuda|optix|oneapi|hip|gpus?|graphics card)\b"
 _MISSING_FILE: Final = r"no such file|file is missing|cannot find the (?:file|path)|not there"
 LIKELY_MEMORY: Final = ", most likely because the machine ran out of memory"
+_LITTLE_MEMORY: Final = 2_000_000_000  # bytes; a container may have far less than its machine
 _THAT_MACHINE: Final = "that machine"  # replaced by the names of machines
 _WORTH_MENTIONING: Final = 10_000_000  # bytes; less was measured before the program had begun
 
@@ -314,7 +315,7 @@ def add_memory_use(why: str, used_bytes: int, installed_bytes: int) -> str:
     """Return why a task failed; if memory ran out, with how much was used and installed."""
     if used_bytes < _WORTH_MENTIONING or not is_out_of_memory(why):
         return why
-    if used_bytes < installed_bytes // 10:
+    if used_bytes < min(_LITTLE_MEMORY, installed_bytes // 10):
         why = why.replace(LIKELY_MEMORY, "")
     used, installed = used_bytes / 1e9, installed_bytes / 1e9
     why, frame = split_frame(why)

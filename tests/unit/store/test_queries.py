@@ -107,7 +107,7 @@ WHOLE_JOBS_ALLOWED = {
     "history.lacking_": "after a merge, for the jobs that took part",
     "tasks.input_revisions": "for a task with dependencies, in a job with requeued tasks",
     "history.small_tests": "once for a job whose frames the manager compares",
-    "history.renderers": "once for a job whose frames the manager compares",
+    "history.renderers": "for a job whose frames the manager compares, and after a merge",
     "history.any_done": "stops at the first; else only if many tasks failed and none succeeded",
     "history.tries_of_type": "only while no task of the job is completed, which soon ends it",
     "history.past_work": "only jobs of the last days; when a node starts, and after a merge",
@@ -142,8 +142,10 @@ def plan(db: sqlite3.Connection, sql: str) -> list[str]:
 
 
 def goes_through_a_job(lines: list[str]) -> bool:
-    """Return whether a plan reads all rows of a job in a table; `jobs` has only one."""
-    pattern = r"SEARCH (?!jobs ).*(PRIMARY KEY|failures_by_worker) \(job_id=\?\)$"
+    """Return whether a plan reads all rows of a job in a table; some tables have only one."""
+    pattern = (
+        r"SEARCH (?!jobs |removed_jobs |this ).*(PRIMARY KEY|failures_by_worker) \(job_id=\?\)$"
+    )
     return any(re.search(pattern, line) for line in lines)
 
 

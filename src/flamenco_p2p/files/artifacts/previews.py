@@ -299,20 +299,22 @@ class _Location(NamedTuple):
             file.seek(self.start)
             return file.read(min(self.size, most))
 
-    def picture_and_worker(self) -> tuple[bytes, bytes]:
-        """The worker is b"" if it is unknown."""
-        if not (data := self.read(self.size)).endswith(_TAIL_MARK):
-            return data, b""
-        return data[: -_THUMBNAIL_TAIL.size], _THUMBNAIL_TAIL.unpack(data[-_THUMBNAIL_TAIL.size :])[
-            0
-        ]
+    def picture(self) -> bytes:
+        data = self.read(self.size)
+        return data[: -_THUMBNAIL_TAIL.size] if data.endswith(_TAIL_MARK) else data
+
+    def worker(self) -> bytes:
+        """Return who has rendered it; b"" if that is unknown."""
+        size = min(self.size, _THUMBNAIL_TAIL.size)
+        tail = self._replace(start=self.start + self.size - size).read(size)
+        return tail.removesuffix(_TAIL_MARK) if tail.endswith(_TAIL_MARK) else b""
 
 
 class _Index(Struct):
     """Where a job's thumbnails are. `read`: up to which offset each file is indexed.
 
     `whole`: the newest ones that show more than ranges of an image. `hidden`: those behind a newer
-    one of another manager.
+    one.
     """
 
     locations: dict[int, _Location] = field(default_factory=dict)
@@ -389,7 +391,7 @@ class Thumbnails(PartWriter):
         def read() -> list[tuple[int, _Location, bytes]]:
             index = self._update_index(job)
             return [
-                (newest.thumbnail.at_ms, one, one.picture_and_worker()[0])
+                (newest.thumbnail.at_ms, one, one.picture())
                 for frame, one in index.whole.items()
                 if (newest := index.locations[frame]).path != one.path
             ]
@@ -406,20 +408,28 @@ class Thumbnails(PartWriter):
         `renderers`: by task. Both parts of a split farm may have rendered one. Raises `OSError`.
         """
 
-        def find() -> dict[int, tuple[int, int, bytes]]:
+        def find() -> dict[int, tuple[_Location, _Location]]:
             index, found = self._update_index(job), {}
             for one in sorted(index.hidden, key=lambda one: one.thumbnail.at_ms):
                 frame, task, _ = one.thumbnail
                 newest, wanted = index.locations[frame], renderers.get(task)
-                is_wrong = newest.picture_and_worker()[1] not in (b"", wanted)
-                picture, worker = one.picture_and_worker()
-                if newest.thumbnail.task == task and is_wrong and worker == wanted:
-                    found[frame] = task, newest.thumbnail.at_ms, picture
+                is_wrong = newest.thumbnail.task == task and newest.worker() not in (b"", wanted)
+                if is_wrong and one.worker() == wanted:
+                    found[frame] = one, newest
             return found
 
-        for frame, (task, newest_ms, picture) in (await self._thread.run(find)).items():
-            self._last_ms = max(self._last_ms, newest_ms)  # the other manager's clock may be ahead
-            await self.add_each([(TaskKey(job, task), frame, picture)], renderers[task])
+        def read_if_still_hidden(one: _Location, newest: _Location) -> bytes:
+            is_same = self._update_index(job).locations.get(one.thumbnail.frame) == newest
+            return one.picture() if is_same else b""
+
+        for frame, (one, newest) in (await self._thread.run(find)).items():
+            if picture := await self._thread.run(partial(read_if_still_hidden, one, newest)):
+                self._last_ms = max(self._last_ms, newest.thumbnail.at_ms)  # of another clock
+                task = one.thumbnail.task
+                await self.add_each([(TaskKey(job, task), frame, picture)], renderers[task])
+
+    async def has_hidden(self, job: JobId) -> bool:
+        return await self._thread.run(lambda: bool(self._update_index(job).hidden))
 
     async def of_job(self, job: JobId) -> list[Thumbnail]:
         """Return the thumbnails of a job, sorted by frame."""
@@ -429,7 +439,7 @@ class Thumbnails(PartWriter):
     async def read(self, job: JobId, frame: int) -> bytes | None:
         def read() -> bytes | None:
             location = self._update_index(job).locations.get(frame)
-            return None if location is None else location.picture_and_worker()[0]
+            return None if location is None else location.picture()
 
         return await self._thread.run(read)
 
@@ -482,7 +492,7 @@ class Thumbnails(PartWriter):
                     break  # not complete yet
                 location = _Location(Thumbnail(frame, task, at_ms), path, start, length)
                 is_range = _RANGE_MARK in file.read(min(length, _RANGE_MARK_WITHIN))
-                if (rival := index.locations.get(frame)) and rival.path != path:
+                if (rival := index.locations.get(frame)) and not is_range:
                     index.hidden.append(min(rival, location, key=lambda one: one.thumbnail.at_ms))
                 for known in (index.locations,) if is_range else (index.locations, index.whole):
                     if frame not in known or known[frame].thumbnail.at_ms <= at_ms:

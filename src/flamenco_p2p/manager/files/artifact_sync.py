@@ -30,7 +30,7 @@ from flamenco_p2p.wire.files import artifacts as wire
 log = logging.getLogger(__name__)
 
 COLLECT_INTERVAL_S: Final = 5.0
-MERGE_S: Final = 30.0  # rows may arrive so much later than thumbnails
+MERGE_S: Final = 120.0  # rows, and frames that were under way, may come so much later
 SWEEP_INTERVAL_S: Final = 600.0
 QUERY_TIMEOUT_S: Final = 2.0
 FETCH_TIMEOUT_S: Final = 10.0
@@ -134,10 +134,12 @@ class ArtifactSync:
     async def _show_results_that_count(self) -> None:
         since_s = clock.steady_s() - MERGE_S
         for job, at_s in [*self._copied_s.items()]:
-            if at_s < since_s and self._copied_s[job] == at_s:
-                del self._copied_s[job]
+            has_hidden = False
             with suppress(OSError):
-                await self.thumbnails.show_own_pictures(job, await self.renderers(job))
+                if has_hidden := await self.thumbnails.has_hidden(job):
+                    await self.thumbnails.show_own_pictures(job, await self.renderers(job))
+            if (at_s < since_s or not has_hidden) and self._copied_s.get(job) == at_s:
+                del self._copied_s[job]
 
     async def _fetch_all(self, member: Member) -> None:
         is_removed: dict[JobId, bool] = {}

@@ -147,7 +147,7 @@ class LosingStreak(Struct, frozen=True, kw_only=True):
     def sentence(self) -> str:
         if self.spans_jobs and not self.is_proven:
             return end_sentence(
-                f"It failed {self.tries} times in a row, in {len(self.jobs)} jobs: {self.message}"
+                f"Its last attempts have all failed, in several jobs: {self.message}"
             )
         if not self.is_proven:
             return ""

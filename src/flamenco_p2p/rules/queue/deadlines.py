@@ -101,7 +101,7 @@ def with_machine_times(
 def probe_numbers(samples: int, frames: Iterable[int], used: Set[int]) -> list[tuple[int, int]]:
     """Return a free task number with each frame, in the order of the numbers.
 
-    They follow from samples and frame, so that two parts of a split farm agree on what a task is.
+    They follow from samples and frame, so two parts of a split farm rarely give one to two probes.
     """
     taken: dict[int, int] = {}
     for frame in frames:

@@ -367,6 +367,10 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
     epoch, _, started_ms = row
     # Their attempts begin here, so these would be recorded with the job's present overrides.
     batch = () if _lacks_overrides(work, first, decision.attempt) else decision.batch
+    for dropped in decision.batch[len(batch) :]:  # it may have shown that earlier copies are wrong
+        if dropped.completion and (holds := dropped.completion.holds):
+            first.job.hold_finding = max(first.job.hold_finding, holds.finding)
+            work.mark_changed(first.job)
     others = [found for one in batch if (found := _still_wanted(work, first, one))]
     weights = _weights([decision, *(result for _, result in others)], work.level)
     total_ms, whole = max(0, work.now_ms - started_ms), max(1, sum(weights))

@@ -200,6 +200,23 @@ async def test_a_video_keeps_an_odd_size_if_it_can_and_is_never_split(
     assert "ignores Autosplit" in remark
 
 
+@pytest.mark.usefixtures("_film")
+async def test_frames_of_another_size_fill_the_video(
+    program: BlenderProgram, tmp_path: Path
+) -> None:
+    context = RecordingContext(programs=Programs((program,), installed()))
+    for frame, size in ((5, (64, 32)), (6, (16, 8)), (7, (64, 32))):
+        picture(tmp_path / "frames" / f"{frame:06}.png", 20, size)
+    order = values(tmp_path / "frames", "png", "5-7", asTheScene=True)
+    await run_command("frames-to-video", order, context)
+    colours(video := tmp_path / "frames" / "film_0005-0007.mkv")
+    decoded = sorted(video.with_suffix(".decoded").iterdir())
+    reds = [Image.open(path).getpixel((8, 8))[0] for path in decoded]  # outside the small one
+    assert reds == pytest.approx([200] * 3, abs=25)
+    (remark,) = context.remarks
+    assert "all at 64 by 32 pixels" in remark
+
+
 def samples_of(video: Path) -> array[float]:
     """Return the first 0.45 s of a stereo sound; codecs fill up its end."""
     argv = [DECODER, "-i", str(video), "-f", "f32le", "-"]

@@ -268,7 +268,7 @@ async def test_the_error_of_a_killed_blender_contains_its_memory_use(
         (started,) = run.memory.running()
         os.kill(started, signal.SIGKILL)
     why = farm.updates[-1]["activity"]
-    assert re.search(r"ran out of memory.* It used up to 0\.[4-9]\d GB of memory; its mach", why)
+    assert re.search(r"ended from outside.* It used up to 0\.[4-9]\d GB of memory; its mach", why)
 
 
 @pytest.mark.blender

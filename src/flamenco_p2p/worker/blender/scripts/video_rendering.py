@@ -10,6 +10,7 @@ import json
 import math
 import re
 import runpy
+import struct
 import sys
 import wave
 from collections.abc import Iterator, Sequence
@@ -43,6 +44,7 @@ COMMON_FORMATS = (("MPEG4", "H264"), ("MPEG4", "MPEG4"))
 """Containers and codecs, best first: all players support the first one, every FFmpeg the last."""
 
 FORMAT_CHANGED = "This Blender cannot make videos with the scene's codec, so the video uses {}."
+SCALED = "The frames differ in size; the video shows all at {} by {} pixels, like the first."
 NOT_SPLIT = "The video is one file: the farm ignores Autosplit Output."
 SIZE_CHANGED = "The video has {} by {} pixels, as its codec needs an even width and height."
 
@@ -318,18 +320,12 @@ def save_video(
     copy.sequence_editor_clear()
     editor = copy.sequence_editor_create()
     strips = editor.strips if hasattr(editor, "strips") else editor.sequences
-    pictures = []
-    place = start
-    for folder, group in groupby(map(Path, frames), lambda frame: frame.parent):
-        names = [frame.name for frame in group]
-        strip = strips.new_image("frames", str(folder / names[0]), 1, place)
-        for name in names[1:]:
-            strip.elements.append(name)
-        pictures.append(strip)
-        place += len(names)
+    first = bpy.data.images.load(frames[0])
+    pictures = add_pictures(strips, frames, start, [*first.size])
+    if any(one.transform.scale_x != 1 for one in pictures):
+        sys.stdout.write(f"Remark: {SCALED.format(*first.size)}\n")
     if sound:
         strips.new_sound("sound", sound, 2, start).volume = request["gain"]
-    first = bpy.data.images.load(frames[0])
     keep_strip_colours(copy, pictures, first.colorspace_settings.name)
     if request["video"] == "scene" and (loss := HDR_LOSSES.get(first.colorspace_settings.name)):
         sys.stdout.write(f"Remark: {loss}\n")
@@ -337,7 +333,7 @@ def save_video(
         sys.stdout.write(f"Remark: {NOT_SPLIT}\n")
     render.ffmpeg.use_autosplit = False
     render.resolution_percentage = 100
-    copy.frame_start, copy.frame_end, copy.frame_step = start, place - 1, 1
+    copy.frame_start, copy.frame_end, copy.frame_step = start, start + len(frames) - 1, 1
     render.use_sequencer, render.use_compositing = True, False
     render.use_border = render.use_multiview = render.use_stamp = False
     render.use_stamp_filename = False  # the metadata would name this machine's copy
@@ -347,6 +343,29 @@ def save_video(
     if request["video"] == "scene" and size != [*first.size]:
         sys.stdout.write(f"Remark: {SIZE_CHANGED.format(*size)}\n")
     return path
+
+
+def add_pictures(strips: Any, frames: Sequence[str], place: int, size: list[int]) -> list[Any]:
+    """Return new strips that show the frames from `place` on, each fitted into `size`."""
+    added = []
+    for (folder, own), group in groupby(map(Path, frames), lambda one: (one.parent, png_size(one))):
+        names = [frame.name for frame in group]
+        strip = strips.new_image("frames", str(folder / names[0]), 1, place)
+        for name in names[1:]:
+            strip.elements.append(name)
+        if own and own != size:  # as after an override; Blender would crop them
+            scale = min(size[0] / own[0], size[1] / own[1])
+            strip.transform.scale_x = strip.transform.scale_y = scale
+        added.append(strip)
+        place += len(names)
+    return added
+
+
+def png_size(path: Path) -> list[int] | None:
+    """Return width and height; None for other formats, from which only previews are made."""
+    with path.open("rb") as file:
+        head = file.read(24)
+    return [*struct.unpack(">II", head[16:])] if head.startswith(b"\x89PNG") else None
 
 
 def size_for_codec(render: Any, size: list[int]) -> list[int]:
