@@ -28,7 +28,7 @@ from .widgets import draw_button, draw_strip, draw_text, panel_width
 SHARE_OF_TEXTS = 0.66  # beside the button that fixes the problem
 NARROW = 215  # pixels; then buttons are below each other
 WIDE = 300  # pixels; then the button that fixes a problem is beside it
-STATUS_BAR_WIDTH = 100  # characters; more would push the button out of the window
+STATUS_BAR_WIDTH = 80  # characters; more would push the button out of the window
 MAX_WITHOUT_TEST = 4  # jobs with so few frames need no test frames
 
 PATIENCE_S = 10.0  # a node that has just started compiles its job types first

@@ -357,6 +357,7 @@ class _Node:
                 )  # fmt: skip
                 self.bus.subscribe(self.temporary.on_event)
             group.create_task((self.temporary or self.worker).run())
+            group.create_task(cluster.status.follow_managers(self.worker.meet_new_manager))
 
     async def stop(self) -> None:
         """Stop what needs the other parts until its end, and end the requests that wait."""

@@ -74,6 +74,19 @@ def test_after_a_split_nothing_is_running_replaced_or_credited_wrongly(
     assert f"{his} 2" not in log("2")
 
 
+def test_a_use_that_was_set_during_a_split_is_known_afterwards(
+    make_studio: Callable[..., Studio], tmp_path: Path
+) -> None:
+    studio, *_ = split_during_two_frames(make_studio, tmp_path)
+    for machine in studio.machines:
+        studio.wait(lambda one=machine: "not responding" in one.run("workers"), "split", LONG_S)
+        machine.run("use", machine.name, "never")
+    studio.lan.heal()
+    studio.wait_voters(2)
+    workers = partial(studio.machines[0].run, "workers")
+    studio.wait(lambda: workers().count("set to never render") == 2, "both are known")
+
+
 def test_frames_that_outlast_a_split_go_on(
     make_studio: Callable[..., Studio], tmp_path: Path
 ) -> None:

@@ -124,7 +124,7 @@ class ClusterStatus:
                     await self._wait_for_change()
         return None
 
-    async def wait_for_change(self, manager: Manager | None, timeout_s: float) -> None:
+    async def wait_for_change(self, manager: Manager | None, timeout_s: float | None) -> None:
         """Wait until `manager()` returns something else, or until the time-out."""
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
@@ -134,6 +134,14 @@ class ClusterStatus:
                     if manager is not None and not manager.here:
                         certain_s -= self.replica.leader_silence_s()
                     await self._wait_for_change(max(certain_s, POLL_S))
+
+    async def follow_managers(self, on_new: Callable[[], None]) -> None:
+        """Call a function whenever there is a manager again, or another one."""
+        manager = self.manager()
+        while True:
+            await self.wait_for_change(manager, None)
+            if (manager := self.manager()) is not None:
+                on_new()
 
     async def _wait_for_change(self, within_s: float = POLL_S) -> None:
         """Wait for a change, but not long, because silence causes no event."""

@@ -118,6 +118,11 @@ class GivingWay:
         """Look again at once: a task has begun, or the settings have changed."""
         self._wake.set()
 
+    def report_again(self) -> None:
+        """Tell a new manager, which may have been in another part of a split farm."""
+        self._reported = None
+        self._has_looked.set()
+
     def has_to_wait(self, *, is_own: bool) -> bool:
         takes = self.judgement.takes
         return takes is Takes.NOTHING or (takes is Takes.OWN and not is_own)
@@ -215,12 +220,12 @@ class GivingWay:
             held=tuple(sorted(filter(None, held))),
         )
         if self._is_known and availability != self._reported:
+            self._reported = availability  # `report_again` may be called before the answer
             try:
                 await self._farm.report_availability(availability)
             except FarmError as error:
+                self._reported = None
                 log.info("the farm does not know yet who uses this machine: %s", error)
-            else:
-                self._reported = availability
 
 
 class KeepAwake:

@@ -136,6 +136,10 @@ class WorkerService:
             self._worker.giving_way.settings = use_settings(self.config)
             self._worker.giving_way.look_soon()
 
+    def meet_new_manager(self) -> None:
+        if self._worker is not None:
+            self._worker.giving_way.report_again()
+
     @property
     def found_programs(self) -> Programs | None:
         """The programs for the next task; None before the worker has started."""

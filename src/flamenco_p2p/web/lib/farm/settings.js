@@ -26,5 +26,5 @@ export const isFarmPaused = () => Boolean(settingValue(KEY));
 /** @param {boolean} pauses */
 export function pauseFarm(pauses) {
   const set = (/** @type {boolean} */ to) => () => request('PATCH', SETTINGS_PATH, { [KEY]: to });
-  return runAction([KEY], set(pauses), () => (pauses ? 'The farm will pause when running frames are done.' : 'The farm has resumed.'), set(!pauses));
+  return runAction([KEY], set(pauses), () => (pauses ? 'The farm begins no more frames; running ones are finished.' : 'The farm has resumed.'), set(!pauses));
 }
