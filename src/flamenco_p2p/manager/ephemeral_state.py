@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from flamenco_p2p import clock
 from flamenco_p2p.farm import events
 from flamenco_p2p.farm.cluster import NetworkCard
-from flamenco_p2p.farm.ids import AttemptId, WorkerId
+from flamenco_p2p.farm.ids import AttemptId, NodeId, WorkerId
 from flamenco_p2p.farm.statuses import FarmStatus
 from flamenco_p2p.farm.workers import Absence, Availability
 from flamenco_p2p.manager.context import ManagerPart
@@ -30,6 +30,7 @@ from flamenco_p2p.wire.cluster.peer_protocol import (
 BUSY_INTERVAL_S = 0.5
 IDLE_INTERVAL_S = 1.0
 FULL_MESSAGE_EVERY = 10
+JOINS_IN_ROUNDS = 3
 SEEN_RESOLUTION_MS = 2000  # smaller changes are not sent
 MAX_ACTIVITY_LENGTH = 500
 
@@ -65,6 +66,7 @@ class EphemeralState(ManagerPart):
     _publish: Callable[[bytes], None]
     _wake_machines: Callable[[tuple[NetworkCard, ...]], None]
     _round = _log_bytes = 0
+    _online: set[NodeId] = field(default_factory=set)
     _sent: _Sent = field(default_factory=_Sent)
     _sent_absent: dict[WorkerId, Absence] = field(default_factory=dict)
     _logged: list[events.TaskLogged] = field(default_factory=list)
@@ -101,6 +103,11 @@ class EphemeralState(ManagerPart):
                 pass
 
     def next_message(self) -> bytes | None:
+        before, self._online = self._online, {one.id for one in self._nodes() if one.online}
+        if self._online - before:  # it needs a moment to join
+            self._round = max(
+                self._round % FULL_MESSAGE_EVERY, FULL_MESSAGE_EVERY - JOINS_IN_ROUNDS
+            )
         if self._round % FULL_MESSAGE_EVERY == 0:
             self.resend_all()
         self._round += 1

@@ -384,6 +384,8 @@ class LiveState:
             if 0 < event.started_ms < lease.started_ms:
                 lease.unseen_ms = lease.started_ms - event.started_ms
                 lease.started_ms = event.started_ms
+            if event.task in self.availability_of(event.worker).held:  # it is resumed after a merge
+                lease.suspended_ms = clock.now_ms()
             if (last := self._last_task.pop(event.worker, None)) and last[0] != event.task.job:
                 self._left_early.append((last[0], clock.now_ms()))
         self._wake_ups.wake(event.worker)
@@ -396,7 +398,10 @@ class LiveState:
             self._last_task.pop(worker.id, None)
             self._note_departure(worker)
         else:
-            self.workers[worker.id] = worker
+            before, self.workers[worker.id] = self.workers.get(worker.id), worker
+            is_news = before is None or before.status_set_ms != worker.status_set_ms
+            if is_news and worker.status is WorkerStatus.AWAKE:  # perhaps to another manager
+                self.seen_ms[worker.id] = clock.now_ms()
         self._wake_ups.wake(worker.id)
 
     def _note_departure(self, worker: Worker) -> None:

@@ -257,8 +257,9 @@ class MachineWaker(ManagerPart):
             if self._live_state.availability_of(worker_id).is_asleep:  # else it has said more since
                 self._workers.use.set_reason(worker_id, before)
         for worker_id in asleep:
-            if worker_id not in self._reasons:
-                self._reasons[worker_id] = self._live_state.availability_of(worker_id).reason
+            present = self._live_state.availability_of(worker_id)
+            if worker_id not in self._reasons or not present.is_asleep:  # another manager's words
+                self._reasons[worker_id] = present.reason
                 self._workers.use.set_reason(worker_id, WAKES_WHEN_NEEDED)
 
     async def _ready_work(self, job: Job, workers: Iterable[Worker]) -> rules.ReadyWork:

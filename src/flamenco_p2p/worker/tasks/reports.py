@@ -228,7 +228,9 @@ class TaskReports:
         activity = f"{frame.done:.0%} of a frame{left}"
         if frame.is_evaluating is not UNSET:
             activity = "Evaluating earlier frames" if frame.is_evaluating else "Rendering a frame"
-        body = {"activity": activity, "frame": frame}
+        body: dict[str, object] = {"activity": activity, "frame": frame}
+        if self._steps_sent:  # the manager of another part of a split farm may have got them
+            body["steps_completed"] = self._steps_sent
         await self._send_or_drop(self._update(body, final=False))
 
     def _full(self) -> bool:

@@ -21,7 +21,7 @@ from flamenco_p2p.farm.levels import (
     STRAY_ATTEMPTS,
 )
 from flamenco_p2p.farm.statuses import JobStatus, WorkerStatus
-from flamenco_p2p.farm.workers import StatusRequest
+from flamenco_p2p.farm.workers import Availability, StatusRequest, Takes
 from flamenco_p2p.manager.work.claims import Extra
 from flamenco_p2p.manager.workers.presence import WorkerHistory
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
@@ -98,6 +98,17 @@ async def test_a_silent_worker_that_returns_keeps_its_task_if_that_is_unchanged(
     first, *_ = await manager.job_reports.attempts(task)
     assert goes_on == (meanwhile in ("nothing", "a pause", "sleep"))
     assert first.outcome == ("" if goes_on else "handed-back")
+
+
+async def test_a_suspended_frame_that_is_resumed_is_still_suspended(farm: SmallFarm) -> None:
+    await farm.replica.propose(RaiseLevel(level=RESUMED_ATTEMPTS))
+    job, anna = await farm.job(Task()), await farm.worker(node=NodeId(b"N" * 16))
+    task, manager = await farm.gets(anna), farm.manager
+    manager.workers.use.report(anna, Availability(takes=Takes.NOTHING, held=(task,)))
+    manager.live_state.mark_seen(anna, clock.now_ms() - HOUR)
+    await manager.worker_sessions.fail_silent_workers(clock.now_ms())
+    assert (await manager.dispatch.may_run(anna, task)).may_keep_running
+    assert not (await manager.job_reports.details(job)).at_work
 
 
 async def test_canceling_a_job_does_not_count_a_machines_absence_as_work(farm, wait) -> None:
