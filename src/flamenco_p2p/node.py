@@ -357,7 +357,8 @@ class _Node:
                 )  # fmt: skip
                 self.bus.subscribe(self.temporary.on_event)
             group.create_task((self.temporary or self.worker).run())
-            group.create_task(cluster.status.follow_managers(self.worker.meet_new_manager))
+            follow = cluster.status.follow_managers(self.worker.meet_new_manager)
+            await self.stack.enter_async_context(background(follow))
 
     async def stop(self) -> None:
         """Stop what needs the other parts until its end, and end the requests that wait."""

@@ -65,6 +65,7 @@ async def test_caches_movies_strips_volumes_and_files_of_nodes_are_found(
         "odd.blend", "smoke/data/fluid_data_0001.vdb", "chosen/run_000001_00.bphys",
         "blendcache_odd/636C6F7468_000001_00.bphys", "lamp.ies", "shade.osl", "film/f0001.png",
         "film/f0002.png", "cut/one.png", "cut/two.png", "alone.vdb", "smoke_1.vdb", "smoke_2.vdb",
+        "cut/phone.mp4", "cut/BL_proxy/phone.mp4/record_run.blen_tc",
         "points.ply", *(path.name for path in (projects / "oddities").glob("lens.osl")),
     }  # fmt: skip
     assert {(one.kind, one.used_by, one.blocks) for one in needed.problems} == {

@@ -372,6 +372,7 @@ def test_a_finished_job_tells_that_a_frame_was_emptied_or_deleted(farm: Farm, fi
     for lose in (lambda: frame.write_bytes(b""), frame.unlink):
         lose()
         assert ask(farm, "GET", changes).json()["lost_results"] == "results are missing"
+    assert "results are missing" in farm.run("jobs", job["id"]).stdout
     assert watch.refresh().jobs[0].lost_results == ""  # no panel shows it
     eventually(lambda: watch.keep_fresh() or watch.view.jobs[0].lost_results, LIMIT_S)
     watch.close()

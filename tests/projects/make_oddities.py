@@ -74,7 +74,7 @@ def nodes(folder: Path) -> None:
 
 
 def clips(folder: Path) -> None:
-    """Add a movie clip and a strip with images."""
+    """Add a movie clip, a strip with images, and one with a movie that has proxies."""
     for frame in (1, 2):
         picture = bpy.data.images.new("frame", 8, 8)
         (folder / "film").mkdir(exist_ok=True)
@@ -88,6 +88,14 @@ def clips(folder: Path) -> None:
         (folder / "cut" / name).write_bytes((folder / "film/f0001.png").read_bytes())
     strip = strips(bpy.context.scene).new_image("cut", str(folder / "cut/one.png"), 1, 1)
     strip.elements.append("two.png")
+    (proxies := folder / "cut/BL_proxy/phone.mp4").mkdir(parents=True)
+    for path in (
+        folder / "cut/phone.mp4",
+        proxies / "record_run.blen_tc",
+        proxies / "proxy_25.avi",
+    ):
+        path.write_bytes((folder / "film/f0001.png").read_bytes())
+    strips(bpy.context.scene).new_movie("phone", str(folder / "cut/phone.mp4"), 2, 1)
 
 
 def volumes(folder: Path) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from typing import Final
 
 import click
@@ -35,6 +36,7 @@ from flamenco_p2p.cli.tables import coloured, print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, short_id
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
@@ -74,6 +76,7 @@ class JobReport(JobDetails, frozen=True, kw_only=True):
 
     output: str
     delivery_trouble: str
+    lost_results: str
     errors: list[JobError]
     machine_time: JobMachineTime
     doubtful_frames: list[DoubtfulFrame]
@@ -154,7 +157,12 @@ async def _collect_report(farm: FarmClient, job_id: str, token: str) -> AnyJson:
     path = str(settings.get("video_folder") or settings.get(OUTPUT_PATH_SETTING) or "")
     path = files.scripted_folder or local_path(path, files.folder or "")
     has_errors = job.summary.failures or (job.eta and job.eta.is_failing)
+    lost = ""
+    if job.status == "completed" and files.folder:
+        with suppress(FarmError):  # an older node
+            lost = (await farm.call(routes.FETCH_JOB_CHANGES, job.id)).lost_results
     return details | {
+        "lost_results": f"In its folder, {lost}." if lost else "",
         "output": "" if path.startswith(OUTPUTS_REFERENCE) else path,
         "delivery_trouble": files.delivery_trouble(job.id, is_done=job.status == "completed"),
         "errors": (await farm.job_errors(job.id))["errors"] if has_errors else [],
@@ -169,7 +177,8 @@ def _print_details(text: str) -> None:
         return
     token = local_node_token(target_node()) or ""
     job = as_result(call_farm(_collect_report, found.id, token), JobReport)
-    print_lines(*detail_lines(job), job.delivery_trouble, *summary.failure_lines(job, job.errors))
+    print_lines(*detail_lines(job), job.delivery_trouble, job.lost_results)
+    print_lines(*summary.failure_lines(job, job.errors))
     for error in job.errors if job.eta and job.eta.is_failing else ():
         if not error.failure and not error.is_consequence:
             print_line(f"Being tried again after: {first_sentence(error.example.message)}")

@@ -344,7 +344,7 @@ class Dispatch(ManagerPart):
             return
         has_restarted = since_ms > (own[-1].ended_ms or 0) + _BEGINS_WITHIN_MS
         if not has_restarted and await self._reads.level() >= PROLONGED_ATTEMPTS:
-            message = "Its machine was disconnected, and went on until it was connected again"
+            message = "It went on while the farm was split, until its machine was reached again"
             with suppress(Unknown):
                 await self._proposer.propose(
                     ProlongAttempt(job=task.job, task=task.no, attempt=own[-1].id, message=message)

@@ -36,6 +36,7 @@ _EMITTER, _STILL = 0, 0
 _MUTED_WORLD, _ACTIVE_BODY = 1, 0
 _SIMULATION: Final = b"GeometryNodeSimulationOutput"
 
+_SEPARATORS: Final = "/\\"
 _STRIP_IMAGE, _STRIP_MOVIE = 0, 3
 _STRIP_HAS_VIEWS, _VIEW_FILES, _RENDERS_VIEWS = 1 << 29, 0, 1 << 21
 _LITERAL: Final = re.compile(rb"""([\"'])((?:(?!\1)[^\\\n])+)\1""")
@@ -242,6 +243,10 @@ def _strip(blend: Blend, sequence: BlendFileBlock) -> Iterator[Finding]:
     if sequence[b"flag"] & _STRIP_HAS_VIEWS and sequence[b"views_format"] == _VIEW_FILES:
         views = tuple(text_in(view, b"suffix") for view in _views(blend))
     yield FileReference(folder, ReferenceKind.LISTED, blend.slot(strip, b"dir"), names, views=views)
+    if sequence[b"type"] == _STRIP_MOVIE and names:
+        # Also final renders use these time codes, which are built with the proxies.
+        proxies = f"{folder.rstrip(_SEPARATORS)}/BL_proxy/{names[0][0]}"
+        yield FileReference(proxies, ReferenceKind.BESIDE, matching=r".*\.blen_tc", sure=False)
 
 
 def _views(blend: Blend) -> Iterator[BlendFileBlock]:
