@@ -70,7 +70,12 @@ async def _serve_picture(request: web.Request, job: JobId, name: str) -> web.Str
     if (path := await farm.previews.find(job, name)) is None:
         raise Unknown("There is no such file.", remedy=JOB_DELETED_REMEDY)
     if request.headers.get(hdrs.ACCEPT) == PIXMAP_TYPE:
-        pixels = await asyncio.to_thread(to_ppm, path)
+        try:
+            pixels = await asyncio.to_thread(to_ppm, path)
+        except FileNotFoundError:
+            raise Unknown(
+                "A newer picture has just replaced this one.", remedy="Ask again."
+            ) from None
         return web.Response(body=pixels, headers=_headers(PIXMAP_TYPE))
     return FileResponse(path, headers=_headers("image/jpeg"))
 

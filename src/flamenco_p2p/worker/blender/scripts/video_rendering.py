@@ -45,6 +45,7 @@ COMMON_FORMATS = (("MPEG4", "H264"), ("MPEG4", "MPEG4"))
 
 FORMAT_CHANGED = "This Blender cannot make videos with the scene's codec, so the video uses {}."
 SCALED = "The frames differ in size; the video shows all at {} by {} pixels, like the first."
+SOUND_CUT = "The sound ends with the last picture; with a frame step, Blender's own goes on."
 NOT_SPLIT = "The video is one file: the farm ignores Autosplit Output."
 SIZE_CHANGED = "The video has {} by {} pixels, as its codec needs an even width and height."
 
@@ -322,15 +323,9 @@ def save_video(
     strips = editor.strips if hasattr(editor, "strips") else editor.sequences
     first = bpy.data.images.load(frames[0])
     pictures = add_pictures(strips, frames, start, [*first.size])
-    if any(one.transform.scale_x != 1 for one in pictures):
-        sys.stdout.write(f"Remark: {SCALED.format(*first.size)}\n")
     if sound:
         strips.new_sound("sound", sound, 2, start).volume = request["gain"]
     keep_strip_colours(copy, pictures, first.colorspace_settings.name)
-    if request["video"] == "scene" and (loss := HDR_LOSSES.get(first.colorspace_settings.name)):
-        sys.stdout.write(f"Remark: {loss}\n")
-    if request["video"] == "scene" and render.ffmpeg.use_autosplit:
-        sys.stdout.write(f"Remark: {NOT_SPLIT}\n")
     render.ffmpeg.use_autosplit = False
     render.resolution_percentage = 100
     copy.frame_start, copy.frame_end, copy.frame_step = start, start + len(frames) - 1, 1
@@ -340,8 +335,15 @@ def save_video(
     render.use_overwrite, render.use_file_extension = True, False
     path = encode(copy, scene, request, [*first.size])
     size = [render.resolution_x, render.resolution_y]
-    if request["video"] == "scene" and size != [*first.size]:
-        sys.stdout.write(f"Remark: {SIZE_CHANGED.format(*size)}\n")
+    differences = (  # from Blender's own video
+        any(one.transform.scale_x != 1 for one in pictures) and SCALED.format(*first.size),
+        HDR_LOSSES.get(first.colorspace_settings.name),
+        size != [*first.size] and SIZE_CHANGED.format(*size),
+        scene.render.ffmpeg.use_autosplit and NOT_SPLIT,
+        sound and scene.frame_step > 1 and SOUND_CUT,
+    )
+    for remark in filter(None, differences if request["video"] == "scene" else ()):
+        sys.stdout.write(f"Remark: {remark}\n")
     return path
 
 
