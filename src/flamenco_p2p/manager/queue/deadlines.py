@@ -161,6 +161,8 @@ class Deadlines(ManagerPart):
             return outlook(state=DeadlineState.LATE, end_ms=end_ms, why="Its turn comes too late.")
         tasks = await DeadlineReads(self._reads).frame_tasks(job.id) if known.samples else []
         await self._drop_probes(job.id, tasks, *_UNSUCCESSFUL)  # they would fail their job
+        if left_s <= 0:  # no value can help any more
+            await self._drop_probes(job.id, tasks, TaskState.WAITING)
         if left_s > 0 and any(one.is_probe and one.state is TaskState.WAITING for one in tasks):
             return outlook(end_ms=known.end_ms)
         if tasks and left_s > 0:

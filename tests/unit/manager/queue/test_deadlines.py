@@ -118,7 +118,10 @@ async def evening(farm: SmallFarm, monkeypatch: pytest.MonkeyPatch) -> AsyncIter
     await made.compiler.close()
 
 
-async def test_the_test_frames_of_a_removed_deadline_are_not_finished(evening: Evening) -> None:
+@pytest.mark.parametrize("deadline", ["removed", "past"])
+async def test_test_frames_are_not_finished_without_a_deadline_ahead(
+    evening: Evening, deadline: str
+) -> None:
     farm = evening.farm
     await evening.submit(3)
     await evening.check()
@@ -126,9 +129,11 @@ async def test_the_test_frames_of_a_removed_deadline_are_not_finished(evening: E
         evening.now_ms += 532_000
         await farm.completes(evening.worker, probe)
         await evening.check()
-    await farm.replica.propose(
-        SetConditions(job=evening.job, change=ConditionsChange(done_by_ms=0))
-    )
+    if deadline == "removed":
+        change = ConditionsChange(done_by_ms=0)
+        await farm.replica.propose(SetConditions(job=evening.job, change=change))
+    else:
+        evening.now_ms = evening.due_ms + 1000
     await evening.check()
     assert not (await farm.manager.dispatch.may_run(evening.worker, probe)).may_keep_running
     assert await evening.finish() == {512}
