@@ -200,7 +200,7 @@ def detail_lines(job: JobReport) -> Iterator[str]:
     activity = "" if job.status == "failed" and job.summary.state else summary.activity_text(job)
     state, progress = summary.state_text(job), summary.progress_text(job)
     yield f"{summary.label(job)}, {state}, {progress}. {activity}".rstrip()
-    if job.summary.noun != "frame":
+    if job.summary.noun not in ("frame", "image"):  # the slices of a whole image render nothing
         counted = ", ".join(f"{number} {status}" for status, number in job.tasks.items())
         yield f"Tasks: {counted or 'none'}."
     yield from _work_lines(job)

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from glob import glob
-from itertools import groupby
+from itertools import groupby, pairwise
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -65,7 +65,6 @@ _BLENDER_COLOUR_TAGS: Final = (
     "h264_metadata=video_full_range_flag=0:colour_primaries=1:transfer_characteristics=1"
     ":matrix_coefficients=6"
 )
-_MIN_RUN_S: Final = 0.5
 
 
 class Frame(NamedTuple):
@@ -165,7 +164,7 @@ class _Video:
             scene=self._source.scene,
             overrides=self._overrides,
             frames=[str(Path(frame.path).absolute()) for frame in frames],
-            runs=sound_runs(numbers, float(self._rate)) if known else [(1, len(frames))],
+            runs=sound_runs(numbers) if known else [(1, len(frames))],
             named_for=(min(numbers), max(numbers)) if known else (1, len(frames)),
             per_second=float(self._rate),
             sound=str(folder / "sound.wav") if known and self._wants_sound else "",
@@ -441,7 +440,7 @@ def _number(name: str) -> int | None:
     return int(number) if number.isdecimal() else None
 
 
-def sound_runs(frames: Sequence[int], per_second: float) -> list[tuple[int, int]]:
+def sound_runs(frames: Sequence[int]) -> list[tuple[int, int]]:
     """Return the runs of frames whose sound the video gets, as pairs of first frame and length.
 
     If only every third frame was rendered, for example, the sound would be only clicks. Then it
@@ -451,9 +450,9 @@ def sound_runs(frames: Sequence[int], per_second: float) -> list[tuple[int, int]
     for _, some in groupby(enumerate(frames), lambda pair: pair[1] - pair[0]):
         run = [number for _, number in some]
         runs.append((run[0], len(run)))
-    if len(runs) > 1 and len(frames) / len(runs) < _MIN_RUN_S * per_second:
-        return [(frames[0], len(frames))]
-    return runs
+    steps = Counter(after - one for one, after in pairwise(frames) if after > one + 1)
+    has_step = 2 * max(steps.values(), default=0) > len(frames)
+    return [(frames[0], len(frames))] if has_step else runs
 
 
 async def run_in_blender(

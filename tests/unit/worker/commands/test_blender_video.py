@@ -262,9 +262,11 @@ async def test_without_ffmpeg_blender_makes_the_video_with_a_studios_colours(
         ([5], [(5, 1)]),
         ([*range(1, 30), *range(50, 90)], [(1, 29), (50, 40)]),
         ([1, 4, 7, 10], [(1, 4)]),
+        ([1, 2, 9, 10, 11, 12], [(1, 2), (9, 4)]),
+        ([1, 7, 12], [(1, 1), (7, 1), (12, 1)]),
     ],
 )
-def test_sound_follows_the_frames_unless_runs_are_too_short(
+def test_sound_follows_the_frames_unless_they_have_a_step(
     frames: list[int], runs: list[tuple[int, int]]
 ) -> None:
-    assert sound_runs(frames, 24) == runs
+    assert sound_runs(frames) == runs

@@ -82,7 +82,7 @@ function outputSummary({ outputs, home, folder, trouble }, listed) {
     }${files && home ? html` to ${where}, ${formatSize(outputs.size_bytes)} in all.` : ''}
     ${isVideo ? html`<span>The frames marked “in the video” were deleted there when it arrived.</span>` : ''}
     ${hasMissing ? html`<span>Those marked “no longer there” have been moved or deleted since.</span>` : ''}
-    ${hasReplaced ? html`<span class="dim">That includes those marked “replaced”: there, a later job’s file was kept or has taken its place.</span>` : ''}
+    ${hasReplaced ? html`<span class="dim">That includes those marked “replaced”: there, another job’s file was kept or has taken its place.</span>` : ''}
     ${files && !home ? html`<span class="dim">In a terminal: <code>flamenco-p2p fetch</code>.</span>` : ''}
     ${undelivered && home && !home.online ? html`<span>${home.name} cannot be reached. The remaining files are delivered when it is back.</span>` : ''}</p>
     <p class="dim small" ?hidden=${!files || safe >= files}>${counted(files - safe, 'undelivered file has', 'undelivered files have')} only one known copy so far.</p>
