@@ -47,5 +47,5 @@ STRAY_ATTEMPTS = UNDIVIDED_IMAGES  # one that holds no task can be ended while i
 PROLONGED_ATTEMPTS = UNDIVIDED_IMAGES  # a lost one counts for as long as its worker was at it
 MEASURED_ATTEMPTS = UNDIVIDED_IMAGES  # those of a batch, and restored ones, last as measured
 RESUMED_BEFORE_STOPS = UNDIVIDED_IMAGES  # one is also resumed if a pause or sleep waits for it
-OUTDATED_BATCHES = UNDIVIDED_IMAGES  # of one that lacks new overrides, only the first task counts
+OUTDATED_BATCHES = UNDIVIDED_IMAGES  # only the first task of a batch with old overrides counts
 ONE_TEST_ENTRY = UNDIVIDED_IMAGES  # all branches write the same journal entry about test frames

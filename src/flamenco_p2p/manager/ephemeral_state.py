@@ -104,7 +104,7 @@ class EphemeralState(ManagerPart):
 
     def next_message(self) -> bytes | None:
         before, self._online = self._online, {one.id for one in self._nodes() if one.online}
-        if self._online - before:  # it needs a moment to join
+        if self._online - before:  # send everything again once the new node has joined
             self._round = max(
                 self._round % FULL_MESSAGE_EVERY, FULL_MESSAGE_EVERY - JOINS_IN_ROUNDS
             )

@@ -313,8 +313,8 @@ class _Location(NamedTuple):
 class _Index(Struct):
     """Where a job's thumbnails are. `read`: up to which offset each file is indexed.
 
-    `whole`: the newest ones that show more than ranges of an image. `hidden`: those behind a newer
-    one.
+    `whole`: the newest ones that show more than ranges of an image. `hidden`: the older ones of
+    frames that have several.
     """
 
     locations: dict[int, _Location] = field(default_factory=dict)
@@ -355,10 +355,8 @@ class Thumbnails(PartWriter):
         records, events = defaultdict[ArtifactPart, bytearray](bytearray), []
         for task, frame, picture in thumbnails:
             at_ms = self._last_ms = max(clock.now_ms(), self._last_ms + 1)
-            record = (
-                _THUMBNAIL_HEAD.pack(frame, task.no, at_ms, len(picture + tail)) + picture + tail
-            )
-            records[artifacts.thumbnails_part(task.job, self._period)] += record
+            head = _THUMBNAIL_HEAD.pack(frame, task.no, at_ms, len(picture) + len(tail))
+            records[artifacts.thumbnails_part(task.job, self._period)] += head + picture + tail
             events.append(ThumbnailStored(key=task, frame=frame, at_ms=at_ms))
         for part, data in records.items():
             await self._thread.run(partial(self._write, self._files.part(part), bytes(data)))
@@ -402,7 +400,7 @@ class Thumbnails(PartWriter):
             (TaskKey(job, at.thumbnail.task), at.thumbnail.frame, jpeg) for _, at, jpeg in found
         ]
 
-    async def show_own_pictures(self, job: JobId, renderers: Mapping[int, WorkerId]) -> None:
+    async def restore_hidden(self, job: JobId, renderers: Mapping[int, WorkerId]) -> None:
         """Store again the thumbnails of results that count, if those of others hide them.
 
         `renderers`: by task. Both parts of a split farm may have rendered one. Raises `OSError`.

@@ -137,7 +137,7 @@ class ArtifactSync:
             has_hidden = False
             with suppress(OSError):
                 if has_hidden := await self.thumbnails.has_hidden(job):
-                    await self.thumbnails.show_own_pictures(job, await self.renderers(job))
+                    await self.thumbnails.restore_hidden(job, await self.renderers(job))
             if (at_s < since_s or not has_hidden) and self._copied_s.get(job) == at_s:
                 del self._copied_s[job]
 

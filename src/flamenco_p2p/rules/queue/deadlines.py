@@ -6,7 +6,6 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence, Set
 from datetime import UTC, datetime, timedelta
-from itertools import islice
 from statistics import median_low
 from typing import Final, NamedTuple
 from zlib import crc32
@@ -101,13 +100,15 @@ def with_machine_times(
 def probe_numbers(samples: int, frames: Iterable[int], used: Set[int]) -> list[tuple[int, int]]:
     """Return a free task number with each frame, in the order of the numbers.
 
-    They follow from samples and frame, so two parts of a split farm rarely give one to two probes.
+    A number is a hash of samples and frame: in a split farm, different probes rarely share one.
     """
     taken: dict[int, int] = {}
     for frame in frames:
         at = crc32(f"{samples} {frame}".encode()) % len(PROBE_TASKS)
-        free = (no for no in (*PROBE_TASKS[at:], *PROBE_TASKS[:at]) if no not in used)
-        taken |= dict.fromkeys(islice((no for no in free if no not in taken), 1), frame)
+        for no in (*PROBE_TASKS[at:], *PROBE_TASKS[:at]):
+            if no not in used and no not in taken:
+                taken[no] = frame
+                break
     return sorted(taken.items())
 
 
