@@ -108,11 +108,14 @@ async def _matching_workers(farm: FarmClient, query: dict[str, str]) -> list[Any
 
 
 def _work_by_worker(listed: list[Worker]) -> dict[str, str]:
+    """A worker's record has only one of its tasks, and no second attempt."""
     there = (one for one in listed if not one.presence or state_of(one) == MachineState.RENDERING)
     work = {one.id: one.task.name for one in there if one.task and one.task.status == "active"}
-    if any(state_of(one) == MachineState.RENDERING and one.id not in work for one in listed):
-        # A second attempt leaves the task with its first worker.
-        work = {one.worker_id: one.name for one in call(routes.FETCH_RUNNING).tasks} | work
+    rendering = [one.id for one in listed if state_of(one) == MachineState.RENDERING]
+    running = call(routes.FETCH_RUNNING).tasks if rendering else []
+    for id_ in rendering:
+        names = [one.name for one in running if one.worker_id == id_]
+        work[id_] = ", ".join(names) or work.get(id_, "")
     return work
 
 

@@ -16,6 +16,9 @@ from flamenco_p2p.farm.holds import HoldFinding
 from flamenco_p2p.farm.ids import AttemptId, JobId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus
 
+FIRST_EPOCH: Final = 1
+"""Of a job and its tasks. Requeueing and adding frames begin later ones."""
+
 
 class JobDependency(Struct, frozen=True):
     """A job that another one waits for. `by_frame`: each frame only waits for the same frame."""

@@ -28,6 +28,7 @@ class RecordingContext:
     known_outputs: frozenset[str] = frozenset()
     stale_outputs: frozenset[str] = frozenset()
     from_scratch: bool = False
+    is_repeated: bool = False
     oom_score_adjust: int | None = None
     frame_finished: None = None
     hold_order: HoldOrder | None = None

@@ -29,7 +29,7 @@ from flamenco_p2p.api.streaming import FileResponse
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.jobs import Job, Task
+from flamenco_p2p.farm.jobs import FIRST_EPOCH, Job, Task
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.rules.frames import blender_arguments
 from flamenco_p2p.rules.frames.blender_arguments import is_image
@@ -138,7 +138,7 @@ def _exposure(request: web.Request) -> float:
 
 def _not_found(task: Task, job: Job) -> Unknown:
     if task.state is TaskState.WAITING:
-        again = " again" if task.epoch > 1 else ""
+        again = " again" if task.epoch > FIRST_EPOCH else ""
         return Unknown(f"The file comes once its task is rendered{again}.")
     if job.spec.checkout is None:
         return Unknown("The file was not found in the job's output folder.")

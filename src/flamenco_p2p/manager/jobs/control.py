@@ -117,7 +117,7 @@ class JobControl(ManagerPart):
         if approves and (pause := await self._reads.pending_pause(job_id)):
             key, approval = TaskKey(job_id, pause.no), derive_request_id(request, b"approval")
             await self.set_task_status(key, TaskStatus.COMPLETED, "", approval)
-        if action is rules.JobAction.CANCEL:
+        if action in (rules.JobAction.CANCEL, rules.JobAction.FAIL):
             await self._end_stranded_attempts(job_id)
         if action is rules.JobAction.FAIL:
             decision = jd.FailJob(job=job_id, epoch=job.epoch, activity=activity, cause=Cause.OTHER)
@@ -127,9 +127,13 @@ class JobControl(ManagerPart):
             )
         await self._proposer.propose(decision, request=request)
 
-    async def _end_stranded_attempts(self, job: JobId) -> None:
-        """End those of absent machines at their loss; else the time since would count as work."""
-        leases = [one for one in self._claims.leases.values() if one.task.job == job]
+    async def _end_stranded_attempts(self, job: JobId, tasks: Collection[int] = ()) -> None:
+        """End those of absent machines at their loss; else the time since would count as work.
+
+        `tasks`: only at these; none: in the whole job.
+        """
+        in_job = (one for one in self._claims.leases.values() if one.task.job == job)
+        leases = [one for one in in_job if not tasks or one.task.no in tasks]
         for one in leases if await self._reads.level() >= EARLIER_END else ():
             if since_ms := self._live_state.absent_since_ms.get(one.worker):
                 decision = jd.HandBackTasks(
@@ -188,6 +192,8 @@ class JobControl(ManagerPart):
     async def set_deleted(self, job_id: JobId, request: RequestId, *, deleted: bool) -> None:
         """Delete a job, or restore it. Raises `Unknown`, `Conflict`."""
         await self.job(job_id)
+        if deleted:
+            await self._end_stranded_attempts(job_id)
         await self._proposer.propose(jd.SetDeleted(job=job_id, deleted=deleted), request=request)
 
     async def delete(
@@ -282,6 +288,7 @@ class JobControl(ManagerPart):
         await self._proposer.propose(decision, request=request)
         if overrides == job.spec.overrides:
             return
+        await self._end_stranded_attempts(job_id)
         why = "Rendered again, as the overrides have changed"
         returned = {
             bytes(one.attempt): jd.HandBackTasks(
@@ -322,6 +329,7 @@ class JobControl(ManagerPart):
         task, _ = await self.task(key)
         if (action := rules.task_action(status, task.status)) is None:
             return
+        await self._end_stranded_attempts(key.job, (key.no,))
         if action is rules.TaskAction.REQUEUE:
             await self._requeue(key.job, (key.no,), reason, request, confirms=status is task.status)
             return
@@ -353,6 +361,7 @@ class JobControl(ManagerPart):
         for first in range(0, len(tasks), AT_ONCE):
             part = tasks[first : first + AT_ONCE]
             part_request = derive_request_id(request, first.to_bytes(4, "big"))
+            await self._end_stranded_attempts(job, part)
             if status is TaskStatus.QUEUED:
                 await self._requeue(job, part, reason, part_request)
             else:

@@ -178,17 +178,10 @@ class JobReports(ManagerPart):
         state = self._live_state
         waiting_jobs = state.waiting_jobs
         workers = sorted(state.workers.values(), key=lambda worker: (worker.name, worker.id))
-        # Of a worker's several tasks, one of this job counts.
-        leases = sorted(self._claims.leases.values(), key=lambda one: one.task.job == job.id)
         ended = self._provider.demand.ended_workers()  # nobody can wake these
         return waiting_reasons.FarmContext(
             workers=tuple(one for one in workers if one.id not in ended),
-            task_of_worker={
-                worker: (present.second_attempt, waiting_reasons.SECOND_ATTEMPT)
-                for worker, present in state.availability.items()
-                if present.second_attempt is not None
-            }
-            | {lease.worker: (lease.task, lease.name) for lease in leases},
+            work={one.id: work for one in workers if (work := self._work_of(one.id, job.id))},
             tags={tag.id: tag.name for tag in state.tags.values()},
             blocked=frozenset(await self._reads.blocked_workers(job.id)),
             jobs_ahead=len(ahead),
@@ -219,6 +212,17 @@ class JobReports(ManagerPart):
                 for task in tasks
                 for platform in {worker.platform for worker in workers}
             },
+        )
+
+    def _work_of(self, worker: WorkerId, preferred: JobId) -> waiting_reasons.JobWork | None:
+        """Return a worker's tasks in one job."""
+        if not (leases := sorted(self._claims.leases_of(worker), key=lambda one: one.task)):
+            second = self._live_state.availability_of(worker).second_attempt
+            return second and waiting_reasons.JobWork(second.job, ())
+        jobs = [one.task.job for one in leases]
+        job = preferred if preferred in jobs else jobs[0]
+        return waiting_reasons.JobWork(
+            job, tuple(one.name for one in leases if one.task.job == job)
         )
 
     async def _wake_times(

@@ -35,6 +35,7 @@ from flamenco_p2p.rules.frames.blender_arguments import (
     render_commands_of_task,
 )
 from flamenco_p2p.rules.frames.holds import rendered_share
+from flamenco_p2p.rules.frames.overrides import with_samples
 from flamenco_p2p.rules.jobs.approval import is_in_review
 from flamenco_p2p.rules.jobs.rerendering import TaskPage, number_ranges
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
@@ -298,7 +299,7 @@ class Deadlines(ManagerPart):
             wanted = count_noun(samples, "sample")
             raise Conflict(f"The farm does not offer {wanted} now.", remedy=now)
         decision = jd.RestartFrames(
-            job=job_id, overrides=rules.with_samples(job.spec.overrides, samples),
+            job=job_id, overrides=with_samples(job.spec.overrides, samples),
             outlook=DeadlineOutlook(
                 done_by_ms=outlook.done_by_ms, state=DeadlineState.ON_TIME, samples=samples,
                 utc_offset_s=outlook.utc_offset_s,

@@ -15,7 +15,7 @@ from flamenco_p2p.farm.events import JobChanged, TasksReady
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.job_decisions import FailJob, SetDesiredState, SetPriority, SetTaskOutcome
 from flamenco_p2p.farm.job_reports import JobState
-from flamenco_p2p.farm.jobs import Job, Task
+from flamenco_p2p.farm.jobs import FIRST_EPOCH, Job, Task
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskState
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.rules.jobs.approval import PAUSE, holds_later_tasks
@@ -80,9 +80,9 @@ class PauseTasks(ManagerPart):
             if (task_and_job := await self._reads.task(TaskKey(job_id, no))) is None:
                 continue
             task = task_and_job[0]
-            if task.epoch == 1 and job.desired is DesiredState.ACTIVE:
+            if task.epoch == FIRST_EPOCH and job.desired is DesiredState.ACTIVE:
                 await self._lower_priority(job, task)  # first: a paused job is skipped
-            is_test = task.epoch == 1 or task.repeats_test
+            is_test = task.epoch == FIRST_EPOCH or task.repeats_test
             if is_test and _can_wait(self._live_state.jobs.get(job_id, job)):
                 await self._set_state(
                     job_id, DesiredState.PAUSED, TEST_FRAMES_READY, Cause.TEST_FRAMES
@@ -113,4 +113,4 @@ def _can_wait(job: Job) -> bool:
 def _may_be_stuck(job: Job) -> bool:
     """Return whether tasks that have ended without a result may keep a job from its pause."""
     has_gaps = not job.tally.active and job.tally.failed + job.tally.canceled > 0
-    return has_gaps and is_schedulable(job) and (job.epoch > 1 or holds_later_tasks(job))
+    return has_gaps and is_schedulable(job) and (job.epoch > FIRST_EPOCH or holds_later_tasks(job))

@@ -16,7 +16,7 @@ from msgspec import Struct
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import JobRemoved, ThumbnailsCopied
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
-from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.farm.jobs import FIRST_EPOCH, Job
 from flamenco_p2p.files.artifacts.previews import Thumbnail, Thumbnails, read_look
 from flamenco_p2p.rules.frames import frame_faults as rules
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
@@ -202,7 +202,7 @@ class FrameChecks:
         """Return whether a small test frame comes after its full one, rendered ahead meanwhile."""
         job = await self._load(task.job)
         found = task.no in job.tests and frame in job.frames and await self._find_job(task.job)
-        return bool(found and found.epoch == 1)  # a repeated test is newer
+        return bool(found and found.epoch == FIRST_EPOCH)  # a repeated test is newer
 
     async def faults(self, job_id: JobId) -> dict[int, str]:
         return dict(sorted((await self._load(job_id)).faults.items()))

@@ -51,6 +51,7 @@ _LAST_KEY: Final = re.compile(r"""(.*)\[\s*(["'].*["'])\s*\]""", re.DOTALL)
 _SCENE: Final = re.compile(r"^(?:bpy\.\w+\.)?(?:scene|scenes\[.*?\])\.")
 _VECTOR: Final = re.compile(r"^\((.+,.+)\)$")
 _SIZE: Final = re.compile(r"(\d{1,5})\s*[x*\u00d7]\s*(\d{1,5})")
+_SETS_SAMPLES: Final = re.compile(r"(^|cycles\.|taa_render_)samples$")
 _PERCENTAGE: Final = re.compile(r"(\d{1,5})\s*%")
 
 
@@ -219,6 +220,22 @@ def _expression(value: OverrideValue) -> str:
         if _DATA_BLOCK.fullmatch(path) and _PATH.fullmatch(path):
             return f"bpy.data.{path}"
     return repr(value)
+
+
+def overridden_samples(own: int, overrides: Overrides) -> int:
+    """Return the samples of a scene that has `own` in its file."""
+    samples = own
+    for value in (one for name, one in overrides.items() if _SETS_SAMPLES.search(name)):
+        if part := _PERCENTAGE.fullmatch(str(value)):
+            samples = max(1, samples * int(part[1]) // 100)
+        elif isinstance(value, int) and value > 0:
+            samples = value
+    return samples
+
+
+def with_samples(overrides: Overrides, samples: int) -> Overrides:
+    others = {name: one for name, one in overrides.items() if not _SETS_SAMPLES.search(name)}
+    return others | {"samples": samples}
 
 
 def _samples(value: OverrideValue) -> Sequence[str]:

@@ -13,7 +13,7 @@ from flamenco_p2p.farm.activity import Cause, failure_message, stop_text
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import EarlierResults, JobGroup, JobState, JobSummary
-from flamenco_p2p.farm.jobs import Job, Tally
+from flamenco_p2p.farm.jobs import FIRST_EPOCH, Job, Tally
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.errors import needs_new_file, normalize_message, remedy_for
@@ -35,7 +35,6 @@ BAKES_FIRST: Final = "bake-then-render"  # the job type; in a step of its own
 RUNS_SCRIPT: Final = "run-script"
 RENDERS_TILES: Final = "single-image-render"  # its tasks' names look like ranges of frames
 _RENDERS_FRAMES: Final = "simple-blender-render"
-_FIRST_EPOCH: Final = 1  # adding frames begins another
 _TEST_FRAMES: Final = 3
 _NUMBERS: Final = ("no", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine")
 
@@ -78,7 +77,7 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
     """`machines`: how many work on the job. `obstacle`: why none can."""
     before = int(job.spec.type == BAKES_FIRST)
     frames = _read_frames(job.spec.settings, job.steps_total - before)
-    if job.spec.type in (_RENDERS_FRAMES, BAKES_FIRST) and job.epoch > _FIRST_EPOCH:
+    if job.spec.type in (_RENDERS_FRAMES, BAKES_FIRST) and job.epoch > FIRST_EPOCH:
         frames = _with_added(frames, job.spec.settings, job.steps_total - before)
     done, total, noun = job.tally.done, job.tally.total, "task"
     # A job that does several things with each frame is not half done when it has rendered them.
@@ -96,9 +95,8 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
     if job.spec.type == IMAGE_JOB_TYPE and noun == "task":
         noun = "part" if total > SLICES else "image"
         if job.status is JobStatus.COMPLETED or job.undivided:
-            submitted = frames.number * _count_cameras(job.spec.settings)
             left = 0 if job.status is JobStatus.COMPLETED else _images_left(job.tally)
-            total = max(submitted, total // (SLICES + 1))  # some may have been added
+            total = count_images(job)
             done, noun = max(0, total - left), "image"
     if job.status in ENDED_STATUSES:
         machines = 0  # a worker counts for a moment after its last task
@@ -109,7 +107,7 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
         names_error = is_stopped or job.cause is Cause.FAILED_TASK  # else it may be an old one
         error = failure_message(activity_at_failure(job)) if names_error else ""
         failure, repair = end_sentence(first_sentence(error)), repair_of_failure(error, job)
-    is_first_test = job.epoch == _FIRST_EPOCH and frames.lacks_test_frame(job)
+    is_first_test = job.epoch == FIRST_EPOCH and frames.lacks_test_frame(job)
     return JobSummary(
         state=job_state(job, machines), done=done, total=total, noun=noun, machines=machines,
         failures=_failures(job, total - done if noun == "frame" else None, frames.test),
@@ -122,6 +120,12 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
     )  # fmt: skip
 
 
+def count_images(job: Job) -> int:
+    frames = _read_frames(job.spec.settings, job.steps_total).number
+    submitted = frames * _count_cameras(job.spec.settings)
+    return max(submitted, job.tally.total // (SLICES + 1))  # some may have been added
+
+
 def _images_left(tally: Tally) -> int:
     """Return how many undivided images are unfinished; a blocked one waits for its empty slices."""
     if not tally.blocked:
@@ -131,7 +135,7 @@ def _images_left(tally: Tally) -> int:
 
 
 def renders_first_test(job: Job) -> bool:
-    has_test = job.epoch == _FIRST_EPOCH and b'"test_first"' in job.spec.settings
+    has_test = job.epoch == FIRST_EPOCH and b'"test_first"' in job.spec.settings
     return has_test and job_summary(job, machines=0).is_test
 
 

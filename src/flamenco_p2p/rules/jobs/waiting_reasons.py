@@ -15,7 +15,7 @@ from msgspec import UNSET, Struct, structs
 
 from flamenco_p2p.farm.activity import Cause, stop_text
 from flamenco_p2p.farm.devices import feature_names
-from flamenco_p2p.farm.ids import TagId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import JobId, TagId, WorkerId
 from flamenco_p2p.farm.job_reports import Code, JobState, Reason, WorkerCode, WorkerEligibility
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
@@ -89,11 +89,22 @@ class WakeTime(NamedTuple):
     text: str  # such as "20:00 tomorrow", for the job's submitter
 
 
+class JobWork(NamedTuple):
+    """What a worker does in a job. `tasks`: their names; none: it makes a second attempt."""
+
+    job: JobId
+    tasks: tuple[str, ...]
+
+    @property
+    def text(self) -> str:
+        return join_names([f"“{name}”" for name in self.tasks], 4) or SECOND_ATTEMPT
+
+
 class FarmContext(Struct, frozen=True, kw_only=True):
     """What has to be known about the farm to explain why a job waits."""
 
     workers: tuple[Worker, ...]
-    task_of_worker: Mapping[WorkerId, tuple[TaskKey, str]] = {}  # with the task's name
+    work: Mapping[WorkerId, JobWork] = {}
     tags: Mapping[TagId, str] = {}
     blocked: frozenset[tuple[WorkerId, str]] = frozenset()  # from a task type of this job
     jobs_ahead: int = 0  # with ready tasks
@@ -132,9 +143,9 @@ def job_waiting_reasons(
     `ready_types`: of the tasks that could be assigned now. `failed_by`: who has failed all these.
     """
     at_work = [
-        _at_work(worker, assigned[1], context)
+        _at_work(worker, work, context)
         for worker in context.workers
-        if (assigned := context.task_of_worker.get(worker.id)) and assigned[0].job == job.id
+        if (work := context.work.get(worker.id)) and work.job == job.id
     ]
     if (job_reason := _job_wide_reason(job, context)) is not None:
         stuck = [one for one in at_work if one.code is not WorkerCode.RUNNING]
@@ -170,7 +181,8 @@ def task_waiting_reasons(job: Job, facts: TaskFacts, context: FarmContext) -> tu
         return (Reason(Code.CANCELED, "The task was canceled.", "Requeue it."),)
     if task.status is TaskStatus.ACTIVE:
         workers = [one for one in context.workers if one.id == task.worker]
-        return (_running_reason([_at_work(one, task.name, context) for one in workers], context),)
+        work = JobWork(job.id, (task.name,))
+        return (_running_reason([_at_work(one, work, context) for one in workers], context),)
     if (job_reason := _job_wide_reason(job, context)) is not None:
         return (job_reason,)
     if facts.unmet_dependencies:
@@ -258,18 +270,15 @@ def _failure_reason(job: Job) -> Reason:
     return Reason(Code.FAILED, sentence, remedy)
 
 
-def _at_work(worker: Worker, task: str, context: FarmContext) -> WorkerEligibility:
+def _at_work(worker: Worker, work: JobWork, context: FarmContext) -> WorkerEligibility:
     """Return what a worker does with its task: the task waits while a person needs the machine."""
-    code, sentence = WorkerCode.RUNNING, f"It is working on {_task_text(task)}."
+    code, sentence = WorkerCode.RUNNING, f"It is working on {work.text}."
     if (presence := context.presence_of(worker)).is_gone:
         code, sentence = WorkerCode.OFFLINE, f"It is {presence.text}."
     elif (why := context.in_use.get(worker.id)) is not None:
-        code, sentence = WorkerCode.IN_USE, f"“{task}” waits there: it is {why}."
+        waits = f"{work.text} {'wait' if work.tasks[1:] else 'waits'}"
+        code, sentence = WorkerCode.IN_USE, f"{waits[0].upper()}{waits[1:]} there: it is {why}."
     return WorkerEligibility(id=worker.id, name=worker.name, code=code, sentence=sentence)
-
-
-def _task_text(name: str) -> str:
-    return name if name == SECOND_ATTEMPT else f"“{name}”"
 
 
 def _running_reason(workers: Sequence[WorkerEligibility], context: FarmContext) -> Reason:
@@ -501,14 +510,14 @@ def _temporary_obstacle(job: Job, context: FarmContext, worker: Worker) -> tuple
     if worker.requested is not None:
         sentence = f"It is about to change to “{worker.requested.status}” and gets no more work."
         return WorkerCode.LEAVING, sentence
-    assigned = context.task_of_worker.get(worker.id)
-    if assigned is None and (why := context.trouble.get(worker.id)) is not None:
+    work = context.work.get(worker.id)
+    if work is None and (why := context.trouble.get(worker.id)) is not None:
         return WorkerCode.PROBATION, f"It is on probation. {why}"
-    if assigned is None:
+    if work is None:
         return WorkerCode.FREE, "It is free."
-    if assigned[0].job == job.id:
-        return WorkerCode.RUNNING, f"It is working on {_task_text(assigned[1])} of this job."
-    return WorkerCode.BUSY, f"It is working on {_task_text(assigned[1])} of another job."
+    if work.job == job.id:
+        return WorkerCode.RUNNING, f"It is working on {work.text} of this job."
+    return WorkerCode.BUSY, f"It is working on {work.text} of another job."
 
 
 def _no_suitable_worker(

@@ -15,10 +15,11 @@ from msgspec import json, structs
 from flamenco_p2p.farm.deadlines import PROBE_TASKS, Deadline, DeadlineOutlook, DeadlineState
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import JobEstimate, JobSummary
-from flamenco_p2p.farm.jobs import Job, Overrides
+from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState
 from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.rules.frames.holds import JOB_TYPES
+from flamenco_p2p.rules.frames.overrides import overridden_samples
 from flamenco_p2p.rules.jobs.approval import is_in_review
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
@@ -26,7 +27,6 @@ from flamenco_p2p.rules.queue.waiting import time_text
 from flamenco_p2p.rules.units import describe_duration
 
 _FEWEST_TASKS: Final = 5  # a smaller job is nearly done once it is measured
-_SETS_SAMPLES: Final = re.compile(r"(^|cycles\.|taa_render_)samples$")
 _NO_VALUE: Final = "Starting again with fewer samples would not be in time either."
 _NOT_YET: Final = "While it waits, the farm cannot measure whether it is done in time."
 _QUIET_MS: Final = 3_600_000  # a job on the edge would notify people again and again
@@ -117,15 +117,7 @@ def samples_of(job: Job) -> int:
     if job.spec.type not in JOB_TYPES or job.tally.total < _FEWEST_TASKS:
         return 0
     own = json.decode(job.spec.settings).get("scene_samples")
-    if not isinstance(own, int) or own < 1:
-        return 0
-    given = (value for name, value in job.spec.overrides.items() if _SETS_SAMPLES.search(name))
-    return [own, *(one for one in given if isinstance(one, int) and one > 0)][-1]
-
-
-def with_samples(overrides: Overrides, samples: int) -> Overrides:
-    others = {name: one for name, one in overrides.items() if not _SETS_SAMPLES.search(name)}
-    return others | {"samples": samples}
+    return overridden_samples(own, job.spec.overrides) if isinstance(own, int) and own > 0 else 0
 
 
 def probe_commands(commands: bytes, frame: int, samples: int) -> bytes:

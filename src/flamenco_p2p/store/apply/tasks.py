@@ -17,7 +17,7 @@ from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, OutputFile, ReplicaState, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TaskKey, WorkerId
-from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.jobs import FIRST_EPOCH, Assignment
 from flamenco_p2p.farm.levels import (
     DEVICE_NEEDS,
     MEASURED_ATTEMPTS,
@@ -103,7 +103,7 @@ def _start_of_resumed(work: UnitOfWork, task: TaskRow, decision: jd.AssignTask) 
 
 
 def _input_revisions(work: UnitOfWork, task: TaskRow) -> int:
-    if work.level >= OUTDATED_RESULTS and task.before and task.job.epoch > 1:
+    if work.level >= OUTDATED_RESULTS and task.before and task.job.epoch > FIRST_EPOCH:
         return int(work.db.execute(TASKS["input_revisions"], task.key).fetchone()[0])
     return 0
 
@@ -150,11 +150,11 @@ def _assignment(work: UnitOfWork, task: TaskRow) -> Assignment:
     job, spec = task.job, task.job.spec
     (commands,) = work.db.execute(TASKS["commands"], task.key).fetchone()
     stale = ()
-    if task.epoch > 1 and job.checkout is None:
+    if task.epoch > FIRST_EPOCH and job.checkout is None:
         outputs = work.db.execute(TASKS["outputs"], task.key).fetchall()
         stale = tuple(path for path, epoch in outputs if epoch < task.epoch)
     # An interrupted task may have saved frames with other samples.
-    is_restarted = task.epoch > 1 and job.outlook is not None
+    is_restarted = task.epoch > FIRST_EPOCH and job.outlook is not None
     renders = task.type == BLENDER_TASK_TYPE
     blender = spec.blender_of_frames if renders else spec.blender
     assert task.attempt is not None  # noqa: S101 -- the caller has just assigned it

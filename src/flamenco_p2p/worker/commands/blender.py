@@ -179,6 +179,7 @@ async def _render(
                 "output": request.output,
                 "frames": request.frames,
                 "frames_before": False,
+                "previews_all": context.is_repeated,
                 "batch_limit_s": BATCH_LIMIT_S if is_batch else None,
                 "outputs": None if context.folders is None else context.folders.outputs,
                 "node_folders": node_folders,

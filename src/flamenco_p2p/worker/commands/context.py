@@ -56,6 +56,7 @@ class TaskSetup(Struct, frozen=True, kw_only=True):
     oom_score_adjust: int | None  # see `capacity.with_oom_score`
     measured: Callable[[FrameCost | None], None]  # takes what a frame has cost; None: unknown
     hold_order: HoldOrder | None = None
+    is_repeated: bool = False  # the farm may show pictures of earlier results
 
 
 class CommandContext:
@@ -82,7 +83,7 @@ class CommandContext:
         self.resident_blender = setup.slot.resident_blender
         self.on_start, self.on_end = setup.slot.add, setup.slot.remove  # with a process id
         self.stopwatch = stopwatch
-        self.hold_order = setup.hold_order
+        self.hold_order, self.is_repeated = setup.hold_order, setup.is_repeated
         self.holds = HoldReport()  # commands add to it
 
     async def log(self, line: str) -> None:

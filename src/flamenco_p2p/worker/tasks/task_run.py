@@ -24,7 +24,7 @@ from flamenco_p2p.clock import steady_s, suspended_s, wait_for
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import TaskFileProvider
-from flamenco_p2p.farm.jobs import FrameProgress
+from flamenco_p2p.farm.jobs import FIRST_EPOCH, FrameProgress
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.rules.errors import add_memory_use
 from flamenco_p2p.system.disk import flush
@@ -163,6 +163,7 @@ class TaskRun:
             oom_score_adjust=self.oom_score_adjust,
             measured=self._add_cost,
             hold_order=task.holds,
+            is_repeated=(task.epoch or FIRST_EPOCH) > FIRST_EPOCH,
         )
         self.commands = TaskCommands(self)
         self.purpose = self.new_purpose(self)

@@ -218,6 +218,13 @@ async def test_a_job_that_fits_just_renders(evening: Evening) -> None:
     assert not (await evening.farm.manager.job_reports.details(evening.job)).remarks
 
 
+async def test_a_deadline_counts_with_a_percentage_of_the_samples(evening: Evening) -> None:
+    await evening.submit(3)
+    control = evening.farm.manager.job_control
+    await control.set_overrides(evening.job, {"samples": "25%"}, clock.fresh_request_id())
+    assert (await evening.summary()).deadline.samples == 128
+
+
 async def test_a_job_that_has_ended_late_says_so(evening: Evening) -> None:
     await evening.submit(3, scene_samples=0)
     await evening.finish()

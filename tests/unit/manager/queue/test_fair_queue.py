@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from flamenco_p2p import clock
 from flamenco_p2p.farm.decisions import ChangeAccess
 from flamenco_p2p.farm.ids import JobId, NodeId, WorkerId, format_id
+from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.features.lock.records import AdmittedMachine
 from flamenco_p2p.features.lock.rules import locking
 from tests.unit.manager.small_farm import SmallFarm, Task
@@ -63,6 +65,23 @@ async def test_a_small_job_goes_before_large_ones(farm: SmallFarm) -> None:
     small = await farm.job(Task(), Task(), submitter="ana")
     urgent = await farm.job(Task(steps=20), priority=51)
     assert await jobs_of_new_workers(farm, 3) == [urgent, small, small]
+
+
+async def test_an_image_is_a_small_job_however_many_slices_it_has(farm: SmallFarm) -> None:
+    await farm.job(*LARGE)
+    image = await farm.job(*[Task()] * 66, type="render-image", settings=b'{"frames": "7"}')
+    assert await jobs_of_new_workers(farm, 1) == [image]
+
+
+async def test_why_names_all_frames_that_a_machine_renders_at_once(farm: SmallFarm) -> None:
+    job, anna = await farm.job(Task(), Task()), await farm.worker()
+    for no in (1, 2):
+        id_ = clock.fresh_attempt_id()
+        await farm.replica.propose(
+            AssignTask(job=job, task=no, worker=anna, attempt=id_, at_once=2)
+        )
+    _, (reason,) = await farm.manager.job_reports.why_job(job)
+    assert reason.workers[0].sentence == "It is working on “task 1”, “task 2”."
 
 
 async def test_a_restarted_manager_knows_who_has_had_the_farm(

@@ -20,7 +20,7 @@ from flamenco_p2p.farm.levels import (
     RESUMED_BEFORE_STOPS,
     STRAY_ATTEMPTS,
 )
-from flamenco_p2p.farm.statuses import JobStatus, WorkerStatus
+from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Availability, StatusRequest, Takes
 from flamenco_p2p.manager.work.claims import Extra
 from flamenco_p2p.manager.workers.presence import WorkerHistory
@@ -111,13 +111,26 @@ async def test_a_suspended_frame_that_is_resumed_is_still_suspended(farm: SmallF
     assert not (await manager.job_reports.details(job)).at_work
 
 
-async def test_canceling_a_job_does_not_count_a_machines_absence_as_work(farm, wait) -> None:
+ENDINGS = {
+    "cancel": lambda do, task, id_: do.set_job_status(task.job, JobStatus.CANCELED, "", id_),
+    "delete": lambda do, task, id_: do.set_deleted(task.job, id_, deleted=True),
+    "override": lambda do, task, id_: do.set_overrides(task.job, {"samples": 2}, id_),
+    "requeue task": lambda do, task, id_: do.set_task_status(task, TaskStatus.QUEUED, "", id_),
+    "cancel tasks": lambda do, task, id_: do.set_status_of_tasks(
+        task.job, (task.no,), TaskStatus.CANCELED, "", id_
+    ),
+}
+
+
+@pytest.mark.parametrize("how", ENDINGS)
+async def test_ending_a_task_does_not_count_a_machines_absence_as_work(farm, wait, how) -> None:
     await farm.replica.propose(RaiseLevel(level=RESUMED_ATTEMPTS))
-    job, anna = await farm.job(Task()), await farm.worker(node=NodeId(b"N" * 16))
+    await farm.job(Task())
+    anna = await farm.worker(node=NodeId(b"N" * 16))
     task, manager = await farm.gets(anna), farm.manager
     manager.live_state.absent_since_ms = {anna: (lost_ms := clock.now_ms() + 8000)}
     wait(50)
-    await manager.job_control.set_job_status(job, JobStatus.CANCELED, "", clock.fresh_request_id())
+    await ENDINGS[how](manager.job_control, task, clock.fresh_request_id())
     (attempt,) = await manager.job_reports.attempts(task)
     assert attempt.ended_ms == lost_ms
 

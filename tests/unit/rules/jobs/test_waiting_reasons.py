@@ -28,6 +28,7 @@ from flamenco_p2p.rules.jobs.scheduling import allowed_task_types
 from flamenco_p2p.rules.jobs.waiting_reasons import (
     Dependency,
     FarmContext,
+    JobWork,
     TaskFacts,
     WakeTime,
     job_waiting_reasons,
@@ -136,7 +137,7 @@ def test_a_new_manager_holds_back_older_jobs() -> None:
 def test_a_running_job_names_its_workers_and_waiting_tasks() -> None:
     context = FarmContext(
         workers=(ANNA, BERTA),
-        task_of_worker={ANNA.id: (TaskKey(THIS, 1), "frame 1"), BERTA.id: (TaskKey(OTHER, 1), "x")},
+        work={ANNA.id: JobWork(THIS, ("frame 1",)), BERTA.id: JobWork(OTHER, ("x",))},
     )
     the_job = job(JobStatus.ACTIVE, tally=Tally(total=5, active=1, done=2))
     running, rest = job_waiting_reasons(the_job, (), context)
@@ -155,9 +156,7 @@ def test_a_farm_without_workers_says_how_to_add_one() -> None:
 
 
 def test_a_job_starts_soon_if_a_worker_is_free() -> None:
-    reason = why(
-        FarmContext(workers=(BERTA, ANNA), task_of_worker={BERTA.id: (TaskKey(OTHER, 1), "x")})
-    )
+    reason = why(FarmContext(workers=(BERTA, ANNA), work={BERTA.id: JobWork(OTHER, ("x",))}))
     assert reason.code is Code.SOON
     assert [one.name for one in reason.workers] == [
         "anna",
@@ -192,7 +191,7 @@ def test_a_job_is_not_promised_to_a_machine_that_never_renders() -> None:
 def test_a_running_task_waits_while_somebody_uses_its_machine() -> None:
     context = FarmContext(
         workers=(ANNA,),
-        task_of_worker={ANNA.id: (TaskKey(THIS, 1), "frame 1")},
+        work={ANNA.id: JobWork(THIS, ("frame 1",))},
         in_use={ANNA.id: "in use"},
     )
     the_job = job(JobStatus.ACTIVE, tally=Tally(total=1, active=1))
@@ -202,8 +201,8 @@ def test_a_running_task_waits_while_somebody_uses_its_machine() -> None:
 
 
 def test_a_job_that_renders_does_not_say_that_all_machines_are_busy() -> None:
-    tasks = {ANNA.id: (TaskKey(THIS, 1), "x"), BERTA.id: (TaskKey(OTHER, 1), "y")}
-    context = FarmContext(workers=(ANNA, BERTA), task_of_worker=tasks)
+    tasks = {ANNA.id: JobWork(THIS, ("x",)), BERTA.id: JobWork(OTHER, ("y",))}
+    context = FarmContext(workers=(ANNA, BERTA), work=tasks)
     the_job = job(JobStatus.ACTIVE, tally=Tally(total=5, active=1, ready=4))
     assert [one.sentence for one in job_waiting_reasons(the_job, ("blender",), context)] == [
         "It runs on anna.",
@@ -214,7 +213,7 @@ def test_a_job_that_renders_does_not_say_that_all_machines_are_busy() -> None:
 def test_busy_workers_are_reported_with_the_jobs_ahead() -> None:
     context = FarmContext(
         workers=(ANNA,),
-        task_of_worker={ANNA.id: (TaskKey(OTHER, 1), "x")},
+        work={ANNA.id: JobWork(OTHER, ("x",))},
         jobs_ahead=1,
         tasks_ahead=7,
     )
@@ -348,7 +347,7 @@ def test_a_worker_on_trial_leaves_tasks_to_the_others() -> None:
     context = FarmContext(workers=(ANNA, bert), trouble=trouble)
     assert "bert is free" in why(context).sentence
     busy = FarmContext(
-        workers=(ANNA, bert), trouble=trouble, task_of_worker={bert.id: (TaskKey(THIS, 1), "one")}
+        workers=(ANNA, bert), trouble=trouble, work={bert.id: JobWork(THIS, ("one",))}
     )
     assert [one.code for one in why(busy).workers if one.id == ANNA.id] == [WorkerCode.PROBATION]
     alone = why(FarmContext(workers=(ANNA,), trouble=trouble))
@@ -473,6 +472,6 @@ def test_a_machine_without_a_network_promises_no_wake_call() -> None:
 
 def test_a_sleeping_machine_is_not_called_busy() -> None:
     anna, bert = worker("anna"), worker("bert", status=WorkerStatus.ASLEEP)
-    other = {anna.id: (TaskKey(JobId(b"O" * 16), 1), "render-1")}
-    reason = why(FarmContext(workers=(anna, bert), task_of_worker=other))
+    other = {anna.id: JobWork(JobId(b"O" * 16), ("render-1",))}
+    reason = why(FarmContext(workers=(anna, bert), work=other))
     assert reason.sentence.startswith("All available machines that can")

@@ -304,6 +304,28 @@ async def test_frames_that_only_blender_can_read_get_a_preview(
             assert here == pytest.approx(there, abs=3)
 
 
+SLOW_PREVIEWS = """
+import sys
+def counter(real=time.perf_counter, jumps=[]):
+    jumps += [100] if sys._getframe(1).f_code.co_name == "save_preview" else []
+    return real() + sum(jumps)
+if scene.frame_current == 1:
+    time.perf_counter = counter
+"""
+
+
+async def test_a_repeated_frame_gets_a_preview_when_their_time_is_used_up(
+    context: RecordingContext, tmp_path: Path
+) -> None:
+    save_scene(file := tmp_path / "scene.blend", before_each_frame(SLOW_PREVIEWS))
+    for frame in (1, 2, 3):
+        context.is_repeated = frame == 3
+        command = render(file, tmp_path, frame)
+        command["args"] = ["OPEN_EXR" if one == "PNG" else one for one in command["args"]]
+        await run_command("blender-render", command, context)
+    assert [Path(frame).stem for _, frame in context.previews] == ["0001", "0003"]
+
+
 @not_forked
 async def test_frames_after_a_preview_still_have_both_eyes_in_one_file(
     context: RecordingContext, scenes: Path, tmp_path: Path
@@ -427,7 +449,7 @@ def test_blender_ends_with_the_program_that_started_it(
     )
     request = {
         "mark": "MARK", "frames": [1], "output": f"{tmp_path}/####", "outputs": None,
-        "arguments": [], "frames_before": False, "files_may_change": False,
+        "arguments": [], "frames_before": False, "previews_all": False, "files_may_change": False,
     }  # fmt: skip
     argv = [
         *(sys.executable, "-c", STARTER, str(tmp_path / "output"), json.dumps(request)),

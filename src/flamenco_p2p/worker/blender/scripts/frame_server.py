@@ -173,6 +173,7 @@ class _Session:
         if request.get("batch_limit_s") is not None:
             batch = _calls.Batch(request, flush_output)
         frames, replay = request["frames"], request["frames_before"]
+        _calls.previews_all = request["previews_all"]
         # Where frames depend on others, one of them tells too little about Persistent Data.
         is_timed = batch is None and not (replay or self._simulates or self._remembers)
         timing = _calls.timing_preparation(scene, is_wanted=is_timed)

@@ -34,6 +34,7 @@ _PREVIEW_SETTINGS = (
 )
 
 _began_s, _previews_s = time.perf_counter(), 0.0
+previews_all = False  # whatever they cost: else the previews of earlier results would stay
 
 _IMAGE_NODES = ("CompositorNodeImage", "ShaderNodeTexImage", "ShaderNodeTexEnvironment")
 _NUMBER = re.compile(r"\d+(?=[^\d/\\]*$)")
@@ -312,7 +313,8 @@ def timing_preparation(scene: Any, *, is_wanted: bool) -> Iterator[None]:
 def wants_preview(scene: Any) -> bool:
     """Return whether the next frame needs a preview, and there is time for it."""
     budget_s = _PREVIEW_CREDIT_S + _PREVIEW_SHARE * (time.perf_counter() - _began_s)
-    return scene.render.image_settings.file_format in _PREVIEW_FORMATS and _previews_s <= budget_s
+    has_time = previews_all or _previews_s <= budget_s
+    return scene.render.image_settings.file_format in _PREVIEW_FORMATS and has_time
 
 
 def save_preview(scene: Any, frame: int) -> None:
