@@ -116,9 +116,12 @@ const JOB_TYPE = {
     },
     {
       key: "scene_samples", type: "int32", required: false, visible: "hidden",
-      eval: "max([{'USE': layer.samples, 'BOUNDED': min(layer.samples, C.scene.cycles.samples)}.get(C.scene.cycles.use_layer_samples) or C.scene.cycles.samples" +
-        " for layer in C.scene.view_layers if layer.use] or [C.scene.cycles.samples])" +
-        " if C.scene.render.engine == 'CYCLES' else C.scene.eevee.taa_render_samples if 'EEVEE' in C.scene.render.engine else 0",
+      // An override in percent keeps the file's own values in these custom properties.
+      eval: "(lambda all, use, layers: max([{'USE': own, 'BOUNDED': min(own, all)}.get(use) or all for own in layers] or [all]))(" +
+        "C.scene.get('cycles samples', C.scene.cycles.samples), C.scene.cycles.use_layer_samples," +
+        " [layer.get('own samples', layer.samples) for layer in C.scene.view_layers if layer.use])" +
+        " if C.scene.render.engine == 'CYCLES'" +
+        " else C.scene.get('eevee taa_render_samples', C.scene.eevee.taa_render_samples) if 'EEVEE' in C.scene.render.engine else 0",
       description: "The most samples of a view layer, so that the farm can offer fewer for a deadline; an override changes them",
     },
     {

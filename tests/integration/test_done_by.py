@@ -99,7 +99,7 @@ def test_the_samples_of_view_layers_count_as_they_do_in_blender(tmp_path: Path) 
     files = {tmp_path / f"{case[0]}{case[1]}.blend": case for case in cases}
     save_scenes({file: change.format(case) for file, case in files.items()})
     with studio_in(tmp_path / "node") as farm:
-        farm.run("submit", *files, "--paused")
+        farm.run("submit", *files, "--paused", "--override", "samples=50%")  # it is applied later
         jobs = farm.by_name()
         for file, case in files.items():
             assert farm.job(jobs[file.stem]["id"])["settings"]["scene_samples"] == cases[case]

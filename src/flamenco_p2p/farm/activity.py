@@ -19,6 +19,7 @@ IN_AN_EARLIER_FRAME: Final = (
 )
 """Precedes an error that came while Blender evaluated the frames before the task's own."""
 ALL_FAIL_ALIKE: Final = "All its tasks fail alike"
+MOVED_ON_REQUEST: Final = "Taken from its worker on request"
 STOPPED_REPORTING: Final = "Its machine stopped reporting"  # such an attempt may be resumed
 
 _EXIT_CODE: Final = re.compile(r" \(command exited abnormally with code -?[0-9]+\)")

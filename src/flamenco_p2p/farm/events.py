@@ -108,6 +108,7 @@ class ThumbnailStored(Struct, frozen=True, kw_only=True):
     key: TaskKey
     frame: int
     at_ms: int
+    worker: WorkerId | None = None  # None: older nodes do not tell
 
 
 class ThumbnailsCopied(Struct, frozen=True, kw_only=True):

@@ -121,6 +121,7 @@ class TaskResult(Struct, frozen=True, kw_only=True):
 class ReturnCause(StrEnum):
     """Why a worker returns a task, where the manager acts on the reason."""
 
+    NO_FILES = "no-files"  # for any other reason than the following
     NO_DISK_SPACE = "no-disk-space"
     NOT_SHARED = "not-shared"  # a shared folder is not the one that other machines see
 

@@ -278,7 +278,8 @@ class Delivery(TransferPart):
         expected = isinstance(error, (FarmError, OSError))
         if str(error) != self._logged_failure:  # all results fail alike
             self._logged_failure = str(error)
-            log.info("cannot deliver the results of a task yet: %s", error, exc_info=not expected)
+            why = "no connected machine has them" if isinstance(error, NoSource) else error
+            log.info("cannot deliver the results of a task yet: %s", why, exc_info=not expected)
         problem = "" if isinstance(error, NoSource) else f"Results cannot be delivered: {error}"
         before = self._backoffs.get(results.task)
         length_s = FIRST_PAUSE_S if before is None else min(2 * before.length_s, MAX_PAUSE_S)

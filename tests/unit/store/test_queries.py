@@ -92,6 +92,8 @@ WHOLE_JOBS_ALLOWED = {
     "files.awaited": "a row per undelivered result when a person asks; else only the first",
     "files.away": "as above",
     "files.count_": "counts all results, when a person asks",
+    "files.requeued_result": "as above",
+    "files.made_video": "when a person lists the results of a job that is not completed",
     "files.contested_paths": "compares the results of a script, when a person asks",
     "files.finished_at": "for a task with dependencies, or a job with re-rendered frames",
     "files.first_paths": "stops after a page",

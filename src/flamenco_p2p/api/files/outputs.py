@@ -72,7 +72,8 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
     )
     if checkout is not None and checkout.submitting_node == farm.node_id:
         folder = await asyncio.to_thread(farm.output_folders.folder, checkout.folder_id)
-        other, is_completed = {}, job.status is JobStatus.COMPLETED
+        other = {}
+        has_made_video = job.status is JobStatus.COMPLETED or await files.has_made_video(job_id)
         if folder is not None:
             renamed = await _other_names(farm, folder, job_id, shown)
             other = await asyncio.to_thread(_add_places, farm, folder, renamed, page.outputs)
@@ -83,8 +84,8 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
                 output.other_version = True
             elif there:
                 output.replaced = True
-            # Those of an unfinished job were deleted with the video of another one.
-            if output.missing and is_frame_of_video(output.path) and is_completed:
+            # Until a job has made its video, they were deleted with the video of another one.
+            if output.missing and is_frame_of_video(output.path) and has_made_video:
                 output.missing, output.in_video = UNSET, True
         await asyncio.to_thread(_correct_own_copies, farm, page.outputs)
     if not after:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import aclosing
 from http import HTTPStatus
 from pathlib import Path
+from typing import Final
 
 import click
 
@@ -28,6 +29,10 @@ from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.submit.variants import download_folders
 from flamenco_p2p.wire.files.transferred_files import JobFiles, MadeFile, NodeFiles
 from flamenco_p2p.wire.jobs import Job
+
+_EARLIER_RESULTS: Final = (
+    "Earlier results of what was requeued are not listed; delivered ones stay in their folder."
+)
 
 
 @click.command()
@@ -56,7 +61,10 @@ def files(*, job: str | None) -> None:
              ", ".join(nodes[node] for node in one.holders if node in nodes))
             for one in as_record(results, list[MadeFile])
         ]  # fmt: skip
-        print_table(("result", "size", "status", "known copies"), rows, "There are no results yet.")
+        has_earlier = job_files.outputs.has_earlier
+        none = "There are no new results." if has_earlier else "There are no results yet."
+        print_table(("result", "size", "status", "known copies"), rows, none)
+        output.print_lines(_EARLIER_RESULTS if has_earlier else "")
         if len(results) == limit and (total := job_files.outputs.files) > limit:
             output.print_note(f"These are the first {limit} of {total:,} results. A pipe gets all.")
 
@@ -178,9 +186,14 @@ def fetch(*, job: str, folder: Path | None) -> None:
     output.print_line(
         f"{total.files} results of {label(found)} are in {target}; {total.new} of them are new."
     )
+    _note_if_incomplete("job" if isinstance(found, Job) else "set", jobs)
+
+
+def _note_if_incomplete(noun: str, jobs: Sequence[Job]) -> None:
     if any(one.status in ("active", "queued") for one in jobs):
-        noun = "job" if isinstance(found, Job) else "set"
         output.print_note(f"The {noun} is not finished. Fetch again later to get further results.")
+    elif any(one.status != "completed" for one in jobs):
+        output.print_note(f"The {noun} is not complete, so these are not all of its results.")
 
 
 def _shared_text(job: Job) -> str:

@@ -11,7 +11,7 @@ import io
 import logging
 import struct
 from collections import OrderedDict, defaultdict
-from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence, Set
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -357,7 +357,7 @@ class Thumbnails(PartWriter):
             at_ms = self._last_ms = max(clock.now_ms(), self._last_ms + 1)
             head = _THUMBNAIL_HEAD.pack(frame, task.no, at_ms, len(picture) + len(tail))
             records[artifacts.thumbnails_part(task.job, self._period)] += head + picture + tail
-            events.append(ThumbnailStored(key=task, frame=frame, at_ms=at_ms))
+            events.append(ThumbnailStored(key=task, frame=frame, at_ms=at_ms, worker=worker))
         for part, data in records.items():
             await self._thread.run(partial(self._write, self._files.part(part), bytes(data)))
             self._listener(part)
@@ -376,12 +376,17 @@ class Thumbnails(PartWriter):
         before = {job: {*await self.of_job(job)} for job in jobs}
         yield
         for job, known in before.items():
-            if new := sorted({*await self.of_job(job)} - known, key=lambda one: one.at_ms):
-                stored = (
-                    ThumbnailStored(key=TaskKey(job, task), frame=frame, at_ms=at_ms)
-                    for frame, task, at_ms in new
-                )
+            if stored := await self._thread.run(partial(self._stored_since, job, known)):
                 self._bus.publish([ThumbnailsCopied(job=job), *stored])
+
+    def _stored_since(self, job: JobId, known: Set[Thumbnail]) -> list[ThumbnailStored]:
+        stored = []
+        for one in self._update_index(job).locations.values():
+            if one.thumbnail not in known:
+                (frame, task, at_ms), worker = one.thumbnail, WorkerId(one.worker()) or None
+                key = TaskKey(job, task)
+                stored.append(ThumbnailStored(key=key, frame=frame, at_ms=at_ms, worker=worker))
+        return sorted(stored, key=lambda one: one.at_ms)
 
     async def hidden_images(self, job: JobId) -> list[tuple[TaskKey, int, bytes]]:
         """Return the finished images after which another manager has stored ranges of them."""

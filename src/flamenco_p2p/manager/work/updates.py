@@ -138,9 +138,11 @@ class TaskUpdates(ManagerPart):
     ) -> None:
         worker, key, activity = attempt.worker, attempt.task, update.activity or ""
         job, cause = self._live_state.jobs.get(key.job), update.return_cause
+        # Older workers name no cause for missing files.
+        gives_way = cause is None and self._live_state.availability_of(worker).reason
         if job and cause is ReturnCause.NOT_SHARED:  # a drive can be mounted at any moment
             self._workers.files.record_decline(job, worker, activity, is_growing=False)
-        elif job and job.spec.checkout and not self._live_state.availability_of(worker).reason:
+        elif job and job.spec.checkout and not gives_way:
             if cause is not ReturnCause.NO_DISK_SPACE:
                 await self._workers.files.record_needed_results(job, key)
             self._workers.files.record_decline(job, worker, activity)

@@ -145,16 +145,20 @@ class WorkerHistory:
                 self._add_entry(id_, self._live_state.workers[id_].status)
             case events.TaskLeaseChanged():
                 self._note_lease(event)
-            case events.ThumbnailStored(key=task):
-                for worker_id, last in self._last_tasks.items():
-                    if last == task:
-                        self.pictures[worker_id] = event
+            case events.ThumbnailStored():
+                self._note_picture(event)
             case events.JobRemoved(job=job):
                 self.pictures = {
                     id_: picture for id_, picture in self.pictures.items() if picture.key.job != job
                 }
             case _:
                 pass
+
+    def _note_picture(self, event: events.ThumbnailStored) -> None:
+        by_task = (id_ for id_, last in self._last_tasks.items() if last == event.key)
+        worker = event.worker or next(by_task, None)
+        if worker is not None and event.at_ms >= self.pictures.get(worker, event).at_ms:
+            self.pictures[worker] = event
 
     def _note_lease(self, event: events.TaskLeaseChanged) -> None:
         """A worker's last task is kept after its end, as pictures may come late."""

@@ -95,8 +95,9 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
     if job.spec.type == IMAGE_JOB_TYPE and noun == "task":
         noun = "part" if total > SLICES else "image"
         if job.status is JobStatus.COMPLETED or job.undivided:
+            submitted = frames.number * _count_cameras(job.spec.settings)
             left = 0 if job.status is JobStatus.COMPLETED else _images_left(job.tally)
-            total = count_images(job)
+            total = max(submitted, total // (SLICES + 1))  # some may have been added
             done, noun = max(0, total - left), "image"
     if job.status in ENDED_STATUSES:
         machines = 0  # a worker counts for a moment after its last task
@@ -118,12 +119,6 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
         needs_attention=obstacle is not None
         or (job.status is JobStatus.FAILED and not job.dismissed),
     )  # fmt: skip
-
-
-def count_images(job: Job) -> int:
-    frames = _read_frames(job.spec.settings, job.steps_total).number
-    submitted = frames * _count_cameras(job.spec.settings)
-    return max(submitted, job.tally.total // (SLICES + 1))  # some may have been added
 
 
 def _images_left(tally: Tally) -> int:

@@ -16,8 +16,7 @@ from typing import Final, NamedTuple, TypeVar
 
 from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
-from flamenco_p2p.rules.jobs.job_summary import count_images, renders_first_test
+from flamenco_p2p.rules.jobs.job_summary import renders_first_test
 from flamenco_p2p.rules.queue import shares
 from flamenco_p2p.rules.queue.deadlines import is_measured_now
 
@@ -60,18 +59,11 @@ class QueuedJob(NamedTuple):
 
     @classmethod
     def of(cls, job: Job, account: str) -> QueuedJob:
-        is_small = _count_steps(job) <= SMALL_STEPS
+        is_small = max(job.steps_total, job.tally.total) <= SMALL_STEPS
         most, limits = job.conditions.max_machines, job.conditions.limits
         is_test = is_measured_now(job) or renders_first_test(job)
         priority = job.priority + is_test
         return cls(job.created_ms, job.id, priority, account, is_small, most, limits, is_test)
-
-
-def _count_steps(job: Job) -> int:
-    """An image counts once, however many slices it has."""
-    if job.spec.type == IMAGE_JOB_TYPE:
-        return count_images(job)
-    return max(job.steps_total, job.tally.total)
 
 
 class _Meter:
@@ -372,7 +364,7 @@ def why_behind(order: JobOrder, job: QueuedJob, first: QueuedJob, name: str) -> 
     if first.priority > job.priority:
         return f"“{name}” has the priority {first.priority}"
     if order.goes_first(first) and not order.goes_first(job):
-        return f"“{name}” has few frames"
+        return f"“{name}” is a small job"
     if not order.is_fair or first.account == job.account:
         return f"“{name}” was submitted earlier"
     pair = first.account, job.account

@@ -7,8 +7,8 @@ more than an hour.
 from __future__ import annotations
 
 import math
-from collections import defaultdict
-from collections.abc import Iterable
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Sequence
 from statistics import fmean, median
 from typing import Final, NamedTuple
 
@@ -79,7 +79,17 @@ def _can_join(last: WorkPeriod, period: WorkPeriod, slot_ms: int) -> bool:
     return period.start_ms - last.end_ms <= slot_ms and not both_visible
 
 
-def relative_speeds(attempts: Iterable[AttemptGroup]) -> dict[WorkerId, float]:
+def _at_once(attempts: Sequence[AttemptGroup]) -> dict[tuple[WorkerId, JobId], float]:
+    """Return how many attempts a worker had at a time in a job, on average."""
+    worked_ms = Counter[tuple[WorkerId, JobId]]()
+    for one in attempts:
+        worked_ms[one.worker, one.job] += one.worked_ms
+    _, totals = build_timeline(attempts, 0)
+    busy_ms = {(one.worker, one.job): 1000 * one.seconds for one in totals}
+    return {key: ms / busy_ms[key] if busy_ms[key] else 1 for key, ms in worked_ms.items()}
+
+
+def relative_speeds(attempts: Sequence[AttemptGroup]) -> dict[WorkerId, float]:
     """Return how fast each worker was compared with the median of all workers, in the same jobs.
 
     Workers without a few finished tasks of a job that others worked on, too, are left out.
@@ -88,9 +98,11 @@ def relative_speeds(attempts: Iterable[AttemptGroup]) -> dict[WorkerId, float]:
     """
     durations: defaultdict[JobId, defaultdict[WorkerId, list[tuple[float, int]]]]
     durations = defaultdict(lambda: defaultdict(list))
+    at_once = _at_once(attempts)
     for one in attempts:
         if one.usual_ms is not None:
-            durations[one.job][one.worker].append((max(1.0, one.usual_ms), one.done))
+            usual_ms = one.usual_ms / at_once[one.worker, one.job]
+            durations[one.job][one.worker].append((max(1.0, usual_ms), one.done))
     speeds: defaultdict[WorkerId, list[tuple[float, int]]] = defaultdict(list)  # with weights
     for workers in durations.values():
         done = {worker: sum(count for _, count in parts) for worker, parts in workers.items()}

@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator, Collection, Iterable, Mapping, Sequen
 from typing import Final, NamedTuple
 
 import msgspec
-from msgspec import Struct, structs
+from msgspec import UNSET, Struct, structs
 
 from flamenco_p2p.farm.decisions import is_removed, successor_in
 from flamenco_p2p.farm.files import (
@@ -207,6 +207,11 @@ class FileReads(Reads):
         return frozenset(Blob(*row) for row in db.execute(FILES["results_at"], (job, path)))
 
     @query
+    def has_made_video(self, db: sqlite3.Connection, job: JobId) -> bool:
+        """Return whether a job has ever made its scene's own video."""
+        return db.execute(FILES["made_video"], (job,)).fetchone() is not None
+
+    @query
     def versions(self, db: sqlite3.Connection, task: TaskKey, path: str) -> frozenset[Blob]:
         """Return what all attempts at a task have made with a path."""
         return frozenset(Blob(*row) for row in db.execute(FILES["versions"], (*task, path)))
@@ -226,9 +231,11 @@ class FileReads(Reads):
     def count_results(self, db: sqlite3.Connection, job: JobId) -> JobOutputs:
         files, size, delivered = db.execute(FILES["count_results"], (job,)).fetchone()
         (safe,) = db.execute(FILES["count_safe"], (job,)).fetchone()
+        has_earlier = db.execute(FILES["requeued_result"], (job,)).fetchone() is not None
         return JobOutputs(
-            files=files, size_bytes=int(size), safe=safe + int(delivered), delivered=int(delivered)
-        )
+            files=files, size_bytes=int(size), safe=safe + int(delivered), delivered=int(delivered),
+            has_earlier=has_earlier or UNSET,
+        )  # fmt: skip
 
     @query
     def results(

@@ -15,6 +15,7 @@ import msgspec
 from msgspec import structs
 
 from flamenco_p2p.farm import job_reports as reports
+from flamenco_p2p.farm.activity import MOVED_ON_REQUEST
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.deadlines import PROBE_TASKS
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
@@ -395,9 +396,8 @@ class Timeline(Reads):
         absent_since_ms: Mapping[WorkerId, int] | None = None,
     ) -> TimelineData:
         part_ms = max(1, (now_ms - since_ms) // timeline.TIMELINE_SLOTS)
-        rows = db.execute(
-            HISTORY["timeline"], (since_ms, now_ms, part_ms, _by_worker(absent_since_ms))
-        )
+        values = since_ms, now_ms, part_ms, _by_worker(absent_since_ms), MOVED_ON_REQUEST
+        rows = db.execute(HISTORY["timeline"], values)
         groups = [timeline.AttemptGroup(WorkerId(w), JobId(j), *rest) for w, j, *rest in rows]
         return TimelineData(
             *timeline.build_timeline(groups, part_ms), timeline.relative_speeds(groups)
@@ -406,11 +406,12 @@ class Timeline(Reads):
     @query
     def recent_speeds(self, db: sqlite3.Connection) -> dict[WorkerId, float]:
         """Return how fast workers rendered the last jobs; see `relative_speeds`."""
-        return timeline.relative_speeds(
+        groups = [
             timeline.AttemptGroup(worker, job, 0, 0, False, 0, done, 0, done, usual_ms)
             for (job,) in db.execute(HISTORY["recent_jobs"], (RECENT_JOBS,)).fetchall()
             for worker, done, usual_ms in db.execute(HISTORY["frame_times"], (job, RECENT_ATTEMPTS))
-        )
+        ]
+        return timeline.relative_speeds(groups)
 
     @query
     def job_names(

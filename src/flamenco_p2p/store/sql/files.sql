@@ -34,6 +34,15 @@ SELECT path FROM @made WHERE job_id = ? GROUP BY path HAVING min(sha) <> max(sha
 -- name: results_at
 -- Also those of earlier attempts.
 SELECT DISTINCT sha, size FROM results WHERE job_id = ? AND path = ?
+-- name: made_video
+SELECT 1 FROM tasks CROSS JOIN results USING (job_id, task_no)
+ WHERE job_id = ? AND name = 'video' LIMIT 1
+-- name: requeued_result
+SELECT 1 FROM tasks
+ WHERE job_id = ?1 AND state <> 3 AND epoch > 1 AND lost = 0
+   AND EXISTS (SELECT 1 FROM attempts JOIN results USING (job_id, task_no, attempt_id)
+                WHERE job_id = ?1 AND task_no = tasks.task_no AND outcome = 'completed')
+ LIMIT 1
 -- name: versions
 SELECT sha, size FROM results WHERE job_id = ? AND task_no = ? AND path = ?
 -- name: other_versions

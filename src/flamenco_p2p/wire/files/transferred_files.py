@@ -99,12 +99,14 @@ class JobOutputs(Struct, frozen=True, kw_only=True):
     """The results of a job so far, as numbers of files.
 
     `delivered`: files in the artist's output folder. `safe`: these, and files that two nodes have.
+    `has_earlier`: requeued tasks have made results before, which are not counted.
     """
 
     files: int
     size_bytes: int
     safe: int
     delivered: int
+    has_earlier: bool | UnsetType = UNSET
 
 
 class FramesFolder(Struct, frozen=True):

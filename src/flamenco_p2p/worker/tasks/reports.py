@@ -31,7 +31,7 @@ from flamenco_p2p.clock import now_ms, steady_s, wait_for
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.farm.files import OutputFile, StorageUnfit
+from flamenco_p2p.farm.files import OutputFile, ReturnCause
 from flamenco_p2p.farm.holds import HoldReport
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.rules.units import describe_duration
@@ -126,12 +126,10 @@ class TaskReports:
             files = files[MAX_AT_ONCE:]
         self._files = files
 
-    async def report_requeued(self, why: BaseException) -> None:
+    async def report_requeued(self, why: str, cause: ReturnCause | None) -> None:
         """Report that this machine cannot run the task now, although the task is fine."""
-        body = {"activity": str(why), "log": str(why), "taskStatus": "queued"}
-        if isinstance(why.__cause__, StorageUnfit):
-            body["cause"] = why.__cause__.cause
-        await self._report_end(body)
+        body = {"activity": why, "log": why, "taskStatus": "queued"}
+        await self._report_end(body | ({"cause": cause} if cause else {}))
 
     async def report_activity(self, activity: str) -> None:
         """Report the present activity in a sentence, also in the log. Raises `TaskReassigned`."""

@@ -28,6 +28,8 @@ from flamenco_p2p.farm.files import (
     Blob,
     OutputFile,
     ReportProgress,
+    ReturnCause,
+    StorageUnfit,
     TaskFileProvider,
     TaskFilesRequest,
     TaskFolders,
@@ -66,6 +68,11 @@ _SHOW_INTERVAL_S: Final = 5.0
 
 class FilesUnavailable(Exception):
     """The files are not available now. The text says why."""
+
+    @property
+    def cause(self) -> ReturnCause:
+        error = self.__cause__
+        return error.cause if isinstance(error, StorageUnfit) else ReturnCause.NO_FILES
 
 
 @contextmanager

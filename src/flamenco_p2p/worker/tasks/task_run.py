@@ -163,7 +163,7 @@ class TaskRun:
             oom_score_adjust=self.oom_score_adjust,
             measured=self._add_cost,
             hold_order=task.holds,
-            is_repeated=(task.epoch or FIRST_EPOCH) > FIRST_EPOCH,
+            is_repeated=max([task.epoch or 0, *(one.epoch for one in task.batch)]) > FIRST_EPOCH,
         )
         self.commands = TaskCommands(self)
         self.purpose = self.new_purpose(self)
@@ -191,8 +191,9 @@ class TaskRun:
             returned = errors.exceptions[0]
         # Not inside `except*`: there, Debian 12's Python makes a group of a cancellation.
         if returned is not None and self.stage is Stage.CONFIRMED:
+            cause = returned.cause if isinstance(returned, task_files.FilesUnavailable) else None
             with suppress(TaskReassigned):
-                await self.reports.report_requeued(returned)
+                await self.reports.report_requeued(str(returned), cause)
         return reported
 
     async def _begin(self) -> None:

@@ -27,6 +27,7 @@ from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.jobs import Assignment, JobSpec
 from flamenco_p2p.farm.levels import MEASURED_ATTEMPTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
+from flamenco_p2p.farm.workers import Availability, Takes
 from flamenco_p2p.manager.files.output_tracking import CHECK_INTERVAL_S
 from flamenco_p2p.manager.jobs.rerendering import Rerendering
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
@@ -353,15 +354,19 @@ async def test_a_worker_that_returned_a_task_tries_again_when_a_node_comes_up(
     assert await farm.gets(worker) == task
 
 
+@pytest.mark.parametrize("is_in_use", [False, True])
 async def test_a_step_whose_input_is_on_a_machine_that_is_off_names_that_machine(
-    farm: SmallFarm,
+    farm: SmallFarm, is_in_use: bool
 ) -> None:
     up(farm, HOME, OTHER, THIRD)
-    gone, worker = await farm.worker("gone", node=THIRD), await farm.worker(node=OTHER)
+    gone, worker = await farm.worker("gone", node=THIRD), await farm.worker(node=HOME)
     job = await job_with_files(farm, Task(), Task(after=[1]))
     await renders(farm, gone, FRAME)
     up(farm, HOME, OTHER, down=(THIRD,))
-    back = TaskUpdate(task_status=TaskStatus.QUEUED, activity="A file is missing.")
+    if is_in_use:
+        farm.manager.workers.use.report(worker, Availability(takes=Takes.OWN, reason="in use"))
+    cause = ReturnCause.NO_FILES if is_in_use else ""
+    back = TaskUpdate(task_status=TaskStatus.QUEUED, activity="A file is missing.", cause=cause)
     await farm.manager.dispatch.report(worker, await farm.gets(worker), back)
     _, (reason,) = await farm.manager.job_reports.why_job(job)
     assert reason.sentence == (
@@ -372,6 +377,16 @@ async def test_a_step_whose_input_is_on_a_machine_that_is_off_names_that_machine
     up(farm, HOME, OTHER, THIRD)
     _, (reason,) = await farm.manager.job_reports.why_job(job)
     assert reason.code is Code.SOON
+
+
+async def test_a_requeued_job_says_that_it_has_earlier_results(farm: SmallFarm) -> None:
+    up(farm, HOME)
+    job = await job_with_files(farm, Task())
+    await renders(farm, await farm.worker(node=HOME), FRAME)
+    assert not (await farm.manager.files.count_results(job)).has_earlier
+    await farm.manager.job_control.requeue(job, "", clock.fresh_request_id())
+    outputs = await farm.manager.files.count_results(job)
+    assert (outputs.files, outputs.has_earlier) == (0, True)
 
 
 async def test_a_job_that_lacks_its_files_is_not_ahead_in_the_queue(farm):

@@ -67,12 +67,6 @@ async def test_a_small_job_goes_before_large_ones(farm: SmallFarm) -> None:
     assert await jobs_of_new_workers(farm, 3) == [urgent, small, small]
 
 
-async def test_an_image_is_a_small_job_however_many_slices_it_has(farm: SmallFarm) -> None:
-    await farm.job(*LARGE)
-    image = await farm.job(*[Task()] * 66, type="render-image", settings=b'{"frames": "7"}')
-    assert await jobs_of_new_workers(farm, 1) == [image]
-
-
 async def test_why_names_all_frames_that_a_machine_renders_at_once(farm: SmallFarm) -> None:
     job, anna = await farm.job(Task(), Task()), await farm.worker()
     for no in (1, 2):

@@ -11,7 +11,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.events import JobRemoved, ThumbnailStored
-from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.levels import (
     EARLIER_END,
@@ -58,6 +58,13 @@ async def test_a_picture_belongs_to_the_worker_that_made_it_also_after_its_task(
     assert {id_: one.frame for id_, one in diary.pictures.items()} == {anna: 1, bert: 2}
     farm.bus.publish([JobRemoved(job=first.job)])
     assert diary.pictures == {}
+
+
+async def test_a_picture_belongs_to_its_worker_also_without_a_lease(farm: SmallFarm) -> None:
+    job, anna = await farm.job(Task(), Task()), await farm.worker("anna")
+    await farm.gets(anna)
+    await farm.manager.second_attempts.add_thumbnails(anna, [(TaskKey(job, 2), 2, b"of a batch")])
+    assert farm.manager.worker_history.pictures[anna].frame == 2
 
 
 async def test_a_picture_is_not_that_of_a_worker_that_had_the_task_before(farm: SmallFarm) -> None:

@@ -62,13 +62,22 @@ def test_long_tasks_are_separate_periods() -> None:
 
 def test_a_worker_that_needs_half_the_time_is_twice_as_fast() -> None:
     attempts = [
-        *(tried(ANNA, at, at + 1000) for at in range(5)),
-        *(tried(BERT, at, at + 2000) for at in range(3)),
-        *(tried(CARL, at, at + 4000) for at in range(3)),
+        *(tried(ANNA, at, at + 1000) for at in range(0, 5000, 1000)),
+        *(tried(BERT, at, at + 2000) for at in range(0, 6000, 2000)),
+        *(tried(CARL, at, at + 4000) for at in range(10, 12_000, 4000)),
         tried(CARL, 0, 10, failed=True),  # failed attempts do not count
         tried(DORA, 0, 10),  # a single task is not enough
     ]
     assert relative_speeds(attempts) == pytest.approx({ANNA: 2, BERT: 1, CARL: 0.5})
+
+
+def test_a_worker_is_faster_by_the_frames_that_it_renders_at_once() -> None:
+    attempts = [
+        *(tried(ANNA, at, at + 1000) for at in (0, 0, 1000, 1000)),
+        *(tried(BERT, at, at + 1000) for at in (0, 1000, 2000)),
+    ]
+    speeds = relative_speeds(attempts)
+    assert speeds[ANNA] / speeds[BERT] == pytest.approx(2)
 
 
 def test_two_workers_are_not_both_faster_than_their_average() -> None:
@@ -76,6 +85,6 @@ def test_two_workers_are_not_both_faster_than_their_average() -> None:
         tried(worker, at, at + took_ms)._replace(job=job)
         for job, times in ((JOB, (1000, 4000)), (OTHER, (4000, 1000)))
         for worker, took_ms in zip((ANNA, BERT), times, strict=True)
-        for at in range(12_000 // took_ms)
+        for at in range(0, 12_000, took_ms)
     ]
     assert relative_speeds(attempts) == pytest.approx({ANNA: 1, BERT: 1})

@@ -132,7 +132,11 @@ async def test_a_task_is_requeued_if_its_files_are_unavailable(
 
 @pytest.mark.parametrize(
     ("error", "cause"),
-    [(DiskShareFull(9, 0), ReturnCause.NO_DISK_SPACE), (NotShared("/mnt"), ReturnCause.NOT_SHARED)],
+    [
+        (DiskShareFull(9, 0), ReturnCause.NO_DISK_SPACE),
+        (NotShared("/mnt"), ReturnCause.NOT_SHARED),
+        (TemporarilyUnavailable("Nobody has it."), ReturnCause.NO_FILES),
+    ],
 )
 @pytest.mark.posix
 async def test_the_manager_learns_that_a_task_is_requeued_because_of_the_storage(

@@ -77,12 +77,13 @@ function outputSummary({ outputs, home, folder, trouble }, listed) {
   const { files, delivered, safe } = outputs;
   const undelivered = files - delivered;
   return html`<p>${
-      !files ? 'No results yet.' : !home ? `${counted(files, 'file')}, ${formatSize(outputs.size_bytes)}, ${undelivered ? 'stored by the farm' : 'downloaded; the farm also keeps them while there is space'}.`
+      !files ? (outputs.has_earlier ? '' : 'No results yet.') : !home ? `${counted(files, 'file')}, ${formatSize(outputs.size_bytes)}, ${undelivered ? 'stored by the farm' : 'downloaded; the farm also keeps them while there is space'}.`
         : undelivered ? `${formatNumber(delivered)} of ${counted(files, 'file')} delivered` : `${files === 1 ? 'The file was' : `All ${counted(files, 'file')} were`} delivered`
     }${files && home ? html` to ${where}, ${formatSize(outputs.size_bytes)} in all.` : ''}
+    ${outputs.has_earlier ? html`<span>Earlier results of what was requeued are not listed; delivered ones stay in their folder.</span>` : ''}
     ${isVideo ? html`<span>The frames marked “in the video” were deleted there when it arrived.</span>` : ''}
     ${hasMissing ? html`<span>Those marked “no longer there” have been moved or deleted since.</span>` : ''}
-    ${hasReplaced ? html`<span class="dim">That includes those marked “replaced”: there, another job’s file was kept or has taken its place.</span>` : ''}
+    ${hasReplaced ? html`<span class="dim">That includes those marked “replaced”: there, a later result or another job’s file has that name.</span>` : ''}
     ${files && !home ? html`<span class="dim">In a terminal: <code>flamenco-p2p fetch</code>.</span>` : ''}
     ${undelivered && home && !home.online ? html`<span>${home.name} cannot be reached. The remaining files are delivered when it is back.</span>` : ''}</p>
     <p class="dim small" ?hidden=${!files || safe >= files}>${counted(files - safe, 'undelivered file has', 'undelivered files have')} only one known copy so far.</p>

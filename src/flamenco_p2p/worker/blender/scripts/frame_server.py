@@ -166,6 +166,7 @@ class _Session:
         _outputs.follow_outputs(*(request.get(key) or "" for key in places))
         if bpy.app.version >= (4, 0) and _print_progress not in bpy.app.handlers.render_stats:
             bpy.app.handlers.render_stats.append(_print_progress)
+        _calls.previews_all = request["previews_all"]
         if "image" in request:
             self._render_image(scene, request)
             return 0  # its time says nothing about frames
@@ -173,7 +174,6 @@ class _Session:
         if request.get("batch_limit_s") is not None:
             batch = _calls.Batch(request, flush_output)
         frames, replay = request["frames"], request["frames_before"]
-        _calls.previews_all = request["previews_all"]
         # Where frames depend on others, one of them tells too little about Persistent Data.
         is_timed = batch is None and not (replay or self._simulates or self._remembers)
         timing = _calls.timing_preparation(scene, is_wanted=is_timed)

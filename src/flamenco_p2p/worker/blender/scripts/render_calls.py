@@ -331,7 +331,7 @@ def save_preview(scene: Any, frame: int) -> None:
         _say(f"There is no preview: {error}")
     else:
         _say(f"Preview: {path}")
-    _previews_s += time.perf_counter() - began_s
+    _previews_s += 0 if previews_all else time.perf_counter() - began_s
 
 
 def save_picture(scene: Any, path: Path) -> None:
