@@ -70,6 +70,13 @@ def test_frames_have_the_names_of_render_animation(farm: Farm, path: str) -> Non
     assert f"Frames: {folder}{os.sep}" in farm.run("jobs", "last").stdout
 
 
+def test_a_check_finds_that_the_scenes_output_cannot_be_written(farm: Farm) -> None:
+    file = scene(farm.folder / "checked", "//shot.blend/frames/")
+    for named in (file, file.parent):
+        checked = farm.run("submit", str(named), "--output", "scene", "--check", expect=1)
+        assert "Nothing can be saved in" in checked.output
+
+
 def made(farm: Farm, *names: str) -> tuple[str, ...]:
     for name in names:
         (farm.folder / name).mkdir()

@@ -383,7 +383,8 @@ class Terminal(Submitter):
         if (scene := await asyncio.to_thread(job_builder.check_request, request)) is None:
             raise Refused("There is nothing to check.", remedy="Give a .blend file.")
         self.can_ask = False
-        requests = [one.request for one in await plan(self, request)] if request.each else [request]
+        planned = await plan(self, request) if request.each else []
+        requests = [one.request for one in planned] or [request]
         is_refused = False
         after = await self.awaited_jobs(request)
         programs = await job_builder.own_blenders(self.target)
@@ -395,17 +396,21 @@ class Terminal(Submitter):
         token = await asyncio.to_thread(local_node_token, self.target)
         if blender and token and not request.each:
             try:
-                await plan(self, request)  # as it needs a node, files are also checked without it
+                planned = await plan(self, request)  # without a node, files are still checked
             except Refused as refusal:
                 self.warn(str(refusal))
                 is_refused = True
         profile = await find_profile(blender, scene.path)
         output = request.settings.get("render_output_root") or default_output_root(scene.path)
+        if request.scene_output:
+            output = planned[0].output_folder if planned else ""
+        else:
+            output = await asyncio.to_thread(os.path.abspath, output)
         wanted = PreflightWanted(
             blendfile=str(scene.path),
             way=request.way,
             scene=request.settings.get("scene", ""),
-            output=await asyncio.to_thread(os.path.abspath, output),
+            output=output,
             profile=await self.with_consent(profile, wanted=request.with_addons),
             whole_folders=request.whole_folders,
             after=after,

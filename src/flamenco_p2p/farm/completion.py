@@ -34,7 +34,8 @@ class Completion(Struct, frozen=True, omit_defaults=True):
     """`peak_bytes`: 0 if unknown; `times`: None if unknown; `remarks`: what the result lacks.
 
     `holds`: without its spans; from the level `HOLDS` on. `skipped`: how many of its frames existed
-    already, as after an interruption; from the level `SKIPPED_FRAMES` on.
+    already, as after an interruption; from the level `SKIPPED_FRAMES` on. `undivided`: its
+    slices have made nothing, as their image cannot be divided; from `UNDIVIDED_IMAGES` on.
     """
 
     peak_bytes: int = 0
@@ -42,6 +43,7 @@ class Completion(Struct, frozen=True, omit_defaults=True):
     remarks: str = ""
     holds: HoldReport | None = None
     skipped: int = 0
+    undivided: bool = False
 
 
 def tells_of_errors(remarks: str) -> bool:

@@ -39,6 +39,7 @@ from flamenco_p2p.submit.job_settings import KeptBlenders
 from flamenco_p2p.submit.job_sources import FOLDER, JobSource, JobSources
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, default_output_root
 from flamenco_p2p.submit.out_of_date import Comparison, fixed_outputs
+from flamenco_p2p.submit.preflight import output_folder_problem
 from flamenco_p2p.submit.problems import MISSING_FILES, awaited, for_job_type
 from flamenco_p2p.submit.variants import check_count
 from flamenco_p2p.wire.job_types import AvailableJobType
@@ -282,7 +283,13 @@ class Shots:
         shot.reads, shot.is_shared = found.reads, found.way == "shared"
 
     async def _plan(self, shot: Shot) -> None:
-        shot.planned = await set_submission.plan(self._submitter, shot.request)
+        planned = await set_submission.plan(self._submitter, shot.request)
+        # The scan could not know this folder.
+        is_delivered = planned and shot.request.scene_output and not shot.is_shared
+        folder = planned[0].output_folder if is_delivered else ""
+        if folder and (problem := await asyncio.to_thread(output_folder_problem, folder)):
+            raise Refused(problem.sentence, remedy=problem.remedy)
+        shot.planned = planned
 
     def _refuse_same_outputs(self) -> None:
         """Copies of a scene often keep its output path."""

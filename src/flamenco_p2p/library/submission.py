@@ -30,7 +30,7 @@ from flamenco_p2p.library.lookup import connected_node, find_job_type, find_tag_
 from flamenco_p2p.library.node_submission import submit_scene
 from flamenco_p2p.library.scene_output import OldFiles, backed_up, skip_existing
 from flamenco_p2p.library.target import TargetNode
-from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, local_path
+from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, local_path, output_folder
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.frames.overrides import check_against_settings
 from flamenco_p2p.submit.job_settings import OpenScene
@@ -103,6 +103,11 @@ class Planned:
         links |= {one["job_id"]: one for one in conditions.get("after", ())}
         job = self.job | {"conditions": conditions | {"after": [*links.values()]}}
         return replace(self, job=job) if ids else self
+
+    @property
+    def output_folder(self) -> str:
+        """The folder into which its results are delivered. Raises `Refused`."""
+        return output_folder(self.job["settings"], self.request.output)
 
     @property
     def wanted(self) -> SubmissionWanted:

@@ -123,6 +123,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     that were rendered together with this one. `cause`: why the task is returned, for programs.
     `preparation`: of the task's last frame. `gain`: how many times as fast a compared frame was
     with Persistent Data; 0 if its pixels differ. `skipped`: how many frames existed already.
+    `undivided`: its slices have made nothing, as their image cannot be divided.
     """
 
     task_status: TaskStatus | UnsetType = UNSET
@@ -145,6 +146,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     gain: Annotated[float, Meta(ge=0, le=1e9)] | UnsetType = UNSET
     holds: HoldReport | UnsetType = UNSET
     skipped: _Count = 0
+    undivided: bool = False
 
     @property
     def return_cause(self) -> ReturnCause | None:

@@ -29,6 +29,7 @@ class RecordingContext:
     stale_outputs: frozenset[str] = frozenset()
     from_scratch: bool = False
     is_repeated: bool = False
+    is_undivided: bool = False
     oom_score_adjust: int | None = None
     frame_finished: None = None
     hold_order: HoldOrder | None = None

@@ -229,8 +229,9 @@ def completion_of(report: wire.TaskUpdate | wire.BatchResult) -> Completion:
         report.activity or "", report.times or None, memory, report.remarks
     )
     holds = structs.replace(report.holds, spans=()) if report.holds else None
-    skipped = report.skipped if isinstance(report, wire.TaskUpdate) else 0
-    return structs.replace(completion, holds=holds, skipped=skipped)
+    if isinstance(report, wire.TaskUpdate):
+        completion = structs.replace(completion, skipped=report.skipped, undivided=report.undivided)
+    return structs.replace(completion, holds=holds)
 
 
 def files_of(report: wire.TaskUpdate | wire.BatchResult) -> tuple[OutputFile, ...]:

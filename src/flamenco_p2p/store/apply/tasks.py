@@ -212,6 +212,9 @@ def _complete_attempt(
     completion = (report.completion or None) if work.fair_failures else None
     if completion and completion.skipped and work.level < SKIPPED_FRAMES:
         completion = structs.replace(completion, skipped=0)  # as older members read it
+    if completion and completion.undivided:
+        task.job.undivided |= work.level >= UNDIVIDED_IMAGES
+        completion = structs.replace(completion, undivided=False)  # older members store none
     if completion and (holds := completion.holds):
         job = task.job
         job.hold_finding = max(job.hold_finding, holds.finding)

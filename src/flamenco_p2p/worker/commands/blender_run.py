@@ -48,6 +48,7 @@ _EVALUATES: Final = " frames, as this one needs them."  # ends a line of scripts
 _FRAME_BEGINS: Final = "The frame itself begins."  # the same
 _PREVIEW: Final = "Preview: "  # begins a line of scripts/render_calls
 _RANGE: Final = "Picture of a range: "  # scripts/range_rendering; its file and range follow as JSON
+_EMPTY_SLICES: Final = "The slices stay empty: "  # by the same
 _EARLIER_FRAME: Final = re.compile(r"Progress: begins earlier frame (-?\d+)")
 _PROGRESS: Final = "Progress: "  # begins a line of scripts/frame_server
 _FINISHED: Final = "This frame of the batch is finished: "  # by a Batch; its files follow as JSON
@@ -241,6 +242,7 @@ class BlenderRun:
         self._is_rendering = self._is_rendering or line == _FILE_IS_OPEN
         self._time_opening(line)
         self._needs_frames_before |= line == _NEEDS_FRAMES_BEFORE
+        self._context.is_undivided |= line.startswith(_EMPTY_SLICES)
         self._note_evaluating(line)
         if line.startswith(_FILE_OPENS_AGAIN):
             self._is_rendering = False

@@ -73,6 +73,8 @@ class CommandContext:
     """Files of this task from before it was requeued."""
     from_scratch = False
     """Whether all existing frames of this task are outdated."""
+    is_undivided = False
+    """Set by commands: the task has slices of an image that Blender renders in one piece."""
     frame_finished: Callable[[Sequence[str]], None] | None = None
     """In a batch: takes the files of each frame, below the output folder; else None."""
 

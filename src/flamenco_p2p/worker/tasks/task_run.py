@@ -107,6 +107,7 @@ class Purpose:
             outputs=[] if run.files else list(commands.outputs),
             batch=batch,
             skipped=commands.skipped_frames,
+            undivided=commands.is_undivided,
             preparation=run.stopwatch.preparation,
         )
 

@@ -86,6 +86,18 @@ async def test_slices_from_before_an_override_are_no_results(farm, workers) -> N
         assert bool((await manager.job_reports.details(job)).earlier_results) == is_mixed
 
 
+async def test_an_image_is_undivided_as_soon_as_a_worker_finds_that(farm, workers) -> None:
+    await farm.replica.propose(RaiseLevel(level=UNDIVIDED_IMAGES))
+    tasks = *[Task()] * SLICES, Task(after=[*range(1, SLICES + 1)])
+    job = await farm.job(
+        *tasks, checkout=CHECKOUT, type="render-image", settings=b'{"frames": "1"}'
+    )
+    update = TaskUpdate(task_status=TaskStatus.COMPLETED, undivided=True)
+    await farm.manager.dispatch.report(workers[1], await farm.gets(workers[1]), update)
+    summary = job_summary(farm.manager.live_state.jobs[job], machines=1)
+    assert (summary.done, summary.total, summary.noun) == (0, 1, "image")
+
+
 @pytest.mark.parametrize(
     ("has_ranges", "shown"), [(False, (0, 1, "image")), (True, (64, 65, "part"))]
 )

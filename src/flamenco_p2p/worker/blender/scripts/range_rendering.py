@@ -177,7 +177,9 @@ class ImageSession:
         return ""
 
     def render_slices(self, first: int, end: int, slices: int) -> None:
-        if self._ranges is not None:
+        if self._ranges is None:
+            sys.stdout.write(f"The slices stay empty: the image has {self._why_whole}.\n")
+        else:
             self._ranges.render_slices(first, end, slices)
 
     def finish(self, render_frame: Callable[[], object]) -> None:
