@@ -466,3 +466,12 @@ def test_the_node_submits_saved_files_only_for_its_user(farm: Farm, film: Film) 
     assert done["job_ids"] == [job]
     ask(farm, "POST", f"/jobs/{job}/render-again", Via="1.1 proxy").says(403)
     assert not ask(farm, "GET", f"/jobs/{job}/changes", Via="1.1 proxy").json()["blendfile"]
+
+
+def test_waiting_for_changed_shots_includes_unfinished_earlier_jobs(farm: Farm, film: Film) -> None:
+    film(a="wood")
+    (job,) = submit(farm, *NO_VIDEO).values()
+    with farm.running("submit", "shots", *NO_VIDEO, "--changed", "--wait") as command:
+        assert any("not finished yet" in line for line in command.stdout)
+        farm.run("resume", job["id"])
+        assert "1 job completed" in command.stdout.read()

@@ -211,6 +211,13 @@ def test_a_check_knows_what_variants_and_overrides_show(studio: Studio, chair: P
         assert "Restore the file" in " ".join(said.split())
 
 
+def test_a_check_knows_that_each_camera_replaces_a_missing_one(studio: Studio, tmp_path) -> None:
+    file = shot(tmp_path, "scene.camera = None")
+    for named in (file, file.parent):
+        studio.run("submit", named, "--check", expect=1)
+        studio.run("submit", named, "--each=camera=all", "--check")
+
+
 def test_a_missing_texture_is_named_if_a_later_override_shows_it(
     studio: Studio, chair: Path
 ) -> None:

@@ -173,7 +173,7 @@ async def _assignment_response(
     steps = 0 if lease is None else lease.steps_done
     job_id = assignment.task.job  # a second attempt may follow the job's end
     job = farm.manager.live_state.jobs.get(job_id) or await farm.reads.job(job_id)
-    is_own = job is not None and farm.manager.workers.use.is_own(worker, job)
+    is_own = job is not None and farm.manager.live_state.is_own(worker, job)
     holds = farm.manager.held_frames.order_for(worker, assignment)
     return json_response(
         wire_tasks.render_assigned_task(assignment, commands, steps, is_own=is_own, holds=holds)

@@ -49,7 +49,7 @@ _CONDITION_OPTIONS: Final = (
         "--max-machines",
         type=click.IntRange(0, 1_000_000),
         metavar="N",
-        help="Use at most N machines at a time; 0: no limit.",
+        help="Use at most N machines at a time for each job; 0: no limit.",
     ),
     click.option(
         "--limit",

@@ -119,17 +119,24 @@ def _described(shot: Shot) -> dict[str, object]:
     }  # fmt: skip
 
 
-def report_set(target: TargetNode, done: SubmittedSet, *, wait: bool, as_json: bool) -> None:
-    """Print a set's jobs, or wait for them. Exit with 1 if one is missing or does not complete."""
+def report_set(
+    target: TargetNode, done: SubmittedSet, *, wait: bool, as_json: bool,
+    earlier: Sequence[Submitted] = (),
+) -> None:  # fmt: skip
+    """Print a set's jobs, or wait for them. Exit with 1 if one is missing or does not complete.
+
+    `earlier`: more jobs to wait for.
+    """
     for name, error in done.failed:
         print_note(f"{name} is not submitted. {error}")
     if done.jobs and not as_json:
         _print_confirmation(target, done, wait=wait)
     is_complete, latest = True, {}
-    if done.jobs and wait:
+    awaited = done._replace(jobs=[*earlier, *done.jobs])
+    if awaited.jobs and wait:
         members = Members([target], math.inf)
         try:
-            is_complete = asyncio.run(_wait(members, done, quiet=as_json))
+            is_complete = asyncio.run(_wait(members, awaited, quiet=as_json))
         except KeyboardInterrupt:
             print_note("The jobs stay on the farm; `flamenco-p2p jobs` lists them.")
             click.get_current_context().exit(EXIT_INTERRUPTED)

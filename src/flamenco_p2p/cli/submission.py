@@ -53,9 +53,14 @@ from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.lookup import TypedConditions, title
 from flamenco_p2p.library.members import Members
-from flamenco_p2p.library.node_submission import run_preflight
 from flamenco_p2p.library.results import result_folder
-from flamenco_p2p.library.set_submission import override_paths_in, plan, shown_in, submit_each
+from flamenco_p2p.library.set_submission import (
+    override_paths_in,
+    plan,
+    preflight_each_scene,
+    shown_in,
+    submit_each,
+)
 from flamenco_p2p.library.shot_files import names_many
 from flamenco_p2p.library.submission import Submitted, Submitter, with_local_paths
 from flamenco_p2p.library.target import local_node_token
@@ -321,7 +326,8 @@ def submit(
         with closing(terminal.status):
             done = asyncio.run(shots.submit())
         done = done if as_json else without_repetition(done, shots)
-        report_set(terminal.target, done, wait=wait, as_json=as_json)
+        earlier = asyncio.run(shots.unfinished_jobs()) if wait else []
+        report_set(terminal.target, done, wait=wait, as_json=as_json, earlier=earlier)
         return
     request = request_for(files[0] if files else None)
     if only_check:
@@ -393,8 +399,8 @@ class Terminal(Submitter):
         except Refused as refusal:  # its files can be checked without Blender
             self.warn(str(refusal))
             blender = ()
-        token = await asyncio.to_thread(local_node_token, self.target)
-        if blender and token and not request.each:
+        has_node = self.target.manager or await asyncio.to_thread(local_node_token, self.target)
+        if blender and has_node and not request.each:
             try:
                 planned = await plan(self, request)  # without a node, files are still checked
             except Refused as refusal:
@@ -402,15 +408,11 @@ class Terminal(Submitter):
                 is_refused = True
         profile = await find_profile(blender, scene.path)
         output = request.settings.get("render_output_root") or default_output_root(scene.path)
-        if request.scene_output:
-            output = planned[0].output_folder if planned else ""
-        else:
-            output = await asyncio.to_thread(os.path.abspath, output)
         wanted = PreflightWanted(
             blendfile=str(scene.path),
-            way=request.way,
+            way=request.checked_way,
             scene=request.settings.get("scene", ""),
-            output=output,
+            output="" if request.scene_output else await asyncio.to_thread(os.path.abspath, output),
             profile=await self.with_consent(profile, wanted=request.with_addons),
             whole_folders=request.whole_folders,
             after=after,
@@ -421,7 +423,7 @@ class Terminal(Submitter):
         )
         with closing(self.status), single_error():
             async with background(self._show_search()):
-                result = await run_preflight(self.target, wanted)
+                result = await preflight_each_scene(self.target, wanted, planned)
         problems = tuple(for_job_type(result.problems, request.job_type))
         result = structs.replace(result, problems=problems)
         if self.quiet:

@@ -31,7 +31,7 @@ from flamenco_p2p.farm.devices import PROCESSOR, describe_cycles
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.workers import GONE_STATES, MachineState, UseSetting
+from flamenco_p2p.farm.workers import GONE_STATES, MachineState, Takes, UseSetting
 from flamenco_p2p.library.lookup import find_tag_id
 from flamenco_p2p.rules.workers.sleep import PRESETS
 from flamenco_p2p.wire.machines import UseSettings
@@ -322,9 +322,9 @@ def use(*, worker: str, when: str | None, **changes: Any) -> None:
         output.print_line(f"It counts as idle after {settings.away_after} without input.")
     if settings.render_on_battery and settings.use != UseSetting.NEVER:
         output.print_line("It also renders on battery.")
-    reason = details.availability and details.availability.reason
-    if reason and not values and settings.use != UseSetting.NEVER:
-        output.print_line(f"Now it is {reason}.")
+    now = details.availability
+    if now and now.reason and not values and settings.use != UseSetting.NEVER:
+        output.print_line(f"Now it {'' if now.takes == Takes.EVERYTHING else 'is '}{now.reason}.")
 
 
 @click.command()

@@ -89,6 +89,11 @@ class JobRequest(NewJob):
             draft=self.draft, scene_output=self.scene_output, whole_folders=self.whole_folders,
         )  # fmt: skip
 
+    @property
+    def checked_way(self) -> WantedWay:
+        """The way to check before its job exists: the files of a single image are copied."""
+        return "peer" if self.way == "auto" and self.job_type == IMAGE_JOB_TYPE else self.way
+
     def with_shortcuts(
         self,
         *,

@@ -12,6 +12,7 @@ from typing import NamedTuple
 from uuid import uuid4
 
 import msgspec
+from msgspec import structs
 
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.jobs import Overrides
@@ -21,13 +22,14 @@ from flamenco_p2p.library.job_builder import JobRequest
 from flamenco_p2p.library.node_submission import run_preflight
 from flamenco_p2p.library.scene_output import AllFramesExist
 from flamenco_p2p.library.submission import Planned, Submitted, Submitter
+from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.rules.frames.overrides import check_overrides, shown_names
 from flamenco_p2p.submit import variants
 from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.job_scan import overridden_paths, refuse_missing_overrides
 from flamenco_p2p.submit.job_settings import OpenScene
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
-from flamenco_p2p.wire.submissions import PreflightWanted
+from flamenco_p2p.wire.submissions import Preflight, PreflightWanted
 
 
 class SubmittedSet(NamedTuple):
@@ -101,6 +103,24 @@ async def plan(submitter: Submitter, request: JobRequest) -> list[Planned]:
     return [replace(one, blendfile=scene.path, profile=profile) for one in planned]
 
 
+async def preflight_each_scene(
+    node: TargetNode, wanted: PreflightWanted, planned: Sequence[Planned]
+) -> Preflight:
+    """Check a file as the submissions of its jobs would; as `wanted` if none is planned."""
+    by_scene: dict[str, list[Planned]] = {}
+    for one in planned:
+        by_scene.setdefault(one.job["settings"].get("scene") or "", []).append(one)
+    found = []
+    for scene, jobs in by_scene.items():
+        overridden = set.intersection(*({*one.request.overrides} for one in jobs))
+        own = {"output": jobs[0].output_folder, "overridden": tuple(sorted(overridden))}
+        found.append(await run_preflight(node, structs.replace(wanted, scene=scene, **own)))
+    if not found:
+        return await run_preflight(node, wanted)
+    problems = dict.fromkeys(problem for one in found for problem in one.problems)
+    return structs.replace(max(found, key=lambda one: one.size_bytes), problems=tuple(problems))
+
+
 def shown_in(requests: Iterable[JobRequest]) -> tuple[str, ...]:
     """Return `PreflightWanted.shown` for the jobs of one file."""
     return tuple(sorted({name for one in requests for name in shown_names(one.overrides)}))
@@ -167,7 +187,7 @@ async def _plan_combinations(
             own = replace(request, overrides=check_overrides(_overrides(one) | request.overrides))
             job = await submitter.build_job(own, scene, one)
             recipe = request.recipe(job["settings"])
-            recipe = msgspec.structs.replace(recipe, labels=one.labels, contents=in_file)
+            recipe = structs.replace(recipe, labels=one.labels, contents=in_file)
             planned.append(Planned(own, job, one.labels, recipe=recipe))
         except AllFramesExist:
             if one is found[-1] and not planned:

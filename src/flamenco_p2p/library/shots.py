@@ -25,10 +25,10 @@ from flamenco_p2p.farm.errors import FarmError, Refused, single_error
 from flamenco_p2p.farm.text import count_noun, join_names, normalize_name
 from flamenco_p2p.library import job_builder, set_submission
 from flamenco_p2p.library.job_builder import JobRequest
-from flamenco_p2p.library.lookup import find_job_type
+from flamenco_p2p.library.lookup import connected_node, find_job_type
 from flamenco_p2p.library.node_submission import run_preflight
 from flamenco_p2p.library.shot_files import common_name, find_shots, shot_names
-from flamenco_p2p.library.submission import Planned, Submitter
+from flamenco_p2p.library.submission import Planned, Submitted, Submitter
 from flamenco_p2p.library.target import local_node_token
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_ROOT_SETTING
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
@@ -61,6 +61,7 @@ class Shot:
     libraries: set[str] = field(default_factory=set)
     reads: dict[str, str] = field(default_factory=dict)  # see `read_names`
     is_shared: bool = False
+    checked: PreflightWanted | None = None
     problems: Sequence[Problem] = ()
     planned: list[Planned] = field(default_factory=list)
     error: FarmError | None = None
@@ -159,6 +160,16 @@ class Shots:
         done = await set_submission.submit_set(self._submitter, self.name, planned, is_part=is_part)
         done.failed.extend((shot.name, shot.error) for shot in self.shots if shot.error)
         return done
+
+    async def unfinished_jobs(self) -> list[Submitted]:
+        """Return the earlier jobs that are up to date, but were not completed at the check."""
+        current = (one for shot in self.shots for one in shot.current)
+        async with connected_node(await self._submitter.node()) as farm:
+            return [
+                Submitted(await farm.job_now(one.job_id), one.output)
+                for one in current
+                if one.job_id in self._unfinished
+            ]
 
     async def _compare(self, farm: FarmClient, job_type: AvailableJobType) -> None:
         target, cache = self._submitter.target, cache_folder()
@@ -266,12 +277,14 @@ class Shots:
         await asyncio.to_thread(job_builder.check_request, request)
         output = "" if request.scene_output else request.settings.get(OUTPUT_ROOT_SETTING)
         wanted = PreflightWanted(
-            blendfile=str(shot.path), way=request.way, scene=request.settings.get("scene", ""),
+            blendfile=str(shot.path), way=request.checked_way,
+            scene=request.settings.get("scene", ""),
             output=default_output_root(shot.path) if output is None else request.output,
             whole_folders=request.whole_folders, after=after, in_set=self._is_many,
             renders=request.job_type != SCRIPT_JOB_TYPE, overridden=tuple(request.overrides),
             shown=set_submission.shown_in([request]),  # a variant's problem refuses only its job
         )  # fmt: skip
+        shot.checked = wanted
         found = await run_preflight(await self._submitter.node(), wanted)
         if found.libraries is None:
             raise Refused(
@@ -284,7 +297,11 @@ class Shots:
 
     async def _plan(self, shot: Shot) -> None:
         planned = await set_submission.plan(self._submitter, shot.request)
-        # The scan could not know this folder.
+        # The scan knew neither the combinations nor the scene's own output folder.
+        each, node = shot.request.each, await self._submitter.node()
+        if shot.checked and ("scene" in each or (each and shot.blocking)):
+            found = await set_submission.preflight_each_scene(node, shot.checked, planned)
+            shot.problems = for_job_type(found.problems, shot.request.job_type)
         is_delivered = planned and shot.request.scene_output and not shot.is_shared
         folder = planned[0].output_folder if is_delivered else ""
         if folder and (problem := await asyncio.to_thread(output_folder_problem, folder)):

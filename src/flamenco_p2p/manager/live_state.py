@@ -49,6 +49,7 @@ from flamenco_p2p.rules.jobs.repairs import Obstacle, obstacle
 from flamenco_p2p.rules.jobs.scheduling import can_work_on, is_schedulable
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.queue.deadlines import with_deadline
+from flamenco_p2p.rules.workers.machine_use import is_own_job
 from flamenco_p2p.rules.workers.presence import Others, presence_of
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.history import FailureReads, QueueReads
@@ -83,6 +84,7 @@ class LiveState:
         self.turned_off: Mapping[NodeId | None, WhenDone] = {}  # as the queue was done
         self.seen_ms: dict[WorkerId, int] = {}
         self.availability: dict[WorkerId, Availability] = {}
+        self.submitters: set[str] = set()  # the `submitter_name` of all jobs
         self.jobs: dict[JobId, Job] = {}
         self.waiting_jobs = WaitingJobs(self.title)
         self.versions = JobVersions()
@@ -183,12 +185,19 @@ class LiveState:
             is_on=worker.node in self.responding,
         )  # fmt: skip
 
+    def is_own(self, worker: WorkerId, job: Job) -> bool:
+        """Return whether a job belongs to the person at a worker's machine."""
+        return is_own_job(job.spec.submitter, self.availability_of(worker).person, self.submitters)
+
+    def renders(self, worker: WorkerId, job: Job) -> bool:
+        takes = self.availability_of(worker).takes
+        return takes is Takes.EVERYTHING or (takes is Takes.OWN and self.is_own(worker, job))
+
     def _others_for(self, job: Job) -> Others:
         others = {
             one.id
             for one in self.workers.values()
-            if self.is_awake(one.id) and self.availability_of(one.id).takes is Takes.EVERYTHING
-            if can_work_on(job, one)
+            if self.is_awake(one.id) and self.renders(one.id, job) and can_work_on(job, one)
         }
         if not others or not is_schedulable(job) or self._is_paused():
             return Others.NONE

@@ -53,6 +53,7 @@ _SAVING_S: Final = 10.0  # results may arrive here after the end of their task o
 _ALWAYS_HASHED_BYTES: Final = 1024**2
 _NOT_RENDERED: Final = "not rendered from this machine yet"
 _MISSING: Final = "results are missing"
+_SKIPPED_MISSING: Final = "skipped frames are missing or empty"
 _REPLACED: Final = "another job has replaced results"
 _SAME_AGAIN: Final = (
     "type", "priority", "metadata", "comment", "owner", "worker_tag", "blender", "device",
@@ -294,7 +295,8 @@ class Comparison:
         for one in older if source.job["settings"].get("skipped_frames") else ():
             if path_key(one.output_path) == path_key(source.output_path):  # it has rendered those
                 found = await self.of_job(one, source) or await self._other_frames(one, older)
-                filled = {_REPLACED} if is_completed else {_REPLACED, _MISSING}  # by this job
+                # This job fills these gaps.
+                filled = {_REPLACED} if is_completed else {_REPLACED, _MISSING, _SKIPPED_MISSING}
                 return [cause for cause in found if cause not in filled]
         return []
 
@@ -309,7 +311,7 @@ class Comparison:
     async def _lost_results(self, source: JobSource) -> str:
         """Say what has become of a completed job's results; "": they are there, or on their way."""
         if await asyncio.to_thread(_lacks_skipped_frames, source.job["settings"]):
-            return _MISSING
+            return _SKIPPED_MISSING
         if not source.output:
             return _MISSING if await asyncio.to_thread(_missing_in_shared_folder, source) else ""
         made = [as_record(one, MadeFile) async for one in self.farm.job_outputs(source.job_id)]

@@ -17,7 +17,7 @@ from flamenco_p2p.cli.farm_requests import (
     warn_if_disconnected,
 )
 from flamenco_p2p.cli.options import complete_job, farm_options
-from flamenco_p2p.cli.output import ago, duration, print_line, print_lines
+from flamenco_p2p.cli.output import ago, duration, print_line, print_lines, wants_json
 from flamenco_p2p.cli.summary import (
     label,
     offered_repair,
@@ -111,7 +111,8 @@ def errors(*, name: str) -> None:
     job = _leading(jobs)
     if len(jobs) > 1 and (failed := [one for one in jobs if _has_errors(one)]):
         job = _leading(failed)
-        print_line(f"Errors occurred in {len(failed)} of {len(jobs)} jobs. In {label(job)}:")
+        if not wants_json():
+            print_line(f"Errors occurred in {len(failed)} of {len(jobs)} jobs. In {label(job)}:")
     answer = call_for_result(routes.FETCH_JOB_ERRORS, job.id)
     if not answer.errors:
         details = call(routes.FETCH_JOB_DETAILS, job.id)

@@ -348,16 +348,18 @@ class Thumbnails(PartWriter):
         await self.add_each([(task, frame, picture)])
 
     async def add_each(
-        self, thumbnails: Iterable[tuple[TaskKey, int, bytes]], worker: WorkerId | None = None
-    ) -> None:
+        self, thumbnails: Iterable[tuple[TaskKey, int, bytes]], worker: WorkerId | None = None,
+        *, are_new: bool = True,
+    ) -> None:  # fmt: skip
         """Raises `OSError`."""
         tail = b"" if worker is None else _THUMBNAIL_TAIL.pack(worker, _TAIL_MARK)
+        named = worker if are_new else None
         records, events = defaultdict[ArtifactPart, bytearray](bytearray), []
         for task, frame, picture in thumbnails:
             at_ms = self._last_ms = max(clock.now_ms(), self._last_ms + 1)
             head = _THUMBNAIL_HEAD.pack(frame, task.no, at_ms, len(picture) + len(tail))
             records[artifacts.thumbnails_part(task.job, self._period)] += head + picture + tail
-            events.append(ThumbnailStored(key=task, frame=frame, at_ms=at_ms, worker=worker))
+            events.append(ThumbnailStored(key=task, frame=frame, at_ms=at_ms, worker=named))
         for part, data in records.items():
             await self._thread.run(partial(self._write, self._files.part(part), bytes(data)))
             self._listener(part)
@@ -428,8 +430,8 @@ class Thumbnails(PartWriter):
         for frame, (one, newest) in (await self._thread.run(find)).items():
             if picture := await self._thread.run(partial(read_if_still_hidden, one, newest)):
                 self._last_ms = max(self._last_ms, newest.thumbnail.at_ms)  # of another clock
-                task = one.thumbnail.task
-                await self.add_each([(TaskKey(job, task), frame, picture)], renderers[task])
+                key = TaskKey(job, one.thumbnail.task)
+                await self.add_each([(key, frame, picture)], renderers[key.no], are_new=False)
 
     async def has_hidden(self, job: JobId) -> bool:
         return await self._thread.run(lambda: bool(self._update_index(job).hidden))

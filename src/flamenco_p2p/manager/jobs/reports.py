@@ -200,7 +200,7 @@ class JobReports(ManagerPart):
             in_use={
                 id_: use_text(availability)
                 for id_, availability in state.availability.items()
-                if not self._workers.use.renders(id_, job)
+                if not self._live_state.renders(id_, job)
             },
             trouble={id_: one.trouble for id_, one in state.availability.items() if one.trouble},
             is_disconnected=state.is_disconnected,

@@ -294,7 +294,7 @@ class Forecast(ManagerPart):
 
     def _suits(self, worker: Worker, job: Job) -> bool:
         return can_work_on(job, worker) and (
-            worker.status is WorkerStatus.ASLEEP or self._workers.use.renders(worker.id, job)
+            worker.status is WorkerStatus.ASLEEP or self._live_state.renders(worker.id, job)
         )
 
     async def _by_nights(self) -> list[tuple[list[_Night], list[Worker]]]:

@@ -92,7 +92,7 @@ class Comparisons(ManagerPart):
                 and not one.job.conditions.is_limited  # a comparison has no seat
                 and rules.scene_key(one.job) not in self._live_state.gains
                 and can_render(one.job, worker)
-                and self._workers.use.renders(worker.id, one.job)
+                and self._live_state.renders(worker.id, one.job)
                 and (is_idle or not self._has_jobs_ahead(one.job))
             ):
                 return one

@@ -86,7 +86,7 @@ class OneBlender(ManagerPart):
 
     def _in_use(self, job: Job) -> set[WorkerId]:
         """Return the workers that do not render a job now, as people need their machines."""
-        renders = self._workers.use.renders
+        renders = self._live_state.renders
         return {one for one in self._live_state.availability if not renders(one, job)}
 
     async def _choose(self, job: Job) -> None:

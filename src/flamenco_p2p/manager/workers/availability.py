@@ -16,7 +16,7 @@ from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.text import join_names
-from flamenco_p2p.farm.workers import Availability, Takes, Worker
+from flamenco_p2p.farm.workers import Availability, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.rules.jobs.retry_policy import NO_STREAK, LosingStreak, losing_streak
@@ -64,7 +64,7 @@ class CapableWorkers(ManagerPart):
 
     def takes(self, worker: Worker, job: Job) -> bool:
         """Return whether a worker renders for a job's owner now, and can get its files."""
-        return self.use.renders(worker.id, job) and self.files.can_access_files(job, worker)
+        return self._live_state.renders(worker.id, job) and self.files.can_access_files(job, worker)
 
     def rivals_of(self, job: Job) -> Callable[[Job], bool]:
         """Return a test of whether another job could now have a worker that suits this one."""
@@ -138,17 +138,13 @@ class CapableWorkers(ManagerPart):
 class WorkerAvailability(ManagerPart):
     """Knows for whom each machine renders. Only the manager gets the workers' reports."""
 
-    def __init__(self, context: ManagerContext) -> None:
-        super().__init__(context)
-        self._submitters: set[str] = set()
-
     async def load(self) -> None:
         """Load who has submitted jobs. No events may arrive meanwhile."""
-        self._submitters = set(map(submitter_name, await self._reads.submitters()))
+        self._live_state.submitters = set(map(submitter_name, await self._reads.submitters()))
 
     def on_event(self, event: events.JobChanged | events.WorkerChanged) -> None:
         if isinstance(event, events.JobChanged):
-            self._submitters.add(submitter_name(event.job.spec.submitter))
+            self._live_state.submitters.add(submitter_name(event.job.spec.submitter))
         else:
             self._forget_old_trouble(event.worker)
 
@@ -193,19 +189,11 @@ class WorkerAvailability(ManagerPart):
             self._wake_ups.wake(worker)  # it may wait for a task
             self._wake_ups.wake(WORK_AVAILABLE)
 
-    def is_own(self, worker: WorkerId, job: Job) -> bool:
-        """Return whether a job belongs to the person at a worker's machine."""
-        person = self._live_state.availability_of(worker).person
-        return is_own_job(job.spec.submitter, person, self._submitters)
-
     def would_be_own(self, worker: WorkerId, submitter: str) -> bool:
-        """Return `is_own` for the next job of a submitter, who may be new to the farm."""
-        person = self._live_state.availability_of(worker).person
-        return is_own_job(submitter, person, self._submitters | {submitter_name(submitter)})
-
-    def renders(self, worker: WorkerId, job: Job) -> bool:
-        takes = self._live_state.availability_of(worker).takes
-        return takes is Takes.EVERYTHING or (takes is Takes.OWN and self.is_own(worker, job))
+        """Return `LiveState.is_own` for the next job of a submitter, who may be new to the farm."""
+        state = self._live_state
+        known = state.submitters | {submitter_name(submitter)}
+        return is_own_job(submitter, state.availability_of(worker).person, known)
 
 
 @dataclass(eq=False)

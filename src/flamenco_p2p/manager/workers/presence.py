@@ -157,7 +157,8 @@ class WorkerHistory:
     def _note_picture(self, event: events.ThumbnailStored) -> None:
         by_task = (id_ for id_, last in self._last_tasks.items() if last == event.key)
         worker = event.worker or next(by_task, None)
-        if worker is not None and event.at_ms >= self.pictures.get(worker, event).at_ms:
+        # Copies from another part of the farm come late; its clock may be ahead, though.
+        if worker and not event.at_ms < self.pictures.get(worker, event).at_ms <= clock.now_ms():
             self.pictures[worker] = event
 
     def _note_lease(self, event: events.TaskLeaseChanged) -> None:

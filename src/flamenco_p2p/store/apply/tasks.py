@@ -86,11 +86,16 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     else:
         begin_attempt(work, task, decision.attempt, worker.id, decision.started_ms or work.now_ms)
     job.started = max(job.started, job.requeued)
-    if work.level >= UNDIVIDED_IMAGES and job.type == IMAGE_JOB_TYPE and task.before >= SLICES:
-        job.undivided |= not work.db.execute(FILES["has_ranges"], (job.id,)).fetchone()
+    if task.before >= SLICES:
+        _note_if_undivided(work, job)
     work.save_task(task)
     work.emit(task.lease_event(worker.id, decision.attempt, resumed_ms))
     return _assignment(work, task)
+
+
+def _note_if_undivided(work: UnitOfWork, job: JobRow) -> None:
+    if work.level >= UNDIVIDED_IMAGES and job.type == IMAGE_JOB_TYPE:
+        job.undivided |= not work.db.execute(FILES["has_ranges"], (job.id,)).fetchone()
 
 
 def _start_of_resumed(work: UnitOfWork, task: TaskRow, decision: jd.AssignTask) -> int:
@@ -213,7 +218,7 @@ def _complete_attempt(
     if completion and completion.skipped and work.level < SKIPPED_FRAMES:
         completion = structs.replace(completion, skipped=0)  # as older members read it
     if completion and completion.undivided:
-        task.job.undivided |= work.level >= UNDIVIDED_IMAGES
+        _note_if_undivided(work, task.job)
         completion = structs.replace(completion, undivided=False)  # older members store none
     if completion and (holds := completion.holds):
         job = task.job

@@ -41,7 +41,8 @@ SELECT 1 FROM tasks CROSS JOIN results USING (job_id, task_no)
 SELECT 1 FROM tasks
  WHERE job_id = ?1 AND state <> 3 AND epoch > 1 AND lost = 0
    AND EXISTS (SELECT 1 FROM attempts JOIN results USING (job_id, task_no, attempt_id)
-                WHERE job_id = ?1 AND task_no = tasks.task_no AND outcome = 'completed')
+                WHERE job_id = ?1 AND task_no = tasks.task_no AND outcome = 'completed'
+                  AND path NOT GLOB '.ranges/*')
  LIMIT 1
 -- name: versions
 SELECT sha, size FROM results WHERE job_id = ? AND task_no = ? AND path = ?

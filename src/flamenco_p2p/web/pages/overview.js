@@ -67,7 +67,7 @@ class FarmOverview extends Component {
     const waiting = jobs.filter((job) => ['waits', 'paused'].includes(kindOf(job)) && !toApprove.includes(job) && !toRepair.includes(job));
     const recent = jobs.filter((job) => (['done', 'fails'].includes(kindOf(job)) || (job.members && kindOf(job) === 'over')) && hasPicture(job));
     // Tasks of a running job may wait, too, although workers are idle.
-    const idle = [...farm.workers.values()].some((worker) => statusOf(worker) === 'awake');
+    const idle = [...farm.workers.values()].some((worker) => ['awake', 'in-use'].includes(statusOf(worker)));
     const blocked = idle ? working.filter(({ tally, members }) => tally.ready && !members) : [];
     const inLine = waiting.slice(0, MAX_ASKED).filter((job) => job.status === 'under-construction' || isNextInLine(job)); // asking for all of a thousand jobs would take long
     const next = [...inLine].sort(byPriority).slice(0, MAX_NEXT);

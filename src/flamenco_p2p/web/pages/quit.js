@@ -41,7 +41,7 @@ function outlook() {
   const { nodes = [], unplugging } = farm.cluster ?? {};
   if (unplugging?.is_warning) return 'Jobs from this machine may wait, or lack results, until it runs again.';
   if (!nodes.some(({ id, online }) => online && id !== farm.node)) return `${nodes.length > 1 ? 'No other machine is connected; rendering here' : 'Rendering'} waits until you start the farm again.`;
-  const isAvailable = [...farm.workers.values()].some((worker) => worker.node !== farm.node && ['awake', 'busy'].includes(statusOf(worker)));
+  const isAvailable = [...farm.workers.values()].some((worker) => worker.node !== farm.node && ['awake', 'busy', 'in-use'].includes(statusOf(worker)));
   return `${isAvailable ? 'Other machines go on with what they can render' : 'No other machine is available now'}; frames of jobs from this one arrive when it runs again.`;
 }
 

@@ -30,6 +30,8 @@ _GUIDES = {"RGB": (), "RGB_ALBEDO": ("Albedo",), "RGB_ALBEDO_NORMAL": ("Albedo",
 MARGIN = 8
 """Rows on both sides of a range, where Cycles samples a pixel by what its neighbours show."""
 
+_OTHER_DENOISER = "another denoiser than OpenImageDenoise, or one that this Blender lacks"
+
 _FEWEST_SAMPLES = 16
 _MOST_REPEATABLE_SAMPLES = 256  # above, the pattern of Blender 3 depends on their number
 _AVERAGED = (
@@ -177,10 +179,10 @@ class ImageSession:
         return ""
 
     def render_slices(self, first: int, end: int, slices: int) -> None:
-        if self._ranges is None:
-            sys.stdout.write(f"The slices stay empty: the image has {self._why_whole}.\n")
-        else:
+        if self._ranges is not None:
             self._ranges.render_slices(first, end, slices)
+        elif self._why_whole != _OTHER_DENOISER:  # other machines may have it
+            sys.stdout.write(f"The slices stay empty: the image has {self._why_whole}.\n")
 
     def finish(self, render_frame: Callable[[], object]) -> None:
         """Save the image. `render_frame`: renders and saves the scene's frame as always."""
@@ -371,9 +373,7 @@ def why_in_one_piece(scene: Any) -> str:
         "the sequencer": render.use_sequencer and len(strips) > 0,
         "Grease Pencil": any(one.type in ("GPENCIL", "GREASEPENCIL") for one in _used_objects()),
         # One that this Blender lacks has no name.
-        "another denoiser than OpenImageDenoise, or one that this Blender lacks": (
-            is_denoised and scene.cycles.denoiser != "OPENIMAGEDENOISE"
-        ),
+        _OTHER_DENOISER: is_denoised and scene.cycles.denoiser != "OPENIMAGEDENOISE",
         "a denoised shadow catcher": is_denoised and _has_shadow_catcher(),
     }
     return next((reason for reason, applies in reasons.items() if applies), unsafe_setting(scene))
