@@ -408,11 +408,12 @@ def with_files(client: FarmClient, job: Job) -> Job:
         return replace(job, folder=frames_folder(job.settings, folder))
     outputs = files.get("outputs") or {}
     missing = int(outputs.get("files") or 0) - int(outputs.get("delivered") or 0)
+    trouble = str(files.get("trouble") or "")
     return replace(
         job,
         folder=str(files.get("scripted_folder") or "")
         or frames_folder(job.settings, str(files.get("folder") or "")),
         missing=missing if files.get("way") == "peer" else 0,
-        why=job.why or str(files.get("trouble") or ""),
-        trouble=str(files.get("trouble") or ""),
+        why=job.why if trouble in job.why else f"{job.why} {trouble}".lstrip(),
+        trouble=trouble,
     )

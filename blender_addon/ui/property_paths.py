@@ -82,12 +82,22 @@ def _item(items, name, path, seen):
         present, item = next(
             (one for one in items.items() if block(one[1]) is before), (name, item)
         )
-    if item is None:
-        known = join_names([f"“{one}”" for one in sorted(items.keys())]) or "none"
+    if item is None or (path == "objects" and _is_deleted(item)):
+        known = join_names([f"“{one}”" for one in sorted({*items.keys()} - {present})]) or "none"
         kind = path.rpartition(".")[2].replace("_", " ")
         raise FarmError(f"“{name}” is not among the {kind}.", f"There are: {known}.")
     seen[path, name] = block(item)
     return present, item
+
+
+def _is_deleted(item):
+    """A deleted object stays in the file if Blender miscounts its users, as after `scene.copy`."""
+    index = _indexes[0] if _indexes else {}
+    if "in scenes" not in index:
+        index["in scenes"] = {one for scene in bpy.data.scenes for one in scene.objects}
+    if item in index["in scenes"] or item.use_fake_user or item.library:
+        return False
+    return not bpy.data.user_map(subset=[item])[item]
 
 
 def _key(name):

@@ -552,7 +552,7 @@ async def _print_confirmation(target: TargetNode, submitted: Submitted, *, wait:
         async with target.connect() as farm:
             if before := (await farm.call(routes.FETCH_MACHINE_TIME, job.id)).before:
                 took = duration(before.seconds)
-                last = f"The last completed job from this path, “{before.name}”,"
+                last = f"The last completed job of this kind from this path, “{before.name}”,"
                 print_note(f"{last} took {took} of machine time, with its own settings.")
     if not wait:  # else the progress shows it
         for line in speed_up_lines(job):

@@ -128,6 +128,16 @@ def test_drawing_does_not_search_a_large_scene_for_each_camera_and_value():
     assert drawn_s - began_s < time.thread_time() - drawn_s
 
 
+def test_an_object_that_is_deleted_after_a_draft_is_missed_by_its_variant():
+    scene = bpy.context.scene
+    scene.collection.objects.link(counter := bpy.data.objects.new("Counter", None))
+    saved_scene()
+    typed(a={"objects['Counter'].hide_render": True})
+    bpy.data.scenes.remove(scene.copy())
+    scene.collection.objects.unlink(counter)
+    assert "“Counter” is not among the objects" in refused(combinations=True)
+
+
 def test_the_buttons_say_what_they_submit():
     bpy.context.scene.flamenco_p2p_set.draft = True
     assert "Render 1 Draft Animation" in drawn()

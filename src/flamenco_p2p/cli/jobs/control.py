@@ -49,6 +49,7 @@ from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import is_or_has, join_names, list_some
 from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.library.lookup import ListedSet, find_job, find_job_or_set, find_tag_id, jobs_in
+from flamenco_p2p.rules.frames.image_slices import is_part_of_image
 from flamenco_p2p.rules.frames.overrides import describe_overrides, input_paths, parse_overrides
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.settings.farm_settings import FARM_PAUSED
@@ -156,7 +157,8 @@ def frames(*, job: Job, numbers: str) -> None:
     names = call_farm(task_names, job.id, [*answer.requeued, *answer.added])
     for change, ids in (("requeued", answer.requeued), ("added", answer.added)):
         if ids:
-            shown = join_names([names.get(one, one) for one in ids], most=12)
+            named = [names.get(one, one) for one in ids]
+            shown = join_names([one for one in named if not is_part_of_image(one)] or named, 12)
             print_line(f"{label(job)}, {change}: {shown}.")
     _warn_of_changed_files(job)
 

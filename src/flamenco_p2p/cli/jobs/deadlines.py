@@ -128,6 +128,8 @@ def follow_up(job: Job, *, can_ask: bool) -> None:
     """After a submission, wait for the farm's answer and let the person choose, or say how."""
     command = f"flamenco-p2p done-by {short_id(job.id)}"
     print_note(f"{_due(job)} To see whether it is on time: {command}")
+    if job.summary.deadline and job.summary.deadline.samples:
+        print_note("Frames with which the farm measures this arrive in the subfolder “test”.")
     waits = job.summary.waits_for or job.status == "paused" or job.summary.is_test
     if can_ask and not waits:
         print_note("The farm measures it. The job renders meanwhile, also after Ctrl+C.")

@@ -67,6 +67,10 @@ class Pace(NamedTuple):
         return max(0.0, slices - after_s * self.slices_per_s)
 
 
+def is_part_of_image(task_name: str) -> bool:
+    return task_name.startswith("frame-") and ("-slice-" in task_name or "-sketch" in task_name)
+
+
 def add_range(pace: Pace | None, slices: int, seconds: float) -> Pace:
     if pace is None:
         return Pace(seconds, slices, seconds, slices)

@@ -48,7 +48,8 @@ _TRACEBACK: Final = re.compile(
 _PART_OF_TRACEBACK: Final = re.compile(
     r"^\s|^$|^During handling of the above|^The above exception was"
 )
-_OWN_LINES: Final = ("The file is open", "Holds: ", "Preparing: ")  # they explain no failure
+_OWN_LINES: Final = ("The file is open", "The frame itself", "Holds: ", "Preparing: ")
+"""Beginnings of lines that explain no failure."""
 _LINES_KEPT: Final = 20
 
 _Message = str | Callable[[re.Match[str]], str]
