@@ -93,9 +93,10 @@ def _item(items, name, path, seen):
 def _is_deleted(item):
     """A deleted object stays in the file if Blender miscounts its users, as after `scene.copy`."""
     index = _indexes[0] if _indexes else {}
-    if "in scenes" not in index:
-        index["in scenes"] = {one for scene in bpy.data.scenes for one in scene.objects}
-    if item in index["in scenes"] or item.use_fake_user or item.library:
+    if "linked" not in index:
+        owners = (*bpy.data.scenes, *(one for one in bpy.data.collections if one.users))
+        index["linked"] = {one for owner in owners for one in owner.objects}
+    if item in index["linked"] or item.use_fake_user or item.library:
         return False
     return not bpy.data.user_map(subset=[item])[item]
 

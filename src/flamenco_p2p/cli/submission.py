@@ -64,7 +64,7 @@ from flamenco_p2p.library.set_submission import (
 from flamenco_p2p.library.shot_files import names_many
 from flamenco_p2p.library.submission import Submitted, Submitter, with_local_paths
 from flamenco_p2p.library.target import local_node_token
-from flamenco_p2p.rules.files.transfer_mode import USUAL_REASON
+from flamenco_p2p.rules.files.transfer_mode import IMAGE_REASON, USUAL_REASON
 from flamenco_p2p.rules.frames.overrides import parse_overrides
 from flamenco_p2p.rules.jobs.status import SCHEDULABLE
 from flamenco_p2p.rules.units import format_duration, parse_duration, size_text
@@ -318,15 +318,15 @@ def submit(
         shots = Shots(terminal, files, request_for)
         terminal.can_ask &= not only_check
         with closing(terminal.status):
-            asyncio.run(shots.check(changed=changed))
+            asyncio.run(shots.check(changed=changed, in_full=only_check))
         if not as_json:
             print_findings(shots.shots)
         if only_check:
             finish_check(shots, as_json=as_json)
+        earlier = asyncio.run(shots.unfinished_jobs()) if wait else []
         with closing(terminal.status):
             done = asyncio.run(shots.submit())
         done = done if as_json else without_repetition(done, shots)
-        earlier = asyncio.run(shots.unfinished_jobs()) if wait else []
         report_set(terminal.target, done, wait=wait, as_json=as_json, earlier=earlier)
         return
     request = request_for(files[0] if files else None)
@@ -425,7 +425,8 @@ class Terminal(Submitter):
             async with background(self._show_search()):
                 result = await preflight_each_scene(self.target, wanted, planned)
         problems = tuple(for_job_type(result.problems, request.job_type))
-        result = structs.replace(result, problems=problems)
+        why = result.why if request.checked_way == request.way else IMAGE_REASON
+        result = structs.replace(result, problems=problems, why=why)
         if self.quiet:
             print_json(result)
         else:

@@ -118,7 +118,9 @@ async def preflight_each_scene(
     if not found:
         return await run_preflight(node, wanted)
     problems = dict.fromkeys(problem for one in found for problem in one.problems)
-    return structs.replace(max(found, key=lambda one: one.size_bytes), problems=tuple(problems))
+    blocking = {(one.kind, one.path) for one in problems if one.blocks}
+    worst = (one for one in problems if one.blocks or (one.kind, one.path) not in blocking)
+    return structs.replace(max(found, key=lambda one: one.size_bytes), problems=tuple(worst))
 
 
 def shown_in(requests: Iterable[JobRequest]) -> tuple[str, ...]:

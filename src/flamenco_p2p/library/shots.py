@@ -14,6 +14,7 @@ from contextlib import closing
 from dataclasses import dataclass, field, replace
 from functools import partial
 from graphlib import CycleError, TopologicalSorter
+from operator import methodcaller
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -25,7 +26,7 @@ from flamenco_p2p.farm.errors import FarmError, Refused, single_error
 from flamenco_p2p.farm.text import count_noun, join_names, normalize_name
 from flamenco_p2p.library import job_builder, set_submission
 from flamenco_p2p.library.job_builder import JobRequest
-from flamenco_p2p.library.lookup import connected_node, find_job_type
+from flamenco_p2p.library.lookup import find_job_type
 from flamenco_p2p.library.node_submission import run_preflight
 from flamenco_p2p.library.shot_files import common_name, find_shots, shot_names
 from flamenco_p2p.library.submission import Planned, Submitted, Submitter
@@ -99,7 +100,7 @@ class Shots:
         self.name = normalize_name(self._request.name) or common_name([*files])
         self.summary = ""  # of what is out of date
         self.caveats: list[str] = []  # to the summary
-        self._is_many = len(files) > 1
+        self._is_many, self._checks_in_full = len(files) > 1, False
         self._blenders = KeptBlenders()
         self._unfinished: set[str] = set()  # ids, among the jobs that are up to date
         for shot in self.shots if self._is_many else ():
@@ -109,8 +110,12 @@ class Shots:
     def due(self) -> list[Shot]:
         return [shot for shot in self.shots if shot.is_due and shot.error is None]
 
-    async def check(self, *, changed: bool) -> None:
-        """Find the problems of all files, and plan their jobs."""
+    async def check(self, *, changed: bool, in_full: bool = False) -> None:
+        """Find the problems of all files, and plan their jobs.
+
+        `in_full`: also those of other scenes, which else refuse only their own jobs, later.
+        """
+        self._checks_in_full = in_full
         submitter, request = self._submitter, self._request
         found = await submitter.call(lambda farm: find_job_type(farm, request.job_type))
         if changed:
@@ -164,12 +169,11 @@ class Shots:
     async def unfinished_jobs(self) -> list[Submitted]:
         """Return the earlier jobs that are up to date, but were not completed at the check."""
         current = (one for shot in self.shots for one in shot.current)
-        async with connected_node(await self._submitter.node()) as farm:
-            return [
-                Submitted(await farm.job_now(one.job_id), one.output)
-                for one in current
-                if one.job_id in self._unfinished
-            ]
+        return [
+            Submitted(await self._submitter.call(methodcaller("job_now", one.job_id)), one.output)
+            for one in current
+            if one.job_id in self._unfinished
+        ]
 
     async def _compare(self, farm: FarmClient, job_type: AvailableJobType) -> None:
         target, cache = self._submitter.target, cache_folder()
@@ -299,9 +303,12 @@ class Shots:
         planned = await set_submission.plan(self._submitter, shot.request)
         # The scan knew neither the combinations nor the scene's own output folder.
         each, node = shot.request.each, await self._submitter.node()
-        if shot.checked and ("scene" in each or (each and shot.blocking)):
+        if shot.checked and each and (shot.blocking or ("scene" in each and self._checks_in_full)):
             found = await set_submission.preflight_each_scene(node, shot.checked, planned)
-            shot.problems = for_job_type(found.problems, shot.request.job_type)
+            problems = for_job_type(found.problems, shot.request.job_type)
+            shot.problems = [
+                one for one in problems if self._checks_in_full or one in shot.problems
+            ]
         is_delivered = planned and shot.request.scene_output and not shot.is_shared
         folder = planned[0].output_folder if is_delivered else ""
         if folder and (problem := await asyncio.to_thread(output_folder_problem, folder)):

@@ -17,7 +17,11 @@ import msgspec
 from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.folders import temporary_folder
-from flamenco_p2p.rules.files.transfer_mode import TransferChoice, choose_transfer_mode
+from flamenco_p2p.rules.files.transfer_mode import (
+    IMAGE_REASON,
+    TransferChoice,
+    choose_transfer_mode,
+)
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.scan import scan_blend
@@ -101,7 +105,7 @@ def choose_mode(
     if request.way == "auto" and brings_addons(request.profile):
         return TransferChoice("peer", "The job's files are copied, as add-ons come with them.")
     if request.way == "auto" and isinstance(request, wire.SubmissionWanted) and _is_image(request):
-        return TransferChoice("peer", "The job's files are copied, as for every single image.")
+        return TransferChoice("peer", IMAGE_REASON)
     return choose_transfer_mode(blendfile.as_posix(), shared, request.way)
 
 

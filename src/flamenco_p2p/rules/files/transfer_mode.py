@@ -22,6 +22,7 @@ from flamenco_p2p.rules.files.windows_names import MAX_PATH, escaped, with_stand
 CHECKOUT_REFERENCE: Final = "{checkout}"
 OUTPUTS_REFERENCE: Final = "{outputs}"
 
+IMAGE_REASON: Final = "The job's files are copied, as for every single image."
 USUAL_REASON: Final = (
     "The file is in no folder that all machines share, so the job's files are copied."
 )
