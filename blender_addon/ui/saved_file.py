@@ -13,6 +13,7 @@ from ..core.formatting import counted, size_text
 from ..core.submission import FilesMoved, NeedsConsent
 from ..core.used_addons import used_addons
 from .checks import Finding
+from .moved_files import point_to
 from .scene_properties import awaited_job
 from .session import has_unsaved_changes, preferences, session
 from .widgets import DIALOG_WIDTH, draw_text
@@ -233,9 +234,7 @@ class FLAMENCO_P2P_OT_use_moved_files(bpy.types.Operator):
         """Change the paths, and submit; as before, if that has failed."""
         current = session()
         arguments = current.submitted_with if current.submission_error else {}
-        # Blender takes the first file of that name in a folder or below it.
-        for folder in sorted({one.folder_now for one in moved_files()}, key=len, reverse=True):
-            bpy.ops.file.find_missing_files(directory=f"{folder}/")
+        point_to({one.path: one.found_at for one in moved_files()})
         for image in bpy.data.images:
             if image.source == "FILE" and not image.has_data:
                 image.reload()

@@ -110,7 +110,8 @@ class _OutputFolder(click.Path):
     "--output",
     type=_OutputFolder(file_okay=False),
     help='Output folder for the frames. Default: "render" beside FILE. "scene": the folder and '
-    "names that Blender's Render Animation would use.",
+    "names that Blender's Render Animation would use; with --still, File Output nodes save below "
+    "the image.",
 )
 @click.option(
     "--wait",
@@ -553,7 +554,8 @@ async def _print_confirmation(target: TargetNode, submitted: Submitted, *, wait:
         async with target.connect() as farm:
             if before := (await farm.call(routes.FETCH_MACHINE_TIME, job.id)).before:
                 took = duration(before.seconds)
-                last = f"The last completed job of this kind from this path, “{before.name}”,"
+                name = title(await farm.call(routes.FETCH_JOB, before.job_id))
+                last = f"The last completed job of this kind from this path, “{name}”,"
                 print_note(f"{last} took {took} of machine time, with its own settings.")
     if not wait:  # else the progress shows it
         for line in speed_up_lines(job):

@@ -51,7 +51,7 @@ from flamenco_p2p.wire.submissions import Recipe
 _WITHOUT_RESULT: Final = frozenset({"failed", "canceled", "deleted"})
 _SAVING_S: Final = 10.0  # results may arrive here after the end of their task or reader
 _ALWAYS_HASHED_BYTES: Final = 1024**2
-_NOT_RENDERED: Final = "not rendered from this machine yet"
+_NOT_RENDERED: Final = "not rendered from this path on this machine yet"
 _MISSING: Final = "results are missing"
 _SKIPPED_MISSING: Final = "skipped frames are missing or empty"
 _REPLACED: Final = "another job has replaced results"

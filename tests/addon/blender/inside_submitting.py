@@ -255,3 +255,39 @@ def test_an_addon_that_comes_with_blender_counts_if_it_moves_things_between_fram
     for name in (*bundled, "rigify"):
         addon_utils.disable(name, default_set=True)
     assert used == bundled
+
+
+def test_only_the_moved_files_that_were_named_are_used():
+    folder = saved_scene().parent
+    tree = bpy.data.materials["Material"].node_tree
+    paths = {"rough": "//rough.png", "skin": "//skin.png", "wood": "C:\\old\\wood.png"}
+    socket = tree.nodes["Principled BSDF"].inputs[0]
+    for name, path in paths.items():
+        texture, mix = tree.nodes.new("ShaderNodeTexImage"), tree.nodes.new("ShaderNodeMixRGB")
+        for link in socket.links:
+            tree.links.new(link.from_socket, mix.inputs[2])
+        tree.links.new(texture.outputs[0], mix.inputs[1])
+        tree.links.new(mix.outputs[0], socket)
+        texture.image = image = bpy.data.images.new(name, 1, 1)
+        image.source, image.filepath = "FILE", path
+    editor = bpy.context.scene.sequence_editor_create()
+    strips = editor.strips if hasattr(editor, "strips") else editor.sequences
+    strip = strips.new_image("title", "//title.png", 1, 1)
+    for name in ("rough", ".old/rough", "final/skin", "old/skin", "wood", "title"):
+        (file := folder / "maps" / f"{name}.png").parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(b"\x89PNG" * len(name))
+    bpy.context.scene.render.use_sequencer = False
+    problems = _problems_after_saving()
+    bpy.context.scene.render.use_sequencer = True
+    problems += _problems_after_saving()
+    module("moved_files").point_to({one.path: one.found_at for one in problems if one.found_at})
+    now = {name: bpy.data.images[name].filepath.replace("\\", "/") for name in paths}
+    wood = (folder / "maps" / "wood.png").as_posix()
+    assert now == {"rough": "//maps/rough.png", "skin": "//skin.png", "wood": wood}
+    assert strip.directory.replace("\\", "/") == "//maps/"
+
+
+def _problems_after_saving():
+    bpy.ops.wm.save_mainfile()
+    bpy.ops.flamenco_p2p.refresh()
+    return module("session").session().client.preflight(bpy.data.filepath).problems

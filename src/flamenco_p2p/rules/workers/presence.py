@@ -26,7 +26,9 @@ from flamenco_p2p.rules.jobs.job_summary import FRAMES_IN_TASK_NAME
 
 MIN_WORKER_SILENCE_MS: Final = 25_000  # Flamenco's worker reports every ten seconds during a task
 _MAX_NAMED: Final = 3
-_INTERNAL: Final = re.compile(r"-slice-|^test-\d+-samples-")  # tasks that people did not ask for
+_INTERNAL: Final = re.compile(
+    r"-slice-|-sketch$|^test-\d+-samples-"
+)  # tasks that people did not ask for
 _SIGNED_OFF: Final = (WorkerStatus.OFFLINE, WorkerStatus.NEW)
 AWAY_STATUSES: Final = (*_SIGNED_OFF, WorkerStatus.ERROR)
 

@@ -11,6 +11,7 @@ from itertools import compress
 from msgspec import structs
 
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm import stamps
 from flamenco_p2p.farm.deadlines import PROBE_TASKS
 from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.errors import Conflict, Refused
@@ -76,7 +77,7 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     ended_now = (work.mod, work.now_ms, AttemptOutcome.HANDED_BACK, *task.key, None, "")
     work.db.execute(TASKS["end_attempts"], ended_now)
     if not (held or decision.resumes):
-        work.db.execute(TASKS["end_attempts_of_worker"], (work.mod, work.now_ms, worker.id))
+        _end_stray_attempts(work, worker.id)
     task.worker, task.attempt = worker.id, decision.attempt
     task.touched_ms = work.now_ms
     if decision.resumes:
@@ -332,8 +333,15 @@ def cancel_tasks(work: UnitOfWork, decision: jd.CancelTasks) -> None:
 def hand_back_tasks(work: UnitOfWork, decision: jd.HandBackTasks) -> None:
     return_tasks(work, decision.worker, decision.activity, decision.attempt, decision.heard_ms or 0)
     if decision.attempt is not None and work.level >= STRAY_ATTEMPTS:
-        ending = (work.mod, work.now_ms, decision.worker, decision.attempt)
-        work.db.execute(TASKS["end_attempt_of_worker"], ending)
+        _end_stray_attempts(work, decision.worker, decision.attempt)
+
+
+def _end_stray_attempts(work: UnitOfWork, worker: WorkerId, only: AttemptId | None = None) -> None:
+    """End attempts without a task. If the worker has restarted since, their time is unknown."""
+    row = work.find_worker(worker) if work.level >= STRAY_ATTEMPTS else None
+    signed_on_ms = stamps.time_of(row.stamp) if row else 0
+    values = work.mod, work.now_ms, worker, only, signed_on_ms
+    work.db.execute(TASKS["end_attempts_of_worker"], values)
 
 
 def prolong_attempt(work: UnitOfWork, decision: jd.ProlongAttempt) -> None:
@@ -355,7 +363,7 @@ def return_tasks(
         task.set_activity(activity)
         work.save_task(task)
     if attempt is None:
-        work.db.execute(TASKS["end_attempts_of_worker"], (work.mod, work.now_ms, worker))
+        _end_stray_attempts(work, worker)
 
 
 def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) -> None:

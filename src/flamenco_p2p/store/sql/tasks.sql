@@ -71,11 +71,9 @@ UPDATE attempts SET mod = ?1, ended_ms = ?2, outcome = iif(attempt_id = ?6, ?3, 
        message = iif(attempt_id = ?6, ?7, '')
  WHERE job_id = ?4 AND task_no = ?5 AND ended_ms IS NULL
 -- name: end_attempts_of_worker
-UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'handed-back'
- WHERE worker_id = ? AND ended_ms IS NULL
--- name: end_attempt_of_worker
-UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'handed-back'
- WHERE worker_id = ? AND ended_ms IS NULL AND attempt_id = ?
+-- ?4: only this attempt, or NULL. Those that began before ?5 have ended at an unknown time.
+UPDATE attempts SET mod = ?1, ended_ms = iif(started_ms < ?5, started_ms, ?2), outcome = 'handed-back'
+ WHERE worker_id = ?3 AND ended_ms IS NULL AND (?4 IS NULL OR attempt_id = ?4)
 -- name: prolong_attempt
 UPDATE attempts SET mod = ?, ended_ms = max(ended_ms, ?), message = ?
  WHERE job_id = ? AND task_no = ? AND attempt_id = ? AND outcome IN ('handed-back', 'canceled')

@@ -9,7 +9,7 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import Contact, NodeView
-from flamenco_p2p.farm.decisions import RaiseLevel
+from flamenco_p2p.farm.decisions import RaiseLevel, SignOnWorker
 from flamenco_p2p.farm.events import JobRemoved, ThumbnailStored
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.job_decisions import AssignTask
@@ -204,6 +204,27 @@ async def test_an_attempt_that_a_merge_left_open_ends_although_its_worker_has_ot
     assert len(manager.live_state.claims.leases) == (work == "task")
     attempts = await manager.job_reports.attempts(task)
     assert sorted(one.outcome for one in attempts) == ["completed", "handed-back"]
+
+
+async def test_an_attempt_that_a_merge_left_open_does_not_last_until_its_workers_restart(
+    farm: SmallFarm, tmp_path: Path, wait
+) -> None:
+    await farm.replica.propose(RaiseLevel(level=STRAY_ATTEMPTS))
+    await farm.job(Task())
+    async with small_farm(tmp_path / "other") as other:
+        await other.merge(farm)
+        task = await farm.gets(anna := await farm.worker())
+        await other.does_all(await other.worker("bert"))
+        await farm.merge(other)
+    wait(90)
+    await farm.replica.propose(
+        SignOnWorker(
+            worker=anna, name="anna", address="", software="1", task_types=(), can_restart=False
+        )
+    )
+    await farm.manager.task_timeouts.check(clock.now_ms())
+    (lost,) = (one for one in await farm.manager.job_reports.attempts(task) if one.worker == anna)
+    assert lost.ended_ms == lost.started_ms
 
 
 async def test_the_time_before_a_restart_is_no_work_of_a_machine_that_stays_away(

@@ -1,0 +1,58 @@
+"""Points a file's data to the places to which its files have moved.
+
+Blender's *Find Missing Files* would guess: it takes the largest file of a name below a folder, and
+does so for all missing files.
+"""
+
+import os
+from contextlib import suppress
+
+import bpy
+
+_KINDS = ("images", "libraries", "movieclips", "fonts", "cache_files", "volumes", "sounds")
+_WITH_NODES = ("materials", "lights", "worlds")
+
+
+def point_to(places):
+    """`places`: the new path of each missing file, by its absolute former one."""
+    places = {_key(old): new for old, new in places.items()}
+    for owner, name in _path_properties():
+        if new := places.get(_key(old := getattr(owner, name))):
+            setattr(owner, name, _like(old, new))
+    for strip in (one for one in _strips() if one.type == "IMAGE" and one.elements):
+        name = strip.elements[0].filename
+        if new := places.get(_key(old := strip.directory + name)):
+            strip.directory = _like(old, new).removesuffix(name)
+
+
+def _key(path):
+    absolute = bpy.path.abspath(path.replace("\\", "/") if path.startswith("//") else path)
+    return os.path.normcase(os.path.normpath(absolute.replace("\\", "/")))
+
+
+def _like(old, new):
+    """Return the new path, relative if the old one is."""
+    with suppress(ValueError):  # it is on another drive
+        return bpy.path.relpath(new) if old.startswith("//") else new
+    return new
+
+
+def _local(kind):
+    return [one for one in getattr(bpy.data, kind) if not one.library]
+
+
+def _path_properties():
+    owners = [one for kind in _KINDS for one in _local(kind)]
+    owners += [layer for cache in _local("cache_files") for layer in getattr(cache, "layers", ())]
+    owners += [modifier for one in _local("objects") for modifier in one.modifiers]
+    trees = [one.node_tree for kind in _WITH_NODES for one in _local(kind) if one.node_tree]
+    owners += [node for tree in (*trees, *_local("node_groups")) for node in tree.nodes]
+    owners += [*_local("cameras"), *_strips()]
+    for owner in owners:
+        yield from ((owner, one) for one in ("filepath", "custom_filepath") if hasattr(owner, one))
+
+
+def _strips():
+    for scene in _local("scenes"):
+        editor = scene.sequence_editor
+        yield from getattr(editor, "strips_all", getattr(editor, "sequences_all", ()))
