@@ -12,6 +12,7 @@ import { formatDateTime, formatSize, titleCase } from '../../lib/format.js';
 import { renderFrames } from './task.js';
 import { farm } from '../../lib/farm/farm.js';
 import { linksOf, setConditions, waitingFor } from '../../lib/jobs/conditions.js';
+import { titleOf } from '../../lib/jobs/summary.js';
 import { afterMenu } from '../jobs/actions.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
@@ -45,7 +46,7 @@ export function jobDetails(job) {
       ${job.device?.memory_over_mib ? row('Memory', `needs a machine with more than ${formatSize(job.device.memory_over_mib * 2 ** 20)}`) : ''}
       ${row('Overrides', html`<job-overrides .job=${job}></job-overrides>${earlier && job.status !== 'completed' ? html`<p class="small">${earlierResults(job, earlier)}</p>` : ''}`)}
       ${time ? row('Machine time', html`${costText(time.workers, time.summary)}${hasPowerSettings() ? '' : html`, <a href="/settings/costs">energy unknown</a>`}${time.advice ? html`<p>${time.advice}</p>` : ''}`) : ''}
-      ${time?.before ? row('Previous job', html`${costText(time.before.workers)} for <a href=${`/jobs/${time.before.job_id}`}>${time.before.name}</a>`) : ''}
+      ${time?.before ? row('Previous job', html`${costText(time.before.workers)} for <a href=${`/jobs/${time.before.job_id}`}>${titleOf(farm.jobs.get(time.before.job_id) ?? time.before)}</a>`) : ''}
       ${row('Journal', html`<a href=${`/settings/journal?about=${job.id}`}>Changes to this job</a>`)}
       ${row('ID', html`<code>${job.id}</code>`)}
     </dl></section>
