@@ -15,19 +15,28 @@ _WITH_NODES = ("materials", "lights", "worlds")
 
 def point_to(places):
     """`places`: the new path of each missing file, by its absolute former one."""
-    places = {_key(old): new for old, new in places.items()}
+    places = {_normalized(old): os.path.normpath(new) for old, new in places.items()}
     for owner, name in _path_properties():
-        if new := places.get(_key(old := getattr(owner, name))):
-            setattr(owner, name, _like(old, new))
+        if new := places.get(_absolute(old := getattr(owner, name))):
+            # Else an image would be loaded again, and lose what was painted.
+            is_kept = isinstance(owner, bpy.types.Image) and (owner.is_dirty or owner.packed_file)
+            setattr(owner, "filepath_raw" if is_kept else name, _like(old, new))
     for strip in (one for one in _strips() if one.type == "IMAGE" and one.elements):
         name = strip.elements[0].filename
-        if new := places.get(_key(old := strip.directory + name)):
+        if new := places.get(_absolute(old := f"{strip.directory}/{name}")):
             strip.directory = _like(old, new).removesuffix(name)
 
 
-def _key(path):
-    absolute = bpy.path.abspath(path.replace("\\", "/") if path.startswith("//") else path)
-    return os.path.normcase(os.path.normpath(absolute.replace("\\", "/")))
+def _absolute(path):
+    """Resolve a path of the open file as the node does."""
+    is_absolute = path.startswith(("/", "\\")) or path[1:3] in (":/", ":\\")
+    if path.startswith("//") or not is_absolute:
+        path = f"{os.path.dirname(bpy.data.filepath)}/{path.removeprefix('//')}"  # noqa: PTH120
+    return _normalized(path)
+
+
+def _normalized(path):
+    return os.path.normcase(os.path.normpath(path.replace("\\", "/")))
 
 
 def _like(old, new):

@@ -306,9 +306,10 @@ class Shots:
         if shot.checked and each and (shot.blocking or ("scene" in each and self._checks_in_full)):
             found = await set_submission.preflight_each_scene(node, shot.checked, planned)
             problems = for_job_type(found.problems, shot.request.job_type)
-            shot.problems = [
-                one for one in problems if self._checks_in_full or one in shot.problems
-            ]
+            known = [one for one in problems if one in shot.problems]
+            # Consent to one problem counts for all jobs of the file, so it must name all.
+            is_asked = self._checks_in_full or any(one.blocks for one in known)
+            shot.problems = problems if is_asked else known
         is_delivered = planned and shot.request.scene_output and not shot.is_shared
         folder = planned[0].output_folder if is_delivered else ""
         if folder and (problem := await asyncio.to_thread(output_folder_problem, folder)):

@@ -261,6 +261,7 @@ def test_only_the_moved_files_that_were_named_are_used():
     folder = saved_scene().parent
     tree = bpy.data.materials["Material"].node_tree
     paths = {"rough": "//rough.png", "skin": "//skin.png", "wood": "C:\\old\\wood.png"}
+    paths |= {"bare": "old/bare.png", "shared": "\\\\nas\\maps\\shared.png"}
     socket = tree.nodes["Principled BSDF"].inputs[0]
     for name, path in paths.items():
         texture, mix = tree.nodes.new("ShaderNodeTexImage"), tree.nodes.new("ShaderNodeMixRGB")
@@ -273,7 +274,16 @@ def test_only_the_moved_files_that_were_named_are_used():
     editor = bpy.context.scene.sequence_editor_create()
     strips = editor.strips if hasattr(editor, "strips") else editor.sequences
     strip = strips.new_image("title", "//title.png", 1, 1)
-    for name in ("rough", ".old/rough", "final/skin", "old/skin", "wood", "title"):
+    for name in (
+        "rough",
+        ".old/rough",
+        "final/skin",
+        "old/skin",
+        "wood",
+        "title",
+        "bare",
+        "shared",
+    ):
         (file := folder / "maps" / f"{name}.png").parent.mkdir(parents=True, exist_ok=True)
         file.write_bytes(b"\x89PNG" * len(name))
     bpy.context.scene.render.use_sequencer = False
@@ -282,8 +292,8 @@ def test_only_the_moved_files_that_were_named_are_used():
     problems += _problems_after_saving()
     module("moved_files").point_to({one.path: one.found_at for one in problems if one.found_at})
     now = {name: bpy.data.images[name].filepath.replace("\\", "/") for name in paths}
-    wood = (folder / "maps" / "wood.png").as_posix()
-    assert now == {"rough": "//maps/rough.png", "skin": "//skin.png", "wood": wood}
+    moved = {one: (folder / f"maps/{one}.png").as_posix() for one in ("wood", "bare", "shared")}
+    assert now == {"rough": "//maps/rough.png", "skin": "//skin.png", **moved}
     assert strip.directory.replace("\\", "/") == "//maps/"
 
 

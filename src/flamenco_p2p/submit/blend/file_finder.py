@@ -175,7 +175,10 @@ class MissingFiles:
         elif shown:
             self._add_tile(named, target, used_by)
 
-    def add(self, named: FileReference, path: str, used_by: str, *, shown: bool) -> None:
+    def add(
+        self, named: FileReference, path: str, used_by: str, *, shown: bool,
+        may_have_moved: bool = True,
+    ) -> None:  # fmt: skip
         earlier, needed = self.problems.get(path), shown and named.needed
         if earlier is None or (needed and not earlier.blocks):
             if placeholder := placeholder_of(path):
@@ -185,7 +188,7 @@ class MissingFiles:
                 self.problems[path] = problems.missing_bake(path, used_by)
             elif named.kind not in (ReferenceKind.FOLDER, ReferenceKind.BESIDE):
                 seen = shown and named.seen
-                there = self._new_place(path) if needed else ""
+                there = self._new_place(path) if needed and may_have_moved else ""
                 self.problems[path] = problems.missing(
                     path, used_by, blocks=needed, seen=seen, there=there
                 )
@@ -239,7 +242,7 @@ class MissingFiles:
         folder, _, name = target.rpartition("/")
         paths = (f"{folder}/{file_names.tile_name(name, number)}" for number in named.tiles)
         if path := next((path for path in paths if not os.path.exists(path)), ""):  # noqa: PTH110
-            self.add(named, path, used_by, shown=True)
+            self.add(named, path, used_by, shown=True, may_have_moved=False)  # not the image
 
     def check_sequence(self, paths: Sequence[str], used_by: str) -> None:
         """Report the first gap between a sequence's files; much may be missing on purpose."""
