@@ -239,7 +239,7 @@ def _error_group(
         which = "" if (frame := split_frame(latest.message)[1]) is None else f": frame {frame}"
         text += f" This happened in an earlier frame that is needed{which}."
         if is_consequence:
-            text = "Not rendered, because an earlier frame that is needed has failed."
+            text = "Not rendered, because a script or simulation may need an earlier, failed frame."
     elif (frame := split_frame(min(failures, key=lambda one: one.task.no).message)[1]) is not None:
         text += f" It {'happened' if len(tasks) == 1 else 'began'} at frame {frame}."
     return ErrorGroup(

@@ -10,7 +10,7 @@ import asyncio
 import logging
 import os
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence, Set
 from pathlib import Path
 from threading import Lock
 from typing import Final, NamedTuple
@@ -40,6 +40,9 @@ GROUP_SIZE: Final = 50  # tasks
 IDLE_TIMEOUT_S: Final = 5.0
 FIRST_PAUSE_S: Final = 5.0
 MAX_PAUSE_S: Final = 300.0
+
+LATE_AFTER_MS: Final = 10_000
+"""A machine that finishes a frame so long after its job was canceled has not known of that."""
 
 RECOVER_EVERY_S: Final = 30.0  # the farm's data may arrive long after the start
 
@@ -76,6 +79,7 @@ class Delivery(TransferPart):
         self._not_downloaded: set[tuple[TaskKey, int]] = set()  # some blobs are not here
         self._backoffs: dict[TaskKey, _Backoff] = {}
         self._renamed: dict[JobId, Path] = {}  # one result of each job that has another name
+        self._late: dict[JobId, set[TaskKey]] = {}  # their results have replaced no other job's
         self._videos: dict[JobId, tuple[Path, Path]] = {}  # output folder, and that of a new video
         self._logged_failure = ""
         self._jobs: Mapping[JobId, JobWithFiles] = {}
@@ -174,6 +178,7 @@ class Delivery(TransferPart):
             await self._deliver_page(page)
             seen |= {(results.task, results.epoch) for results in page}
         self._delivered &= seen
+        await self._deliver_wanted_again()
         await self._check_lost_folders()
         self._not_downloaded &= seen
         waiting = {task for task, _ in seen}
@@ -181,6 +186,18 @@ class Delivery(TransferPart):
         for job in self._videos.keys() - {task.job for task, _ in seen - self._delivered}:
             records = self._output_folders.deliveries_of(job)
             await asyncio.to_thread(delete_video_frames, *self._videos.pop(job), records)
+
+    async def _deliver_wanted_again(self) -> None:
+        """Give late results their own names once their job is requeued or restored."""
+        for job, tasks in [*self._late.items()]:
+            if (known := self._jobs.get(job)) and await self._files.withdrawn_ms(job) is not None:
+                continue
+            del self._late[job]
+            if known and tasks and (renamed := self._renamed.pop(job, None)):
+                try:
+                    await self.deliver_tasks(sorted(tasks), known.checkout)
+                except (FarmError, OSError):
+                    self._renamed.setdefault(job, renamed)
 
     async def _check_lost_folders(self) -> None:
         """Forget those whose results were put back, or rendered again."""
@@ -316,14 +333,18 @@ class Delivery(TransferPart):
                     missing - needed, idle_timeout_s=IDLE_TIMEOUT_S
                 )
             earlier = {path: await self._files.results_at(job, path) for path in unrecorded}
-            is_withdrawn = bool(unrecorded) and await self._files.is_withdrawn(job)
+            withdrawn_ms = await self._files.withdrawn_ms(job) if unrecorded else None
+            is_withdrawn, late = withdrawn_ms is not None, {}
+            if withdrawn_ms is not None:
+                late = await self._files.finished_after(tasks, withdrawn_ms + LATE_AFTER_MS)
+                self._late.setdefault(job, set()).update(late.values())
             wanted = [
                 file
                 for file in page
                 if not (is_withdrawn and file.path in earlier)
                 or not await asyncio.to_thread(self._is_replaced, job, folder, file)
             ]
-            await asyncio.to_thread(self._deliver_files, job, folder, disk, wanted, earlier)
+            await asyncio.to_thread(self._deliver_files, job, folder, disk, wanted, earlier, late)
 
     def _missing_and_unrecorded(
         self, job: JobId, folder: Path, files: Sequence[OutputFile]
@@ -359,12 +380,16 @@ class Delivery(TransferPart):
         disk: Path | None,
         files: Iterable[OutputFile],
         earlier: Mapping[str, Set[Blob]],
+        late: Container[str],
     ) -> None:
         delivered = [
-            self._deliver_file(job, folder, disk, file, earlier.get(file.path, frozenset()))
+            self._deliver_file(
+                job, folder, disk, file, earlier.get(file.path, frozenset()),
+                is_late=file.path in late,
+            )
             for file in files
             if not is_range_file(file.path)
-        ]
+        ]  # fmt: skip
         output_folder.flush_folders(folder, delivered)
         for path in (one.path for one in delivered):
             if is_video(path.name) or (not is_image(path.name) and has_video_frames(path)):
@@ -380,8 +405,9 @@ class Delivery(TransferPart):
         )
 
     def _deliver_file(
-        self, job: JobId, folder: Path, disk: Path | None, file: OutputFile, earlier: Set[Blob]
-    ) -> output_folder.DeliveredFile:
+        self, job: JobId, folder: Path, disk: Path | None, file: OutputFile, earlier: Set[Blob],
+        *, is_late: bool,
+    ) -> output_folder.DeliveredFile:  # fmt: skip
         records = self._output_folders.deliveries_of(job)
         lost = output_folder.find_lost_folder(folder, file.path, records, self._platform)
         if lost and self._lost_folders.get(job) in lost.parents:
@@ -395,7 +421,7 @@ class Delivery(TransferPart):
             self._lost_folders = self._output_folders.lost_folders()
             self._check_all_at_s = 0.0  # all its results may be rendered again
         with self._path_locks[hash(file.path.lower()) % len(self._path_locks)]:
-            if (own := self._jobs.get(job)) is not None and own.overwrites:
+            if (own := self._jobs.get(job)) is not None and own.overwrites and not is_late:
                 for path in output_folder.name_candidates(folder, file.path, self._platform):
                     records.take_over(folder, path, lambda job: self._is_superseded(job, own, file))
             delivered = output_folder.deliver_file(

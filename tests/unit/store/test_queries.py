@@ -66,7 +66,6 @@ WHOLE_JOBS_ALLOWED = {
     "history.recent_jobs": "stops at the first range of an image; else reads its few results",
     "history.may_be_copied": "only in jobs with holds, when the pace is measured anew",
     "history.overridden_ms": "as above",
-    "files.is_withdrawn": "as above",
     "farm.name_of": "as above",
     "merge.is_in_jobs": "as above",
     "history.timeline": "any attempt may belong to that time",

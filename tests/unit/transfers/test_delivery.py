@@ -414,6 +414,38 @@ async def test_late_frames_of_a_withdrawn_job_are_not_saved_beside_those_of_a_la
     assert anna.output_files() == {"one.png": b"new", "two.png": b"only"}
 
 
+@pytest.mark.parametrize("after_s", [0, 60])
+async def test_frames_from_long_after_a_cancellation_replace_none_until_a_requeue(
+    trio: list[Member], monkeypatch: pytest.MonkeyPatch, after_s: int
+) -> None:
+    anna, bert, _ = trio
+    await anna.submit(settings=OVERWRITE)
+    await bert.render(one=b"good")
+    await anna.run_background_tasks()
+    first_ms = clock.now_ms()
+    await until(lambda: clock.now_ms() > first_ms)
+    job = await anna.submit(Task(), Task(), settings=OVERWRITE)
+    dispatch, report = anna.farm.manager.dispatch, anna.farm.manager.dispatch.report
+
+    async def report_after_cancellation(worker, task, update):
+        if update.files:
+            canceled = jd.SetDesiredState(job=job, desired=DesiredState.CANCELED, activity="")
+            await anna.farm.replica.propose(canceled)
+            now_ms = clock.now_ms
+            monkeypatch.setattr(clock, "now_ms", lambda: now_ms() + 1000 * after_s)
+        return await report(worker, task, update)
+
+    monkeypatch.setattr(dispatch, "report", report_after_cancellation)
+    await bert.render(one=b"pink")
+    await anna.run_background_tasks()
+    beside = {"one.png": b"good", "one (farm).png": b"pink"}
+    assert anna.output_files() == (beside if after_s else {"one.png": b"pink"})
+    await anna.farm.manager.job_control.requeue(job, "", clock.fresh_request_id())
+    await anna.run_background_tasks()
+    assert anna.output_files()["one.png"] == b"pink"
+    assert not anna.transfers.problem_of(job)
+
+
 async def test_the_later_job_gets_the_names_of_frames_that_arrive_together(
     trio: list[Member],
 ) -> None:

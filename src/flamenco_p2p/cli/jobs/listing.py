@@ -22,7 +22,7 @@ from flamenco_p2p.cli.farm_requests import (
     task_id,
 )
 from flamenco_p2p.cli.jobs.conditions import condition_lines
-from flamenco_p2p.cli.jobs.reports import hindered_machines
+from flamenco_p2p.cli.jobs.reports import hindered_machines, with_remarks
 from flamenco_p2p.cli.options import complete_job, complete_job_type, farm_options, job_argument
 from flamenco_p2p.cli.output import (
     ago,
@@ -147,6 +147,9 @@ def _print_set(whole: ListedSet) -> None:
     if warned := [job for job in whole.jobs if job.summary.warnings]:
         print_line(f"Submitted with warnings: {join_names([title(job) for job in warned])}.")
         print_note(f"To read them: flamenco-p2p jobs {short_id(warned[0].id)}")
+    if remarked := with_remarks(whole.jobs):
+        print_line(f"With remarks: {join_names([*map(title, remarked)])}.")
+        print_note(f"To read them: flamenco-p2p jobs {short_id(remarked[0].id)}")
 
 
 async def _collect_report(farm: FarmClient, job_id: str, token: str) -> AnyJson:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -31,8 +31,8 @@ from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import short_id
-from flamenco_p2p.farm.text import is_or_has
-from flamenco_p2p.library.lookup import NoMatch, find_job, find_job_or_set, jobs_in
+from flamenco_p2p.farm.text import is_or_has, join_names
+from flamenco_p2p.library.lookup import NoMatch, find_job, find_job_or_set, jobs_in, title
 from flamenco_p2p.rules.jobs.job_sets import set_state
 from flamenco_p2p.wire.files.transferred_files import JobFiles
 from flamenco_p2p.wire.job_reports import WaitingReason
@@ -113,6 +113,10 @@ def errors(*, name: str) -> None:
         job = _leading(failed)
         if not wants_json():
             print_line(f"Errors occurred in {len(failed)} of {len(jobs)} jobs. In {label(job)}:")
+    elif len(jobs) > 1 and (remarked := with_remarks(jobs)):
+        job = remarked[0]
+        if not wants_json():
+            print_line(f"With remarks: {join_names([*map(title, remarked)])}.")
     answer = call_for_result(routes.FETCH_JOB_ERRORS, job.id)
     if not answer.errors:
         details = call(routes.FETCH_JOB_DETAILS, job.id)
@@ -140,6 +144,14 @@ def errors(*, name: str) -> None:
         elif error.remedy:
             print_line(f"  {error.remedy}")
         print_line(f"  flamenco-p2p attempts {error.example.task_id}")
+
+
+def with_remarks(jobs: Sequence[Job]) -> list[Job]:
+    async def find(farm: FarmClient) -> list[Job]:
+        begun = (one for one in jobs if one.summary.done)
+        return [one for one in begun if (await farm.call(routes.FETCH_JOB_DETAILS, one.id)).remarks]
+
+    return call_farm(find)
 
 
 def _has_errors(job: Job) -> bool:

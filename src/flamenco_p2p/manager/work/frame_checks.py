@@ -95,12 +95,17 @@ class _JobFrames:
         fault = rules.find_fault(seen.look, *self._nearest(frame)) or rules.find_fault(
             seen.look, *self._independent(frame), _TOLERANCE
         )
+        if fault == rules.ANOTHER_SIZE and self._is_usual_size(seen.look.size):
+            fault = ""  # both neighbours are the odd ones
         if not fault and self._has_black_end(frame):
             fault = "black"
         if fault or seen.worker in self.bad_workers:
             self.faults[frame] = fault or "rendered by a machine that makes bad frames"
         else:
             self.faults.pop(frame, None)
+
+    def _is_usual_size(self, size: tuple[int, int]) -> bool:
+        return 2 * sum(one.look.size == size for one in self.frames.values()) > len(self.frames)
 
     def _has_black_end(self, frame: int) -> bool:
         """Return whether one machine has made all frames black from here to an end of the job.

@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec import UNSET, Struct, structs
 
+from flamenco_p2p.farm import stamps
 from flamenco_p2p.farm.decisions import is_removed, successor_in
 from flamenco_p2p.farm.files import (
     JOB_INPUTS,
@@ -399,9 +400,23 @@ class FileReads(Reads):
         return jobs
 
     @query
-    def is_withdrawn(self, db: sqlite3.Connection, job: JobId) -> bool:
-        """Return whether somebody has canceled or deleted a job, even if it was finished anyway."""
-        return db.execute(FILES["is_withdrawn"], (job,)).fetchone() is not None
+    def withdrawn_ms(self, db: sqlite3.Connection, job: JobId) -> int | None:
+        """Return when somebody canceled or deleted a job, even if it was finished anyway."""
+        row = db.execute(FILES["withdrawal"], (job,)).fetchone() or ()
+        return min((stamps.time_of(one) for one in row if one is not None), default=None)
+
+    @query
+    def finished_after(
+        self, db: sqlite3.Connection, tasks: Iterable[TaskKey], at_ms: int
+    ) -> dict[str, TaskKey]:
+        """Return the paths of the results that these tasks have finished after a time."""
+        return {
+            file.path: task
+            for task in tasks
+            for _, _, ended_ms in db.execute(FILES["who_made"], task).fetchall()
+            if (ended_ms or 0) > at_ms
+            for file in _files_of(db, *task)
+        }
 
     @query
     def delivery_node(self, db: sqlite3.Connection, checkout: Checkout) -> NodeId | None:

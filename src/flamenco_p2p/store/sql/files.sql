@@ -119,8 +119,9 @@ SELECT tasks.job_id, tasks.task_no, attempts.attempt_id, attempts.epoch
  WHERE lost > 0 AND tasks.state = 0 AND tasks.attempt_id IS NULL
    AND attempts.outcome = 'completed' AND attempts.epoch = lost
  ORDER BY tasks.job_id, tasks.task_no, ended_ms, attempts.attempt_id LIMIT ?
--- name: is_withdrawn
-SELECT 1 FROM jobs WHERE job_id = ? AND (desired = 'canceled' OR binned)
+-- name: withdrawal
+SELECT iif(desired = 'canceled', desired_stamp, NULL), iif(binned, binned_stamp, NULL)
+  FROM jobs WHERE job_id = ?
 -- name: travelling
 -- Undelivered results may have to be rendered again, which needs the job's files.
 SELECT job_id, checkout,

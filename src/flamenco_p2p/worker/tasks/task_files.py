@@ -183,6 +183,10 @@ def with_artists_paths(sentence: str, folders: TaskFolders | None) -> str:
     if folders is None:
         return sentence
     start = folders.checkout + os.sep
+    lacking = "No such file or directory"  # the artist's own file may exist
+    sentence = sentence.replace(
+        f"{lacking}: '{start}", f"{lacking} among the job's files: '{start}"
+    )
     sentence = re.sub(rf"{re.escape(start)}([A-Z])(?=[/\\])", r"\1:", sentence)  # a drive
     return real_names(sentence.replace(start, "/"))
 

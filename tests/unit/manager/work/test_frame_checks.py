@@ -22,9 +22,9 @@ JOB, OTHER, ANNA = JobId(b"j" * 16), JobId(b"o" * 16), WorkerId(b"anna")
 GOOD = bytes(random.Random(1).choices(range(60, 200), k=WIDTH * HEIGHT * 3))
 
 
-def thumbnail(frame: int, cells: bytes = GOOD) -> bytes:
+def thumbnail(frame: int, cells: bytes = GOOD, size=(1920, 1080)) -> bytes:
     """Return the beginning of a thumbnail; frame 5 is black."""
-    look = FrameLook(bytes(len(GOOD)) if frame == 5 else cells, (1920, 1080))
+    look = FrameLook(bytes(len(GOOD)) if frame == 5 else cells, size)
     comment = format_look(look)
     return b"\xff\xd8\xff\xfe" + (len(comment) + 2).to_bytes(2, "big") + comment
 
@@ -68,6 +68,11 @@ async def test_earlier_frames_are_read_once_and_checked(
     await checks.add([(TaskKey(JOB, 5), 5, thumbnail(4))], ANNA)
     assert await checks.faults(JOB) == {}
     assert thumbnails.read == [JOB]
+
+
+async def test_a_frame_of_the_usual_size_is_not_blamed_for_its_two_neighbours(checks):
+    await checks.add([(TaskKey(JOB, no), no, thumbnail(no, size=(8, 8))) for no in (8, 10)], ANNA)
+    assert await checks.faults(JOB) == {5: "black", 8: "another size"}
 
 
 async def test_frames_are_checked_anew_when_those_of_another_manager_arrive(checks):

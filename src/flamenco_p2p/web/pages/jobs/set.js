@@ -7,10 +7,12 @@ import { chip } from '../../elements/status.js';
 import { waitingSentence } from '../../elements/waiting-reason.js';
 import { route } from '../../lib/browser/route.js';
 import { Component } from '../../lib/component.js';
+import { cachedGet } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { counted } from '../../lib/format.js';
 import { isFollowed, toggleFollow } from '../../lib/jobs/job-notifications.js';
 import { actionsFor } from '../../lib/jobs/jobs.js';
+import { newRemarks } from '../../lib/jobs/problems.js';
 import { findSet, groupBy, jobsIn, labelOf } from '../../lib/jobs/sets.js';
 import { queryForOtherJob } from '../../lib/jobs/shown-frame.js';
 import { ENDED_KINDS, estimateOf, finishTime, progressText, shortProgressText, summaryOf } from '../../lib/jobs/summary.js';
@@ -22,6 +24,7 @@ import { bulkMenus } from './actions.js';
 const AXES = ['file', 'scene', 'view_layer', 'camera', 'variant']; // the last two that vary are rows and columns
 const MAX_COLUMNS = 8;
 const MAX_WARNED = 6;
+const MAX_ASKED = 50; // for their remarks
 
 class SetView extends Component {
   get topics() {
@@ -50,12 +53,19 @@ class SetView extends Component {
       </div>
       <p class="remark">${failure ? html`<span class="fails">${failure}</span> ${fixButton(set)}` : state === 'waiting' ? waitingSentence(set)
         : state === 'to approve' ? 'The test frames wait for your approval. Resume renders the rest.' : ''}</p>
-      ${warned.length ? html`<p class="remark warns"><span>${counted(warned.length, 'job was', 'jobs were')} submitted with warnings:
-        ${warned.slice(0, MAX_WARNED).map((job, at) => html`${at ? ', ' : ''}<a href=${`/jobs/${job.id}?tab=problems`}>${labelOf(job)}</a>`)}${warned.length > MAX_WARNED ? ' and more' : ''}.</span></p>` : ''}
+      ${problemLinks(`${counted(warned.length, 'job was', 'jobs were')} submitted with warnings`, warned)}
+      ${problemLinks('Something was noticed while rendering', jobs.slice(0, MAX_ASKED).filter(hasRemarks))}
       <div @keydown=${moveFocus}>${sheets(jobs)}</div>
       ${total > jobs.length ? html`<p class="dim">${counted(total - jobs.length, 'job is', 'jobs are')} missing: not submitted so far, or deleted.</p>` : ''}`);
   }
 }
+
+/** @param {Job} job */
+const hasRemarks = (job) => job.tally.done > 0 && newRemarks(cachedGet(`/api/p2p/v1/jobs/${job.id}`, job.status).data).length > 0;
+
+/** @param {string} text @param {Job[]} jobs */
+const problemLinks = (text, jobs) => (jobs.length ? html`<p class="remark warns"><span>${text}:
+  ${jobs.slice(0, MAX_WARNED).map((job, at) => html`${at ? ', ' : ''}<a href=${`/jobs/${job.id}?tab=problems`}>${labelOf(job)}</a>`)}${jobs.length > MAX_WARNED ? ' and more' : ''}.</span></p>` : '');
 
 /** Return the function that names a job by its labels on some axes. @param {string[]} axes */
 const nameOn = (axes) => (/** @type {Job} */ job) => axes.map((axis) => job.set?.labels?.[axis]).filter(Boolean).join(' · ');
