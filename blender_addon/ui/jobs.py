@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 
 import bpy
-from bpy.props import EnumProperty, IntProperty, StringProperty
+from bpy.props import BoolProperty, EnumProperty, IntProperty, StringProperty
 
 from ..core.errors import FarmError, RequestRefused
 from ..core.farm_client import FarmClient
@@ -126,7 +126,7 @@ def draw_remedy(layout, job):
     if fix and fix.repair:
         draw_button(layout, "flamenco_p2p.repair_job", fix.label, job=job.id, repair=fix.repair)
     elif fix:
-        draw_button(layout, CHANGE, fix.label, job=job.id, wish=fix.change)
+        draw_button(layout, CHANGE, fix.label, job=job.id, wish=fix.change, is_remedy=True)
 
 
 def draw_deadline(layout, width, job):
@@ -187,6 +187,7 @@ def _draw_name(layout, job, progress=""):
 def _change_job(operator, request, *arguments, alone=False, then=None, **body):
     """Call a method of `FarmClient` for the operator's job in a thread, then update the panel."""
     current, job = session(), operator.job
+    current.is_popup_answered = True
     try:
         client = current.client
     except FarmError as error:
@@ -246,12 +247,17 @@ class FLAMENCO_P2P_OT_change_job(bpy.types.Operator):
 
     job: StringProperty(options={"HIDDEN"})
     wish: EnumProperty(items=ACTIONS, options={"HIDDEN"})
+    is_remedy: BoolProperty(options={"HIDDEN", "SKIP_SAVE"})
 
     @classmethod
     def description(cls, _context, properties):
         return next(one[2] for one in ACTIONS if one[0] == properties.wish)
 
     def execute(self, _context):
+        job = session().watch.view.job(self.job) if self.is_remedy else None
+        if job and getattr(remedy_for(job), "change", "") != self.wish:  # a popup stays open
+            self.report({"INFO"}, "The job no longer needs this")
+            return {"CANCELLED"}
         if self.wish in (ALLOW_CPU, "continue", DISMISS):
             return _change_job(self, FarmClient.act, self.wish)
         goes_on = self.wish in (REQUEUE, RESUME)
@@ -359,11 +365,14 @@ class FLAMENCO_P2P_OT_job_failed(bpy.types.Operator):
     job: StringProperty(options={"HIDDEN"})
 
     def invoke(self, context, _event):
+        session().is_popup_answered = False
         return context.window_manager.invoke_popup(self, width=DIALOG_WIDTH)
 
     def draw(self, _context):
         job = session().watch.view.job(self.job)
-        if job is not None:
+        if session().is_popup_answered:  # it is drawn right after the click, and then no more
+            self.layout.label(text="The panel shows how the job goes on.", icon="INFO")
+        elif job is not None:
             draw_text(self.layout.column(align=True), DIALOG_WIDTH, ended_text(job), "ERROR")
             draw_remedy(self.layout, job)
             draw_deadline(self.layout, DIALOG_WIDTH, job)

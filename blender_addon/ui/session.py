@@ -47,6 +47,7 @@ class Session:
         self.is_saved_meanwhile = False  # during the running submission
         self.submitted_choices: object = None  # see `job_settings.choices`
         self.told_failures: set[tuple[str, str]] = set()  # jobs of sets, each with its end
+        self.is_popup_answered = False  # a job was changed since the last popup opened
         self.stale = True  # the panels have to be drawn again
 
     @property

@@ -193,11 +193,18 @@ class Delivery(TransferPart):
             if (known := self._jobs.get(job)) and await self._files.withdrawn_ms(job) is not None:
                 continue
             del self._late[job]
-            if known and tasks and (renamed := self._renamed.pop(job, None)):
-                try:
+            if known is None:
+                continue
+            renamed = self._renamed.pop(job, None)
+            try:
+                with self._disk_cache.keep_incoming():
                     await self.deliver_tasks(sorted(tasks), known.checkout)
-                except (FarmError, OSError):
+            except (FarmError, OSError) as error:
+                log.info("cannot give late results their own names yet: %s", error)
+                if renamed:
                     self._renamed.setdefault(job, renamed)
+                if not isinstance(error, NoSource):  # each try would hold up other deliveries
+                    self._late.setdefault(job, set()).update(tasks)
 
     async def _check_lost_folders(self) -> None:
         """Forget those whose results were put back, or rendered again."""
@@ -337,7 +344,8 @@ class Delivery(TransferPart):
             is_withdrawn, late = withdrawn_ms is not None, {}
             if withdrawn_ms is not None:
                 late = await self._files.finished_after(tasks, withdrawn_ms + LATE_AFTER_MS)
-                self._late.setdefault(job, set()).update(late.values())
+            for path in late.keys() & unrecorded:
+                self._late.setdefault(job, set()).add(late[path])
             wanted = [
                 file
                 for file in page

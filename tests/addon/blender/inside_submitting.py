@@ -297,6 +297,16 @@ def test_only_the_moved_files_that_were_named_are_used():
     assert strip.directory.replace("\\", "/") == "//maps/"
 
 
+def test_the_button_of_an_old_popup_does_not_change_a_job_that_needs_no_remedy():
+    saved_scene()
+    choose(EVERY)
+    job = submit().id
+    bpy.ops.flamenco_p2p.refresh()
+    assert bpy.ops.flamenco_p2p.change_job(job=job, wish="requeueing", is_remedy=True) == {
+        "CANCELLED"
+    }
+
+
 def _problems_after_saving():
     bpy.ops.wm.save_mainfile()
     bpy.ops.flamenco_p2p.refresh()

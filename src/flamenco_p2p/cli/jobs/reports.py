@@ -114,7 +114,7 @@ def errors(*, name: str) -> None:
         if not wants_json():
             print_line(f"Errors occurred in {len(failed)} of {len(jobs)} jobs. In {label(job)}:")
     elif len(jobs) > 1 and (remarked := with_remarks(jobs)):
-        job = remarked[0]
+        job = job if job.summary.failure else remarked[0]
         if not wants_json():
             print_line(f"With remarks: {join_names([*map(title, remarked)])}.")
     answer = call_for_result(routes.FETCH_JOB_ERRORS, job.id)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from bisect import bisect_left, insort
-from collections import OrderedDict
+from collections import Counter, OrderedDict
 from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import dropwhile, groupby, islice, pairwise, takewhile
@@ -56,6 +56,7 @@ class _JobFrames:
     faults: dict[int, str] = field(default_factory=dict)
     accepted: set[int] = field(default_factory=set)
     bad_workers: set[WorkerId] = field(default_factory=set)
+    sizes: Counter[tuple[int, int]] = field(default_factory=Counter)
     step: int = 0  # the smallest distance of two frames
     is_film: bool = True  # the pictures of a script need not resemble each other
     tests: Collection[int] = ()  # tasks of small test frames
@@ -68,6 +69,9 @@ class _JobFrames:
             gaps = [abs(frame - one) for one in self.order[max(0, at - 1) : at + 1]]
             self.step = min(filter(None, (self.step, *gaps)), default=0)
             insort(self.order, frame)
+        else:
+            self.sizes[self.frames[frame].look.size] -= 1
+        self.sizes[seen.look.size] += 1
         self.frames[frame] = seen
 
     def add_copied(
@@ -92,20 +96,18 @@ class _JobFrames:
         if frame in self.accepted or not self.is_film:
             return
         seen = self.frames[frame]
-        fault = rules.find_fault(seen.look, *self._nearest(frame)) or rules.find_fault(
-            seen.look, *self._independent(frame), _TOLERANCE
+        # If most frames have its size, its neighbours may be the odd ones.
+        is_usual = 2 * self.sizes[seen.look.size] > len(self.frames)
+        look = seen.look._replace(size=(0, 0)) if is_usual else seen.look
+        fault = rules.find_fault(look, *self._nearest(frame)) or rules.find_fault(
+            look, *self._independent(frame), _TOLERANCE
         )
-        if fault == rules.ANOTHER_SIZE and self._is_usual_size(seen.look.size):
-            fault = ""  # both neighbours are the odd ones
         if not fault and self._has_black_end(frame):
             fault = "black"
         if fault or seen.worker in self.bad_workers:
             self.faults[frame] = fault or "rendered by a machine that makes bad frames"
         else:
             self.faults.pop(frame, None)
-
-    def _is_usual_size(self, size: tuple[int, int]) -> bool:
-        return 2 * sum(one.look.size == size for one in self.frames.values()) > len(self.frames)
 
     def _has_black_end(self, frame: int) -> bool:
         """Return whether one machine has made all frames black from here to an end of the job.

@@ -15,8 +15,6 @@ from operator import sub
 from statistics import fmean
 from typing import Final, NamedTuple
 
-ANOTHER_SIZE: Final = "another size"
-
 WIDTH: Final = 16
 HEIGHT: Final = 9
 """A frame is compared as this grid of mean colours."""
@@ -67,7 +65,7 @@ def find_fault(
     if look.invalid > before.invalid + after.invalid:
         return "invalid pixels"
     if look.size != before.size == after.size and (0, 0) not in (look.size, before.size):
-        return ANOTHER_SIZE
+        return "another size"
     if (
         not _is_unlike(look, earlier, later, tolerance)
         or (_continues(look, earlier) and _continues(look, later))

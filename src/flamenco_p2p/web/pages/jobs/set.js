@@ -12,7 +12,7 @@ import { farm } from '../../lib/farm/farm.js';
 import { counted } from '../../lib/format.js';
 import { isFollowed, toggleFollow } from '../../lib/jobs/job-notifications.js';
 import { actionsFor } from '../../lib/jobs/jobs.js';
-import { newRemarks } from '../../lib/jobs/problems.js';
+import { deliveryProblem, newRemarks } from '../../lib/jobs/problems.js';
 import { findSet, groupBy, jobsIn, labelOf } from '../../lib/jobs/sets.js';
 import { queryForOtherJob } from '../../lib/jobs/shown-frame.js';
 import { ENDED_KINDS, estimateOf, finishTime, progressText, shortProgressText, summaryOf } from '../../lib/jobs/summary.js';
@@ -24,7 +24,7 @@ import { bulkMenus } from './actions.js';
 const AXES = ['file', 'scene', 'view_layer', 'camera', 'variant']; // the last two that vary are rows and columns
 const MAX_COLUMNS = 8;
 const MAX_WARNED = 6;
-const MAX_ASKED = 50; // for their remarks
+const MAX_ASKED = 50; // for their remarks and files
 
 class SetView extends Component {
   get topics() {
@@ -54,6 +54,7 @@ class SetView extends Component {
       <p class="remark">${failure ? html`<span class="fails">${failure}</span> ${fixButton(set)}` : state === 'waiting' ? waitingSentence(set)
         : state === 'to approve' ? 'The test frames wait for your approval. Resume renders the rest.' : ''}</p>
       ${problemLinks(`${counted(warned.length, 'job was', 'jobs were')} submitted with warnings`, warned)}
+      ${problemLinks('Not all files are in their folder yet', jobs.slice(0, MAX_ASKED).filter((job) => job.status === 'completed' && deliveryProblem(job)))}
       ${problemLinks('Something was noticed while rendering', jobs.slice(0, MAX_ASKED).filter(hasRemarks))}
       <div @keydown=${moveFocus}>${sheets(jobs)}</div>
       ${total > jobs.length ? html`<p class="dim">${counted(total - jobs.length, 'job is', 'jobs are')} missing: not submitted so far, or deleted.</p>` : ''}`);
