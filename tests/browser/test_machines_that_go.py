@@ -36,7 +36,9 @@ from tests.network.lab.studio import Studio
 WORKERS = "/api/v3/worker-mgt/workers"
 TIMEOUT_S = 40
 MOVES = r"; “sleep” moves to another machine in \d+ s at the latest, if one is free by then"
-MOVES_SOON = "; “sleep” moves to another machine as soon as one is free"
+MOVES_SOON = (
+    r"; “sleep” moves to another machine as soon as one is idle, or back to the queue in \d+ s"
+)
 SILENT = "not responding"
 WAKES = "(; if it is asleep, the farm tries to wake it when needed)?"
 NO_NETWORK = "This machine is not connected to a network"

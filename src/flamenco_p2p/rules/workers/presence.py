@@ -129,8 +129,8 @@ def _absent(
     if tasks and (left_s := absence.requeue_in_s) is not None:
         when = f"{left_s} s" if left_s < 120 else f"{round(left_s / 60)} min"
         where = others.value.format(when)
-        if state is MachineState.OFF and others is Others.BUSY:  # nobody waits for its return
-            where = "to another machine as soon as one is free"
+        if state is MachineState.OFF and others is Others.BUSY:
+            where = f"to another machine as soon as one is idle, or back to the queue in {when}"
         text += f"; {_tasks_do(tasks, 'move')} {where}"
     elif tasks:
         text += f"; {_tasks_do(tasks, 'wait')} for it"
