@@ -172,12 +172,12 @@ def _common_folder(jobs: Sequence[Submitted]) -> str:
         return ""
 
 
-async def _holds_sentence(members: Members, job: str) -> str:
-    with suppress(FarmError):  # this is only a remark
+async def _remarks(members: Members, job: str) -> list[str]:
+    with suppress(FarmError):  # the job itself has ended
         async with members.connect() as farm:
-            if holds := (await farm.call(routes.FETCH_JOB_DETAILS, job)).holds:
-                return holds.sentence
-    return ""
+            details = await farm.call(routes.FETCH_JOB_DETAILS, job)
+            return [*details.remarks, *([details.holds.sentence] if details.holds else [])]
+    return []
 
 
 async def _wait(members: Members, done: SubmittedSet, *, quiet: bool) -> bool:
@@ -193,8 +193,9 @@ async def _wait(members: Members, done: SubmittedSet, *, quiet: bool) -> bool:
                 if job.status == "failed":
                     log = f"flamenco-p2p log {short_id(job.id)}"
                     screen.message(f"{one.job.name} has failed. Its log: {log}")
-                elif not quiet and (gain := await _holds_sentence(members, job.id)):
-                    screen.message(f"{one.job.name}: {gain}")
+                elif not quiet:
+                    for remark in await _remarks(members, job.id):
+                        screen.message(f"{one.job.name}: {remark}")
             # People may have requeued some while the later ones rendered.
             due = [at for at, job in ended.items() if await has_other_status(members, job)]
     statuses = Counter(job.status for job in ended.values())

@@ -85,6 +85,7 @@ class DependencyTracer:
         self.found_by_name: list[tuple[str, str]] = []
         self.node_folders: set[str] = set()
         self.problems: list[Problem] = []
+        self.absolute_in_scripts: dict[str, Problem] = {}  # by path; only wrong for copies
         self.device = NO_DEVICE_NEED
         self.scene_name = ""
         self._scene = scene
@@ -217,6 +218,7 @@ class DependencyTracer:
                         self.device = join_device_needs(self.device, _need_of_file(found.text))
                         self.awaited.check_frames(found, reference.target, same_frames)
                     self._resolve(blendfile, reference, data_block.label, shown=shown)
+                    self._check_if_of_script(reference, data_block)
                 elif (
                     shown and (warning := (blendfile, data_block.name, found)) not in self._warnings
                 ):
@@ -224,6 +226,12 @@ class DependencyTracer:
                     self.problems.append(_WARNINGS[found](data_block.label))
         self._missing.name_users(blend, visible)
         self._queue_libraries(blend, linked)
+
+    def _check_if_of_script(self, reference: ResolvedReference, user: DataBlock) -> None:
+        text, path = reference.named.text, reference.target
+        is_absolute = paths.is_absolute(text) and not text.startswith("//")
+        if user.kind == b"TX" and is_absolute and path in self.files:
+            self.absolute_in_scripts.setdefault(path, problems.absolute_in_script(path, user.label))
 
     def _read(self, blend: Blend, data_block: DataBlock) -> Iterator[Finding]:
         path = blend.path.as_posix()

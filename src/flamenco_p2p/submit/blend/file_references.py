@@ -44,7 +44,7 @@ _LITERAL: Final = re.compile(rb"""([\"'])((?:(?!\1)[^\\\n])+)\1""")
 _OUTPUT_PATH: Final = re.compile(rb"""\brender\.filepath\s*=\s*[rf]?(["'])//[^"']*\1""")
 _FRAMES: Final = "render"  # the folder to which jobs save their frames, if none is chosen
 _FOLDER_NAME: Final = re.compile(r"\w[\w -]*(?:/[\w -]+)*")
-_FILE_NAME: Final = re.compile(r"[^:*?<>|]*\.[A-Za-z]\w{0,7}")
+_FILE_NAME: Final = re.compile(r"(?:[A-Za-z]:/)?[^:*?<>|]*\.[A-Za-z]\w{0,7}")
 _WILDCARDS: Final = re.compile(r"\w[\w /-]*(?:/\*|\*[\w /*-]*\.[A-Za-z]\w{0,7})")  # as for glob
 _IMAGE_SOURCES: Final = {
     1: ReferenceKind.FILE, 2: ReferenceKind.FRAMES, 3: ReferenceKind.FILE, 6: ReferenceKind.TILES,

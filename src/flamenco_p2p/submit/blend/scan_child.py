@@ -68,7 +68,7 @@ def scan(request: messages.ScanRequest) -> Iterator[messages.ScanMessage]:
         )
     if request.shared is None:
         outside = folder_problems(tracer, [rewriting.root], problems.outside_project)
-        found_problems = [*tracer.problems, *outside]
+        found_problems = [*tracer.problems, *outside, *tracer.absolute_in_scripts.values()]
     else:
         found_problems = [one for one in tracer.problems if one.kind not in TRANSFER_PROBLEMS]
         if shared := [_text(folder) for folder in request.shared]:
