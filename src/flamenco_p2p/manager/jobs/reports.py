@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Set
+from collections.abc import Iterable, Set
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from msgspec import UNSET, structs
 
@@ -52,6 +52,8 @@ from flamenco_p2p.rules.workers.presence import use_text
 from flamenco_p2p.store.reads.history import MAX_TASKS_TO_NAME, Timeline
 from flamenco_p2p.wire.job_reports import JobDetails, render_details
 from flamenco_p2p.wire.jobs import render_blocklist
+
+_MOST_FAILED_TASKS: Final = 50  # a worker that fails more is blocked from their job long before
 
 
 @dataclass(eq=False)
@@ -151,11 +153,23 @@ class JobReports(ManagerPart):
             if (task := await self._reads.task(TaskKey(job_id, no))) is not None
         ]
         context = await self._scheduling_context(job, *[task for task, *_ in first])
-        failed_by = frozenset(first[0][2] if first and job.tally.ready == 1 else ())
+        failed_by = await self._failed_all(job, types) if first and first[0][2] else frozenset()
         reasons = waiting_reasons.job_waiting_reasons(
             with_processors(job, self._live_state), types, context, failed_by
         )
         return job, (*reasons, NOT_APPROVED) if pause and job.tally.active else reasons
+
+    async def _failed_all(self, job: Job, types: Iterable[str]) -> frozenset[WorkerId]:
+        """Return the workers that have failed every ready task; none if there are many tasks."""
+        if job.tally.ready > _MOST_FAILED_TASKS:
+            return frozenset()
+        failed = [
+            frozenset(task[2])
+            for one in types
+            for _, no in await self._reads.ready_tasks(job.id, one, None, _MOST_FAILED_TASKS)
+            if (task := await self._reads.task(TaskKey(job.id, no))) is not None
+        ]
+        return frozenset.intersection(*failed) if failed else frozenset()
 
     async def _pending_pause(self, job: Job) -> PendingPause | None:
         queue = self._ready_tasks.queue_of(job.id)

@@ -78,6 +78,16 @@ async def test_why_names_all_frames_that_a_machine_renders_at_once(farm: SmallFa
     assert reason.workers[0].sentence == "It is working on “task 1”, “task 2”."
 
 
+async def test_why_calls_no_machine_free_that_has_failed_all_ready_frames(farm: SmallFarm) -> None:
+    job = await farm.job(Task(), Task(), Task())
+    await farm.gets(await farm.worker("anna"))
+    bert = await farm.worker("bert")
+    for _ in range(2):
+        await farm.fails(bert, await farm.gets(bert))
+    _, reasons = await farm.manager.job_reports.why_job(job)
+    assert "about to" not in " ".join(one.sentence for one in reasons)
+
+
 async def test_a_restarted_manager_knows_who_has_had_the_farm(
     farm: SmallFarm, wait: Callable[[int], None]
 ) -> None:
