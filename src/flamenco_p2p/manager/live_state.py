@@ -183,6 +183,7 @@ class LiveState:
             others=self._others_for(job) if job else Others.NONE,
             repeated=[name(one) for one in leases if one.task in repeated],
             is_on=worker.node in self.responding,
+            job=self.title(job.id, job.spec.name) if job and len(self.jobs) > 1 else "",
         )  # fmt: skip
 
     def is_own(self, worker: WorkerId, job: Job) -> bool:

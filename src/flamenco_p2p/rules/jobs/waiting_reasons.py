@@ -360,6 +360,8 @@ def _in_use_reason(work: str, context: FarmContext, workers: list[WorkerEligibil
             "It continues when a machine is no longer in use. To render while in use, too: "
             "`flamenco-p2p use NAME always`."
         )
+    if any(one.code is WorkerCode.ASLEEP for one in workers):
+        remedy += " To wake one that is asleep: `flamenco-p2p worker NAME wake`."
     return Reason(Code.IN_USE, f"No machine is free to {work}: {join_names(uses)}.", remedy)
 
 

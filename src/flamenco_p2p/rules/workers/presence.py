@@ -82,10 +82,12 @@ def presence_of(
     others: Others = Others.NONE,
     repeated: Sequence[str] = (),
     is_on: bool = False,
+    job: str = "",
 ) -> MachinePresence:
     """`running`, `held`: names of its tasks. `others`: the machines that could take them.
 
     `repeated`: those at which another machine makes a second attempt. `is_on`: its node responds.
+    `job`: the title of its tasks' job, if people could think of another one.
     """
     use = availability or Availability()
     if is_on and absence is None and worker.status in AWAY_STATUSES:
@@ -94,7 +96,7 @@ def presence_of(
         return MachinePresence(MachineState.OFF, "off")
     if absence is not None or worker.status is WorkerStatus.ERROR:
         absence = absence or Absence(Contact.SILENT)
-        return _absent(absence, use, [*running, *held], repeated, others)
+        return _absent(absence, use, [*running, *held], repeated, others, job)
     if worker.status is WorkerStatus.ASLEEP:
         return MachinePresence(MachineState.ASLEEP, "asleep")
     if worker.status is not WorkerStatus.AWAKE:
@@ -116,7 +118,7 @@ def use_text(use: Availability) -> str:
 
 def _absent(
     absence: Absence, use: Availability, tasks: Sequence[str], repeated: Sequence[str],
-    others: Others,
+    others: Others, job: str,
 ) -> MachinePresence:  # fmt: skip
     state, text = MachineState.NOT_RESPONDING, "not responding"
     if absence.contact is Contact.ENDED:
@@ -124,26 +126,27 @@ def _absent(
     if absence.contact is Contact.LOCKED_OUT:
         text = "not connected: its locked farm does not admit this machine"
     if repeated:
-        text += f"; {_tasks_do(repeated, 'run')} on another machine now"
+        text += f"; {_tasks_do(repeated, 'run', job)} on another machine now"
         tasks = [name for name in tasks if name not in repeated]
     if tasks and (left_s := absence.requeue_in_s) is not None:
         when = f"{left_s} s" if left_s < 120 else f"{round(left_s / 60)} min"
         where = others.value.format(when)
         if state is MachineState.OFF and others is Others.BUSY:
             where = f"to another machine as soon as one is idle, or back to the queue in {when}"
-        text += f"; {_tasks_do(tasks, 'move')} {where}"
+        text += f"; {_tasks_do(tasks, 'move', job)} {where}"
     elif tasks:
-        text += f"; {_tasks_do(tasks, 'wait')} for it"
+        text += f"; {_tasks_do(tasks, 'wait', job)} for it"
     elif use.is_asleep and absence.contact is Contact.SILENT and not repeated:
         text += "; if it is asleep, the farm tries to wake it when needed"
     return MachinePresence(state, text)
 
 
-def _tasks_do(names: Sequence[str], verb: str) -> str:
+def _tasks_do(names: Sequence[str], verb: str, job: str = "") -> str:
     """Return "frame 3 moves" or "frames 3, 5-8 move"."""
     frames = [found[1] for name in names if (found := FRAMES_IN_TASK_NAME.fullmatch(name))]
     if len(frames) == len(names) <= _MAX_NAMED:
         text = ",".join(frames).replace(",", ", ")
-        return f"frame {text} {verb}s" if text.isdigit() else f"frames {text} {verb}"
+        of = job and f" of “{job}”"
+        return f"frame {text}{of} {verb}s" if text.isdigit() else f"frames {text}{of} {verb}"
     is_named = len(names) == 1 and not _INTERNAL.search(names[0])
     return f"“{names[0]}” {verb}s" if is_named else f"its work {verb}s"
