@@ -136,6 +136,13 @@ async def test_the_frame_of_a_pausing_job_is_not_promised_to_another_machine(
     assert cause.sentence == f"box is {text}."
 
 
+async def test_a_frame_is_named_with_its_job_if_there_are_several(farm: SmallFarm) -> None:
+    await farm.job(Task(name="render-3"), name="shot")
+    await farm.gets(box := await farm.worker("box", node=BOX))
+    await farm.job(Task(name="render-3"))
+    assert "frame 3 of “shot” moves" in said(farm, box, Contact.SILENT)
+
+
 async def test_a_frame_that_another_machine_has_begun_has_no_countdown(farm: SmallFarm) -> None:
     await farm.job(Task(name="render-3"))
     box, other = await farm.worker("box", node=BOX), await farm.worker()
