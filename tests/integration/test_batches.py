@@ -133,7 +133,7 @@ def test_the_frame_that_crashes_is_named_before_those_that_need_it(
     ending = waited[waited.index("shot has failed") :].splitlines()
     assert len(ending) == 5
     assert ending[1] == "Frames 1, 2: Blender crashed (signal 6: aborted). It happened at frame 2."
-    assert "because an earlier frame" in ending[3]
+    assert "may need an earlier, failed frame" in ending[3]
     assert waited.count("crashed") == 2  # when it happens, and at the end
     errors = farm.run("errors", "shot")
     assert errors.startswith(ending[1])
