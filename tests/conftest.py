@@ -29,6 +29,7 @@ from hypothesis import strategies as st
 
 from flamenco_p2p.cluster.persistence import disk_reserve
 from tests import forked_children, forks
+from tests.versions import embedded_version, installed_version, numbers
 
 IN_WINE = sys.platform == "win32" and hasattr(ctypes.windll.ntdll, "wine_get_version")
 TIME_TO_END_S = 30.0
@@ -200,12 +201,22 @@ def nothing_left_behind() -> Iterator[None]:
 
 
 def _is_for_another_system(item: pytest.Item) -> bool:
-    excludes = {
-        "linux": sys.platform != "linux",
-        "posix": sys.platform == "win32",
-        "not_in_wine": IN_WINE,
-    }
-    return any(excludes.get(marker.name) for marker in item.iter_markers())
+    return any(_excludes(marker) for marker in item.iter_markers())
+
+
+def _excludes(marker: pytest.Mark) -> bool:
+    match marker.name:
+        case "linux":
+            return sys.platform != "linux"
+        case "posix":
+            return sys.platform == "win32"
+        case "not_in_wine":
+            return IN_WINE
+        case "bpy":
+            return embedded_version() < numbers(*marker.args)
+        case "real_blender":
+            return installed_version() < (5,)
+    return False
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

@@ -17,6 +17,7 @@ from flamenco_p2p.worker import capacity
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram
 from tests.forked_blender import OPTIONS, forking
 from tests.projects.blenders import BOTH
+from tests.versions import embedded_version, installed_version
 
 _MAKE_SCENE = """
 import bpy, sys
@@ -38,13 +39,14 @@ def installed_blender() -> BlenderProgram:
     path = shutil.which("blender")
     if path is None:
         pytest.skip("Blender is not installed")
-    return BlenderProgram((3, 4, 1), "installed", (path,), path)
+    return BlenderProgram(installed_version(), "installed", (path,), path)
 
 
 @pytest.fixture(scope="session")
 def embedded_blender() -> BlenderProgram:
     """Return the Blender of the `bpy` wheel, with our command line."""
-    return BlenderProgram((5, 0, 1), "embedded", (sys.executable, str(EMBEDDED_SCRIPT)), "bpy")
+    argv = sys.executable, str(EMBEDDED_SCRIPT)
+    return BlenderProgram(embedded_version(), "embedded", argv, "bpy")
 
 
 @pytest.fixture(scope="session")
