@@ -57,7 +57,7 @@ def serve(address: str, instead: Refusal = lambda words, variables: ()) -> list[
             if (start := _start_for_a_fork(client, request, instead)) is None:
                 client.close()
             elif pid := os.fork():
-                forks[os.pidfd_open(pid)] = pid, client
+                forks[_pidfd_open(pid)] = pid, client
                 _tell(client, b"%d" % pid)
             else:
                 _enter_network_of(client)
@@ -66,6 +66,13 @@ def serve(address: str, instead: Refusal = lambda words, variables: ()) -> list[
                 _close(forks)
                 return _take_over(streams, *start)
             _close(streams)
+
+
+def _pidfd_open(pid: int) -> int:
+    """Call the kernel itself: conda-forge's Python lacks `os.pidfd_open`."""
+    if (descriptor := ctypes.CDLL(None, use_errno=True).syscall(434, pid, 0)) < 0:
+        raise OSError(ctypes.get_errno(), "pidfd_open")
+    return descriptor
 
 
 def _enter_network_of(client: socket.socket) -> None:
