@@ -9,7 +9,8 @@
 const IN_ONE_PIECE = `(lambda s, r: bool(
   r.engine != 'CYCLES' or r.use_multiview or r.use_stamp or r.use_freestyle
   or r.image_settings.file_format == 'OPEN_EXR_MULTILAYER'
-  or r.use_compositing and (s.compositing_node_group if hasattr(s, 'compositing_node_group') else s.use_nodes)
+  or r.use_compositing and (any(e.enable_for_render and e.node_group for e in s.compositor_effects)
+    if hasattr(s, 'compositor_effects') else s.compositing_node_group if hasattr(s, 'compositing_node_group') else s.use_nodes)
   or r.use_sequencer and s.sequence_editor
     and (s.sequence_editor.strips if hasattr(s.sequence_editor, 'strips') else s.sequence_editor.sequences)
 ))(C.scene, C.scene.render)`;
@@ -280,8 +281,13 @@ merged = bpy.data.images.new('merged', width, height, alpha=True, float_buffer=T
 merged.alpha_mode = 'PREMUL'
 merged.pixels.foreach_set(whole)
 # As the result of a render, so that Blender dithers and saves it as any other frame.
-if hasattr(scene, 'compositing_node_group'):
-    tree = scene.compositing_node_group = bpy.data.node_groups.new('merged', 'CompositorNodeTree')
+if bpy.app.version >= (5, 0):
+    tree = bpy.data.node_groups.new('merged', 'CompositorNodeTree')
+    if hasattr(scene, 'compositor_effects'):
+        scene.compositor_effects.clear()
+        scene.compositor_effects.new('merged').node_group = tree
+    else:
+        scene.compositing_node_group = tree
     tree.interface.new_socket('Image', in_out='OUTPUT', socket_type='NodeSocketColor')
     target = tree.nodes.new('NodeGroupOutput')
 else:

@@ -17,6 +17,8 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 
+from flamenco_p2p.worker.blender.scripts.compositor import nodes as compositor_nodes
+
 PROBE = 1_234_567  # a frame whose number is recognised in a path
 DEFAULT_DIGITS = 4  # of frame numbers in a name without "#"
 VIDEO_FRAMES = " (farm frames)"  # ends the name of the folder for the frames of a video
@@ -232,31 +234,13 @@ def _file_output_nodes(first: Any) -> Iterator[Any]:
     """Yield the nodes that save files when a scene is rendered, with the scenes of its strips."""
     scenes = [first]
     for scene in scenes:  # grows meanwhile
-        yield from _nodes_of(scene)
+        for node in compositor_nodes(scene):
+            if node.type == "OUTPUT_FILE" and any(socket.is_linked for socket in node.inputs):
+                yield node
         editor = scene.sequence_editor if first.render.use_sequencer else None
         for strip in getattr(editor, "strips_all", getattr(editor, "sequences_all", ())):
             if strip.type == "SCENE" and not strip.mute and strip.scene not in (None, *scenes):
                 scenes.append(strip.scene)
-
-
-def compositor_of(scene: Any) -> Any | None:
-    if hasattr(scene, "compositing_node_group"):  # since Blender 5
-        tree = scene.compositing_node_group
-    else:
-        tree = scene.node_tree if scene.use_nodes else None
-    return tree if tree is not None and scene.render.use_compositing else None
-
-
-def _nodes_of(scene: Any) -> Iterator[Any]:
-    """Yield the File Output nodes of a scene's compositor, also those in groups."""
-    trees = [] if (first := compositor_of(scene)) is None else [first]
-    for tree in trees:  # grows meanwhile
-        for node in (one for one in tree.nodes if not one.mute):
-            if node.bl_idname == "CompositorNodeOutputFile":
-                if any(socket.is_linked for socket in node.inputs):
-                    yield node
-            elif (group := getattr(node, "node_tree", None)) is not None and group not in trees:
-                trees.append(group)
 
 
 def _node_output(bpy: Any, node: Any) -> NodeOutput:

@@ -11,11 +11,11 @@ import bpy
 from bpy.props import EnumProperty
 
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
+from flamenco_p2p.worker.blender.scripts.compositor import composed_scenes
 from flamenco_p2p.worker.blender.scripts.earlier_frames import order_settings
 
 from ..core.formatting import join_names
 from ..core.growing_image import IMAGE_JOB_TYPE
-from ..core.scene_output import compositor_of
 from .session import session
 
 SLICE_S = 0.002
@@ -53,7 +53,7 @@ def _check_file(_scene):
 def check_camera(scene):
     if scene.flamenco_p2p.job_type == SCRIPT_JOB_TYPE:
         return
-    shown = [] if _renders_sequencer(scene) else _composed_scenes(scene)
+    shown = [] if _renders_sequencer(scene) else composed_scenes(scene)
     for other in shown:
         if other != scene and _lacks_camera(other):
             yield Finding(f"The scene “{other.name}” has no camera", blocks=True)
@@ -81,14 +81,6 @@ def _renders_sequencer(scene):
     channels = getattr(editing, "channels", ())  # since Blender 3.3
     muted = {number for number, channel in enumerate(channels) if channel.mute}
     return any(one.type != "SOUND" and not one.mute and one.channel not in muted for one in strips)
-
-
-def _composed_scenes(scene):
-    """Return the scenes that are rendered: this one, or those used by its compositor."""
-    if (tree := compositor_of(scene)) is None or not tree.nodes:
-        return [scene]
-    layers = [one for one in tree.nodes if one.type == "R_LAYERS" and not one.mute]
-    return list(dict.fromkeys(one.scene or scene for one in layers))
 
 
 def _check_engine(scene):

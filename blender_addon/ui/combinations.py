@@ -10,6 +10,7 @@ from bpy.props import BoolProperty, PointerProperty, StringProperty
 
 from flamenco_p2p.submit import variants
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE
+from flamenco_p2p.worker.blender.scripts.compositor import composed_layers
 
 from ..core.errors import FarmError
 from ..core.formatting import counted
@@ -95,7 +96,7 @@ def requests(shown, plain, request_for):
     if plain.settings.get("cameras"):
         raise FarmError("The options list cameras.", "Clear them, and tick the cameras instead.")
     variant_list.store_names()
-    contents, draft = variants.read_contents(bpy), shown.flamenco_p2p_set.draft
+    contents, draft = variants.read_contents(bpy, composed_layers), shown.flamenco_p2p_set.draft
     choices = dict(_choices(shown))
     try:
         found = [

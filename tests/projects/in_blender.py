@@ -52,8 +52,23 @@ def add_compositor(scene: Any) -> tuple[Any, Any]:
     return tree, layers.outputs[0]
 
 
-def add_file_output(tree: Any, source: Any, folder: str, name: str, file: str = "") -> None:
-    """Add a File Output node that saves `source`.
+def add_effect(scene: Any, *, brightens: bool = False) -> tuple[Any, Any]:
+    """Add an effect to the stack of Blender 5.3; return its tree, and the picture that it gets."""
+    tree = bpy.data.node_groups.new("effect", "CompositorNodeTree")
+    for side in ("INPUT", "OUTPUT"):
+        tree.interface.new_socket("Image", in_out=side, socket_type="NodeSocketColor")
+    picture = result = tree.nodes.new("NodeGroupInput").outputs[0]
+    if brightens:
+        exposure = tree.nodes.new("CompositorNodeExposure")
+        exposure.inputs[1].default_value, result = 1, exposure.outputs[0]
+        tree.links.new(picture, exposure.inputs[0])
+    tree.links.new(result, tree.nodes.new("NodeGroupOutput").inputs[0])
+    scene.compositor_effects.new("effect").node_group = tree
+    return tree, picture
+
+
+def add_file_output(tree: Any, source: Any, folder: str, name: str, file: str = "") -> Any:
+    """Add a File Output node that saves `source`, and return it.
 
     `file`: the name of a multilayer file; "" for a file of its own.
     """
@@ -67,6 +82,7 @@ def add_file_output(tree: Any, source: Any, folder: str, name: str, file: str = 
         node.file_slots[0].path = name
     node.format.file_format = "OPEN_EXR_MULTILAYER" if file else "PNG"
     tree.links.new(source, node.inputs[0])
+    return node
 
 
 def evaluate_settings(

@@ -27,6 +27,7 @@ import json
 import os
 import runpy
 import sys
+import types
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -35,10 +36,20 @@ from typing import Any
 _MAX_NAMES = 30
 _HELD_OVERRIDES = Path(__file__).parents[1] / "worker/blender/scripts/held_overrides.py"
 _EARLIER_FRAMES = _HELD_OVERRIDES.with_name("earlier_frames.py")
+_SCRIPTS = "flamenco_p2p.worker.blender.scripts"
+
+
+def _script(name: str) -> Any:
+    """Return a script of the worker. The add-on's modules can import it from now on."""
+    if (module := f"{_SCRIPTS}.{name}") not in sys.modules:  # Blender does not have the program
+        sys.modules[module] = types.ModuleType(module)
+        vars(sys.modules[module]).update(runpy.run_path(str(_HELD_OVERRIDES.with_stem(name))))
+    return sys.modules[module]
 
 
 def scene_output(bpy: Any, keys: set[str], frames: list[int], *, is_still: bool) -> dict[str, Any]:
     """Return those settings among `keys` with which a job writes to where Blender itself would."""
+    _script("compositor")
     module = importlib.import_module("scene_output")
     with_nodes = module.NODE_FOLDERS in keys
     output = module.output_of(bpy, bpy.context.scene, with_nodes=with_nodes, frames=frames)
@@ -134,7 +145,8 @@ def answer_and_forget(request: dict[str, Any], folder: str, answer_path: str) ->
 
 def write_answer(bpy: Any, request: dict[str, Any], answer_path: str) -> None:
     if "contents" in request:
-        answer = runpy.run_path(str(Path(__file__).with_name("variants.py")))["read_contents"](bpy)
+        variants = runpy.run_path(str(Path(__file__).with_name("variants.py")))
+        answer = variants["read_contents"](bpy, _script("compositor").composed_layers)
     else:
         answer = _evaluate(bpy, request)
     unfinished = Path(f"{answer_path}.new")

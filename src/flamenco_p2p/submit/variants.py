@@ -131,29 +131,21 @@ def named_data_block(path: object) -> tuple[str, str] | None:
     return (found[1], re.sub(r"\\(.)", r"\1", found[3])) if found else None
 
 
-def read_contents(bpy: Any) -> Contents:
-    """Return what the open file offers. This looks at all objects."""
+def read_contents(bpy: Any, composed_layers: Callable[[Any], Collection[str]]) -> Contents:
+    """Return what the open file offers. This looks at all objects.
+
+    `composed_layers`: that function of `worker/blender/scripts/compositor`.
+    """
     scenes: dict[str, SceneContents] = {
         scene.name: {
             "cameras": sorted({one.name for one in scene.objects if one.type == "CAMERA"}),
             "view_layers": {layer.name: layer.use for layer in scene.view_layers},
-            "composed_layers": sorted(set(_composed_layers(scene))),
+            "composed_layers": sorted(composed_layers(scene)),
             "percentage": scene.render.resolution_percentage,
         }
         for scene in (*bpy.data.scenes, bpy.context.scene)  # a linked one may have its name
     }
     return {"scene": bpy.context.scene.name, "scenes": scenes, "variants": _stored_text(bpy)}
-
-
-def _composed_layers(scene: Any) -> Iterator[str]:
-    if hasattr(scene, "compositing_node_group"):  # since Blender 5
-        tree = scene.compositing_node_group
-    else:
-        tree = scene.node_tree if scene.use_nodes else None
-    for node in tree.nodes if tree and scene.render.use_compositing else ():
-        is_own = node.type == "R_LAYERS" and node.scene in (scene, None)
-        if is_own and not node.mute and any(output.is_linked for output in node.outputs):
-            yield node.layer
 
 
 def combinations(contents: Contents, each: Each, *, draft: bool = False) -> list[Combination]:

@@ -14,13 +14,13 @@ from typing import Final
 from blender_asset_tracer.blendfile import BlendFileBlock
 
 from flamenco_p2p.rules.graphs import reachable
+from flamenco_p2p.submit.blend import compositor
 from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, list_items
 
 # Flags in the file
 _HIDDEN_OBJECT, _HIDDEN_COLLECTION, _EXCLUDED = 4, 8, 16
 _MODIFIER_RENDERS, _MUTED_STRIP, _MUTED_CHANNEL = 2, 32, 2
-LAYER_RENDERS, USE_SEQUENCER, USE_COMPOSITING = 1, 1, 64
-MUTED_NODE: Final = 512
+LAYER_RENDERS, USE_SEQUENCER = 1, 1
 _EMPTY: Final = 0  # an object type; its image shows in the viewport only
 
 _EDITOR_ONLY: Final = frozenset(
@@ -81,7 +81,7 @@ def visible_in_render(blend: Blend, start: Iterable[int]) -> set[int]:
             if structure in _MEMBERS:
                 members = targets - excluded if by_view_layer else targets
                 targets = {one for one in members if not _is_hidden(blend, blocks[one])}
-            new = targets - _for_viewport(piece, structure)
+            new = targets - _for_viewport(blend, piece, structure)
             if structure == b"Object":
                 new |= _parent_cache_files(blend, piece[b"parent"])
             # A scene contains a collection, too.
@@ -96,7 +96,7 @@ def visible_in_render(blend: Blend, start: Iterable[int]) -> set[int]:
 
 def unrendered_pieces(blend: Blend, data_block: DataBlock) -> set[int]:
     """Return the addresses of a data-block's own pieces that do not affect the picture."""
-    unrendered: set[int] = set()
+    unrendered = {one.addr_old for one in compositor.unused_effects(blend, data_block)}
     for node in unused_nodes(blend, data_block):
         unrendered |= {node.addr_old, node[b"storage"]}
     for piece in data_block.pieces:
@@ -135,13 +135,14 @@ def muted_strips(blend: Blend, owner: BlendFileBlock, *, muted: bool) -> Iterato
         yield from muted_strips(blend, strip, muted=is_muted)
 
 
-def _for_viewport(piece: BlendFileBlock, structure: bytes) -> set[int]:
+def _for_viewport(blend: Blend, piece: BlendFileBlock, structure: bytes) -> set[int]:
     """Return the dependencies of a scene or object that are visible only while editing."""
     if structure == b"Object":
         return {piece[b"parent"], *((piece[b"data"],) if piece[b"type"] == _EMPTY else ())}
     if structure == b"Scene":
-        composes = piece[(b"r", b"scemode")] & USE_COMPOSITING
-        return {piece[b"clip"], 0 if composes else piece.get(b"compositing_node_group", 0)}
+        trees = compositor.trees(blend, blend.data_blocks[piece.addr_old])
+        unused = {piece[b"compositing_node_group"]} - {one.head.addr_old for one in trees}
+        return {piece[b"clip"], *unused}
     return set()
 
 
@@ -194,15 +195,17 @@ def unused_nodes(blend: Blend, data_block: DataBlock) -> Iterator[BlendFileBlock
     if not nodes:
         return
     used = _connected(blend, data_block, nodes) if _uses_nodes(blend, data_block) else set()
-    yield from (one for one in nodes if one.addr_old not in used or one[b"flag"] & MUTED_NODE)
+    yield from (
+        one for one in nodes if one.addr_old not in used or one[b"flag"] & compositor.MUTED_NODE
+    )
 
 
 def _uses_nodes(blend: Blend, data_block: DataBlock) -> bool:
     head = data_block.head
     if blend.version >= _ALWAYS_VERSION:
         return True
-    if data_block.kind == b"SC" and not head[(b"r", b"scemode")] & USE_COMPOSITING:
-        return False
+    if data_block.kind == b"SC":
+        return bool(compositor.trees(blend, data_block))
     return bool(head.get(b"use_nodes", 1))  # node groups have no such switch
 
 

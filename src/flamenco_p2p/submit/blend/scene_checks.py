@@ -17,6 +17,7 @@ from msgspec import structs
 from flamenco_p2p.farm.devices import CYCLES, DENOISER, NO_DEVICE_NEED, OSL, DeviceNeed
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
+from flamenco_p2p.submit.blend import compositor
 from flamenco_p2p.submit.blend import render_visibility as visibility
 from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, list_items
 from flamenco_p2p.wire.submissions import Problem
@@ -79,8 +80,8 @@ def device_need(blend: Blend, address: int) -> DeviceNeed:
     if strips := list(_rendered_strips(blend, scene)):
         scenes = [blend.data_blocks.get(one[b"scene"]) for one in strips]
     else:
-        scenes = [*_composed_scenes(blend, scene)]
-        if _unmuted(_compositor_nodes(blend, scene), b"CompositorNodeDenoise"):
+        scenes = [*compositor.composed_scenes(blend, scene)]
+        if compositor.nodes(blend, scene, b"CompositorNodeDenoise"):
             need = DeviceNeed(features=(DENOISER,))  # without it, the node does nothing
     needs = [
         _own_device_need(blend, one) if one and not one.is_linked else NO_DEVICE_NEED
@@ -160,7 +161,7 @@ def _view_problems(blend: Blend, scene: DataBlock, visited: set[int]) -> Iterato
                 continue
             yield from _view_problems(blend, other, visited)
         return
-    for shown in _composed_scenes(blend, scene):
+    for shown in compositor.composed_scenes(blend, scene):
         if not shown.is_linked:
             # A job can choose the camera of the scene that it renders, but of no other one.
             cameras = _camera_names(blend, shown) if {shown.head.addr_old} == visited else []
@@ -195,44 +196,13 @@ def _rendered_strips(blend: Blend, scene: DataBlock) -> Iterator[BlendFileBlock]
             yield strip
 
 
-def _composed_scenes(blend: Blend, scene: DataBlock) -> list[DataBlock]:
-    """Return the scenes that contribute to a scene's picture: itself, or those in its compositor.
-
-    Blender needs no camera for nodes inside groups.
-    """
-    if not (nodes := _compositor_nodes(blend, scene)):
-        return [scene]
-    used = dict.fromkeys(node[b"id"] for node in _unmuted(nodes, b"CompositorNodeRLayers"))
-    return [blend.data_blocks.get(address, scene) for address in used]
-
-
-def _unmuted(nodes: Sequence[BlendFileBlock], kind: bytes) -> list[BlendFileBlock]:
-    return [
-        node
-        for node in nodes
-        if node[b"idname"] == kind and not node[b"flag"] & visibility.MUTED_NODE
-    ]
-
-
-def _compositor_nodes(blend: Blend, scene: DataBlock) -> list[BlendFileBlock]:
-    if not scene.head[(b"r", b"scemode")] & visibility.USE_COMPOSITING:
-        return []
-    if group := scene.head.get(b"compositing_node_group", 0):  # since Blender 5
-        tree = blend.data_blocks.get(group)
-        pieces = [] if tree is None or tree.is_linked else tree.pieces
-    else:
-        pieces = scene.pieces if scene.head[b"use_nodes"] else []
-    return [piece for piece in pieces if blend.structure(piece) == b"bNode"]
-
-
 def _earlier_results(blend: Blend, scene: DataBlock) -> Iterator[str]:
     """Yield the paths from which a scene's compositor reads what it saved for earlier frames."""
     saved = {_without_number(blend, scene.head.get((b"r", b"pic"), b""))}
-    nodes = _compositor_nodes(blend, scene)
-    for node in _unmuted(nodes, b"CompositorNodeOutputFile"):
+    for node in compositor.nodes(blend, scene, b"CompositorNodeOutputFile"):
         if (files := blend.block_at(node[b"storage"])) is not None:
             saved.update(_names_of_files(blend, node, files))
-    for node in _unmuted(nodes, b"CompositorNodeImage"):
+    for node in compositor.nodes(blend, scene, b"CompositorNodeImage"):
         image = blend.data_blocks.get(node[b"id"])
         if image is None or image.is_linked or image.head[b"source"] != _SEQUENCE:
             continue
@@ -245,14 +215,9 @@ def node_folders(blend: Blend, scene: DataBlock) -> Iterator[str]:
     """Yield the paths of a scene's File Output nodes, also in its groups and strips."""
     owners = [scene]
     for owner in (one for one in owners if not one.is_linked):  # grows meanwhile
-        if owner.kind == b"SC":
-            nodes = _compositor_nodes(blend, owner)
-            used = [strip[b"scene"] for strip in _rendered_strips(blend, owner)]
-        else:
-            nodes, used = blend.pieces_of(owner, b"bNode"), []
-        used += [node[b"id"] for node in _unmuted(nodes, b"CompositorNodeGroup")]
-        owners += [one for one in map(blend.data_blocks.get, used) if one and one not in owners]
-        for node in _unmuted(nodes, b"CompositorNodeOutputFile"):
+        used = (blend.data_blocks.get(one[b"scene"]) for one in _rendered_strips(blend, owner))
+        owners += [one for one in used if one and one not in owners]
+        for node in compositor.nodes(blend, owner, b"CompositorNodeOutputFile"):
             files = blend.block_at(node[b"storage"])
             yield "" if files is None else files[b"base_path"].decode(errors="replace")
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import ctypes
 import json
 import re
+import runpy
 import shutil
 import sys
 import tempfile
@@ -20,6 +21,8 @@ from pathlib import Path
 from typing import Any
 
 import bpy
+
+_compositor = runpy.run_path(str(Path(__file__).with_name("compositor.py")))
 
 _NEEDS_FIXED_SEED, _CHECKED, _DIFFERS = 1, 2, 3  # see `farm.holds.HoldFinding`
 _KEPT_HOLDS = 3  # as in `rules/frames/holds`
@@ -260,11 +263,8 @@ def _paths(scene: Any, frame: int) -> list[Path]:
     render, paths = scene.render, []
     if "{camera_name" in render.filepath and any(one.camera for one in scene.timeline_markers):
         raise ValueError("the output path has the name of a camera that markers switch")
-    if hasattr(scene, "compositing_node_group"):  # since 5.0
-        tree = scene.compositing_node_group
-    else:
-        tree = scene.node_tree if scene.use_nodes else None
-    for name, settings in _node_outputs(tree if render.use_compositing else None):
+    nodes = [one for one in _compositor["nodes"](scene) if one.type == "OUTPUT_FILE"]
+    for name, settings in (output for node in nodes for output in _outputs_of(node)):
         if bpy.app.version >= (4, 5):
             if "{" in name.replace("{{", ""):
                 raise ValueError("the path of a File Output node is a template")
@@ -276,15 +276,8 @@ def _paths(scene: Any, frame: int) -> list[Path]:
     return paths + own
 
 
-def _node_outputs(tree: Any) -> Iterator[tuple[str, Any]]:
-    """Yield the path and the format of each file that the nodes of a tree save."""
-    for node in (one for one in getattr(tree, "nodes", ()) if not one.mute):
-        if node.bl_idname == "CompositorNodeOutputFile":
-            yield from _outputs_of(node)
-        yield from _node_outputs(getattr(node, "node_tree", None))
-
-
 def _outputs_of(node: Any) -> list[tuple[str, Any]]:
+    """Return the path and the format of each file that a File Output node saves."""
     is_new = hasattr(node, "directory")  # since 5.0
     start = bpy.path.abspath(node.directory if is_new else node.base_path)
     start += f"/{node.file_name}" if is_new else ""

@@ -12,6 +12,7 @@ import glob
 import math
 import os
 import re
+import runpy
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -19,6 +20,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import bpy
+
+# The add-on has that script beside its copy of this one, as `ui/checks` imports it.
+_compositor = runpy.run_path(str(Path(__file__).with_name("compositor.py")))
 
 _EVENTS = (
     *("render_init", "render_pre", "frame_change_pre", "frame_change_post", "render_post"),
@@ -478,16 +482,7 @@ def _sources(scene: Any) -> list[Any]:
 
 
 def _composed_scenes(scene: Any) -> list[Any]:
-    if hasattr(scene, "compositing_node_group"):  # since 5.0
-        tree = scene.compositing_node_group
-    else:
-        tree = scene.node_tree if scene.use_nodes else None
-    if tree is None or not scene.render.use_compositing:
-        return [scene]
-    nodes = list(tree.nodes)
-    for node in nodes:  # grows meanwhile
-        nodes += getattr(getattr(node, "node_tree", None), "nodes", ())
-    return [one.scene or scene for one in nodes if one.type == "R_LAYERS"] or [scene]
+    return _compositor["composed_scenes"](scene) or [scene]
 
 
 def _shown_scenes(scene: Any) -> list[Any]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import runpy
 import struct
 import sys
 from array import array
@@ -17,6 +18,8 @@ from pathlib import Path
 from typing import Any
 
 import bpy
+
+_compositor = runpy.run_path(str(Path(__file__).with_name("compositor.py")))
 
 _FIRST = ("Composite.Combined", "Composite.Image", "Combined", "Image")
 _UNLIMITED = ("Depth", "IndexOB", "IndexMA", "Object Index", "Material Index")
@@ -33,17 +36,6 @@ def _size(image: Any, path: str) -> tuple[int, int]:
         window = file.read(_EXR_HEADER_BYTES).partition(_EXR_WINDOW)[2][:16]
     left, top, right, bottom = struct.unpack("<4i", window)
     return right - left + 1, bottom - top + 1
-
-
-def _compositor(scene: Any) -> tuple[Any, Any]:
-    """Return an empty node tree, and its output."""
-    if hasattr(scene, "compositing_node_group"):  # since 5.0
-        tree = scene.compositing_node_group = bpy.data.node_groups.new("", "CompositorNodeTree")
-        tree.interface.new_socket("Image", in_out="OUTPUT", socket_type="NodeSocketColor")
-        return tree, tree.nodes.new("NodeGroupOutput").inputs[0]
-    scene.use_nodes = True
-    scene.node_tree.nodes.clear()
-    return scene.node_tree, scene.node_tree.nodes.new("CompositorNodeComposite").inputs[0]
 
 
 def _choices(node: Any, name: str) -> list[str]:
@@ -137,7 +129,7 @@ def _range(render: Any, folder: Path) -> str:
 def flattened(paths: Sequence[str], target: Path, scene_layers: list[str]) -> Iterator[str]:
     """Yield each EXR with only the layer that previews show: itself, or `target` for a moment."""
     scene = bpy.data.scenes.new("")  # one for all, as Blender keeps the result of each
-    tree, result = _compositor(scene)
+    tree, result = _compositor["replace"](bpy, scene)
     node = tree.nodes.new("CompositorNodeImage")
     render, window, own = scene.render, bpy.context.window, bpy.context.scene
     render.resolution_percentage, render.image_settings.exr_codec = 100, "NONE"
@@ -162,7 +154,7 @@ def convert(folder: Path) -> None:
     request = json.loads((folder / "request.json").read_bytes())
     scene = bpy.context.scene
     render, view = scene.render, scene.view_settings
-    tree, result = _compositor(scene)
+    tree, result = _compositor["replace"](bpy, scene)
     node = tree.nodes.new("CompositorNodeImage")
     node.image = bpy.data.images.load(request["path"])
     passes, name, output = _choose_pass(node, request["pass"], request["view"].pop("layers", []))

@@ -23,6 +23,7 @@ from typing import Any
 import bpy
 
 _merging = SimpleNamespace(**runpy.run_path(str(Path(__file__).with_name("range_merging.py"))))
+_compositor = runpy.run_path(str(Path(__file__).with_name("compositor.py")))
 _save_picture = runpy.run_path(str(Path(__file__).with_name("render_calls.py")))["save_picture"]
 
 _GUIDES = {"RGB": (), "RGB_ALBEDO": ("Albedo",), "RGB_ALBEDO_NORMAL": ("Albedo", "Normal")}
@@ -270,15 +271,7 @@ class ImageSession:
 
 def _add_denoise_node(scene: Any, cycles: Any, guides: Sequence[str]) -> None:
     """Give a new scene a compositor that denoises with the settings of Cycles."""
-    if hasattr(scene, "compositing_node_group"):  # since 5.0
-        tree = scene.compositing_node_group = bpy.data.node_groups.new("", "CompositorNodeTree")
-        tree.interface.new_socket("Image", in_out="OUTPUT", socket_type="NodeSocketColor")
-        result = tree.nodes.new("NodeGroupOutput")
-    else:
-        scene.use_nodes = True
-        tree = scene.node_tree
-        tree.nodes.clear()
-        result = tree.nodes.new("CompositorNodeComposite")
+    tree, result = _compositor["replace"](bpy, scene)
     layers, node = map(tree.nodes.new, ("CompositorNodeRLayers", "CompositorNodeDenoise"))
     layers.scene = scene
     for name in ("prefilter", "quality"):
@@ -290,7 +283,7 @@ def _add_denoise_node(scene: Any, cycles: Any, guides: Sequence[str]) -> None:
     tree.links.new(layers.outputs["Image"], node.inputs["Image"])
     for guide in guides:
         tree.links.new(layers.outputs[f"Denoising {guide}"], node.inputs[guide])
-    tree.links.new(node.outputs[0], result.inputs[0])
+    tree.links.new(node.outputs[0], result)
 
 
 class Changes:

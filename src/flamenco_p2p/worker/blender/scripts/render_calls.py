@@ -12,6 +12,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import runpy
 import sys
 import tempfile
 import time
@@ -21,6 +22,8 @@ from pathlib import Path
 from typing import Any
 
 import bpy
+
+_compositor = runpy.run_path(str(Path(__file__).with_name("compositor.py")))
 
 _PREVIEW_FORMATS = ("OPEN_EXR", "OPEN_EXR_MULTILAYER", "HDR", "DPX", "CINEON")
 _PREVIEW_QUALITY = 90
@@ -433,12 +436,7 @@ def _image_nodes(scene: Any, images: set[Any]) -> Iterator[Any]:
     """Yield the connected nodes that show one of these images."""
     if not images:
         return
-    if hasattr(scene, "compositing_node_group"):  # since Blender 5
-        first = scene.compositing_node_group
-    else:
-        first = scene.node_tree if scene.use_nodes else None
-    trees = [first] if first is not None and scene.render.use_compositing else []
-    trees += _shader_trees(scene)
+    trees = [*_compositor["trees"](scene), *_shader_trees(scene)]
     for tree in trees:  # grows meanwhile
         for node in tree.nodes:
             if node.mute or not any(socket.is_linked for socket in node.outputs):

@@ -8,11 +8,15 @@ from __future__ import annotations
 
 import json
 import os
+import runpy
 import sys
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import bpy
+
+_compositor = runpy.run_path(str(Path(__file__).with_name("compositor.py")))
 
 MARK = "flamenco-p2p devices: "
 _BUILD_OPTIONS = ("ALEMBIC", "CYCLES", "OPENVDB", "USD")
@@ -159,11 +163,7 @@ def _uses_osl(scene: Any) -> bool:
 def _rendered_scenes(scene: Any) -> Iterator[Any]:
     """Yield the scene, and those that its compositor and its sequencer render."""
     yield scene
-    tree = getattr(scene, "compositing_node_group", None) or getattr(scene, "node_tree", None)
-    if tree is not None and scene.render.use_compositing:
-        for node in tree.nodes:
-            if node.type == "R_LAYERS" and node.scene is not None and not node.mute:
-                yield node.scene
+    yield from (one for one in _compositor["composed_scenes"](scene) if one != scene)
     editor = scene.sequence_editor
     if editor is not None and scene.render.use_sequencer:
         strips = editor.strips_all if hasattr(editor, "strips_all") else editor.sequences_all

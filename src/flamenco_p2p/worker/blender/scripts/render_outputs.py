@@ -41,6 +41,7 @@ _settings = types.ModuleType("script")  # unlike `runpy`, a loader keeps the com
 _settings.__file__ = str(Path(__file__).with_name("scene_settings.py"))
 SourceFileLoader("script", _settings.__file__).exec_module(_settings)
 _escape: Callable[[str], str] = _settings.escape_braces
+_compositor = runpy.run_path(str(Path(__file__).with_name("compositor.py")))
 
 
 _chosen_paths: dict[str, str] = {}  # by scene: the last output path that a script has set
@@ -555,8 +556,7 @@ def _path_property(node: Any) -> str:
 def _file_output_nodes(first: Any, *, also_muted: bool = False) -> Iterator[Any]:
     """Yield the nodes of all scenes, those of the first scene first, as they keep their folders."""
     scenes = (getattr(scene, "node_tree", None) for scene in (first, *bpy.data.scenes))
-    own = getattr(first, "compositing_node_group", None)  # since 5.0
-    for tree in (own, *scenes, *bpy.data.node_groups):
+    for tree in (*_compositor["trees"](first), *scenes, *bpy.data.node_groups):
         for node in () if tree is None else tree.nodes:
             if node.bl_idname == "CompositorNodeOutputFile" and (also_muted or not node.mute):
                 yield node
