@@ -224,6 +224,7 @@ class Job(Struct, frozen=True, kw_only=True):
     note: str = ""
     conditions: Conditions = NO_CONDITIONS
     hold_finding: HoldFinding = HoldFinding.NONE
+    restarted: int = 0  # the epoch in which its frames began anew, with fewer samples
     held_frames: int = 0  # that workers have found, finished or not
     undivided: bool = False  # its images have slices, but Blender renders each in one piece
     outlook: DeadlineOutlook | None = None

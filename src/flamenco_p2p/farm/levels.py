@@ -49,3 +49,6 @@ MEASURED_ATTEMPTS = UNDIVIDED_IMAGES  # those of a batch, and restored ones, las
 RESUMED_BEFORE_STOPS = UNDIVIDED_IMAGES  # one is also resumed if a pause or sleep waits for it
 OUTDATED_BATCHES = UNDIVIDED_IMAGES  # only the first task of a batch with old overrides counts
 ONE_TEST_ENTRY = UNDIVIDED_IMAGES  # all branches write the same journal entry about test frames
+
+RESTARTED_HOLDS: Final = 15
+"""Frames that begin anew with fewer samples can be copies."""

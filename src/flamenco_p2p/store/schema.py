@@ -198,6 +198,7 @@ class Jobs(Table, table="jobs"):
     delete_requested_ms = f.merged(f.optional(TIME), smallest)
     epoch = f.merged(EPOCH, greatest)  # the greatest one that is used in this job
     requeued = f.merged(EPOCH, greatest)  # the epoch in which the whole job was last requeued
+    restarted = f.merged(INTEGER, greatest, level=15)  # and in which its frames got fewer samples
     started = f.merged(INTEGER, greatest)  # the epoch in which work began; counts from `requeued`
     # When it failed, and when people last asked it to run. Epochs before level 8.
     given_up = f.merged(f.ROUND, greatest)
@@ -417,5 +418,6 @@ SELECT tasks.job_id, tasks.task_no, tasks.epoch, tasks.away, results.path, resul
 CREATE INDEX jobs_by_set ON jobs (json_extract(in_set, '$.id')) WHERE json_valid(in_set);
 CREATE INDEX jobs_of_sets_by_age ON jobs (updated_ms) WHERE in_set <> '';
 """,
+    15: "",
 }
 """What a level adds besides columns. A level that only allows new decisions has an empty script."""

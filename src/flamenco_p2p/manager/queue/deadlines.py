@@ -23,6 +23,7 @@ from flamenco_p2p.farm.deadlines import PROBE_TASKS, ComparedFrame, DeadlineOutl
 from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, format_task_id
 from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.farm.levels import RESTARTED_HOLDS
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState
 from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.farm.workers import Takes
@@ -217,10 +218,12 @@ class Deadlines(ManagerPart):
         own = own._replace(at_once=1.0)  # the times of probes are shares of a machine already
         rest = own._replace(steps=min(own.steps, len(shot.remaining)), tasks=len(waiting))
         whole = own._replace(steps=len(shot.frames), tasks=len(frames), running_s=())
+        copies_again = await self._reads.level() >= RESTARTED_HOLDS
+        share_anew = rendered_share(structs.replace(job, steps_done=0), 0) if copies_again else 1.0
 
         def play(frame_s: float, anew: bool) -> float:  # noqa: FBT001 -- a callback
-            if anew:  # a frame that is rendered again is never a copy
-                return end_with(queue, whole, frame_s)
+            if anew:
+                return end_with(queue, whole, frame_s * share_anew)
             return end_with(queue, rest, frame_s * rendered_share(job, held))
 
         was_on_time = known.state is DeadlineState.ON_TIME

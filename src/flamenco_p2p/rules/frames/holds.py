@@ -33,18 +33,19 @@ class Lane(NamedTuple):
     is_beside: bool = False
 
 
-def first_epoch(requeued: int) -> int:
-    """Return the epoch of a job's tasks, except for those that were requested again."""
-    return max(1, requeued)
+def first_epoch(requeued: int, restarted: int) -> int:
+    """Return the epoch of a job's frames, except for those that were requested again."""
+    return max(1, requeued, restarted)
 
 
 def hold_order(job: Job, epochs: Iterable[int], known: int) -> HoldOrder | None:
     """Return the order for tasks of these epochs; None if they must be rendered."""
     if not job.spec.holds or job.hold_finding is HoldFinding.DIFFERS:
         return None
-    if max(epochs) > first_epoch(job.requeued) or not (frames := _frames(job.spec.settings)):
+    first = first_epoch(job.requeued, job.restarted)
+    if max(epochs) > first or not (frames := _frames(job.spec.settings)):
         return None
-    name, is_checked = f"{job.id.hex()}-{job.requeued}", job.hold_finding is HoldFinding.CHECKED
+    name, is_checked = f"{job.id.hex()}-{first}", job.hold_finding is HoldFinding.CHECKED
     return HoldOrder(round=name, frames=frames, known=known, is_checked=is_checked)
 
 

@@ -28,7 +28,9 @@ def complete(work: UnitOfWork, decision: jd.CompleteTask | jd.CompleteWithResult
 def _requeue_wrong_copies(work: UnitOfWork, job: JobRow) -> None:
     if job.hold_finding is not HoldFinding.DIFFERS:
         return
-    rows = work.db.execute(tasks.TASKS["may_have_copies"], (job.id, first_epoch(job.requeued)))
+    rows = work.db.execute(
+        tasks.TASKS["may_have_copies"], (job.id, first_epoch(job.requeued, job.restarted))
+    )
     if numbers := tuple(no for (no,) in rows):
         job.epoch += 1
         why = "Rendered again, as a frame that seemed held had another picture"

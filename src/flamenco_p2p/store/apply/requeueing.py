@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, TaskKey
-from flamenco_p2p.farm.levels import OUTDATED_RESULTS, TYPED_FIELDS
+from flamenco_p2p.farm.levels import OUTDATED_RESULTS, RESTARTED_HOLDS, TYPED_FIELDS
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskState
 from flamenco_p2p.rules.jobs.approval import PAUSE
 from flamenco_p2p.rules.jobs.rerendering import PackedTask
@@ -129,6 +129,8 @@ def restart_frames(work: UnitOfWork, decision: jd.RestartFrames) -> None:
     job.set(work.stamp, overrides=decision.overrides, outlook=decision.outlook)
     job.set_activity(decision.activity)
     again = jd.RequeueTasks(job=job.id, tasks=frames, epoch=job.epoch + 1, activity=job.activity)
+    if work.level >= RESTARTED_HOLDS:
+        job.restarted = again.epoch
     requeue_tasks(work, again)
 
 

@@ -93,7 +93,7 @@ class TaskHistory(Reads):
     @query
     def may_have_copies(self, db: sqlite3.Connection, job: Job) -> bool:
         """Return whether a frame is left that may become a copy: none that is rendered again."""
-        values = job.id, first_epoch(job.requeued)
+        values = job.id, first_epoch(job.requeued, job.restarted)
         return bool(db.execute(HISTORY["may_be_copied"], values).fetchone()[0])
 
     @query
@@ -152,7 +152,9 @@ class TaskHistory(Reads):
         self, db: sqlite3.Connection, job: Job
     ) -> list[tuple[Sequence[int], Position]]:
         """Return the frames and positions of the unfinished tasks that may become copies."""
-        rows = db.execute(HISTORY["tasks_for_holds"], (job.id, first_epoch(job.requeued)))
+        rows = db.execute(
+            HISTORY["tasks_for_holds"], (job.id, first_epoch(job.requeued, job.restarted))
+        )
         tasks = ((task_frames(*task), (-priority, no)) for no, priority, *task in rows)
         return [one for one in tasks if one[0]]
 

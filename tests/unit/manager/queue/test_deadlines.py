@@ -17,10 +17,10 @@ from flamenco_p2p.farm.deadlines import PROBE_TASKS, Deadline, DeadlineOutlook, 
 from flamenco_p2p.farm.decisions import RaiseLevel, SetSleepSchedule, SetWorkerStatus
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
-from flamenco_p2p.farm.job_decisions import SetConditions
+from flamenco_p2p.farm.job_decisions import RequeueTasks, SetConditions
 from flamenco_p2p.farm.job_reports import JobSummary
 from flamenco_p2p.farm.jobs import Assignment, ConditionsChange, JobSpec, SetMember
-from flamenco_p2p.farm.levels import DEADLINES
+from flamenco_p2p.farm.levels import DEADLINES, RESTARTED_HOLDS
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule
 from flamenco_p2p.manager.jobs import control
@@ -42,6 +42,7 @@ class Evening:
 
     job: JobId
     in_set: SetMember | msgspec.UnsetType = msgspec.UNSET
+    holds: bool | msgspec.UnsetType = msgspec.UNSET
 
     def __init__(self, farm: SmallFarm, compiler: JobCompiler, worker: WorkerId) -> None:
         self.farm, self.compiler, self.worker = farm, compiler, worker
@@ -57,7 +58,7 @@ class Evening:
         }  # fmt: skip
         spec = JobSpec(
             name="shot", type=kind, priority=50, settings=msgspec.json.encode(settings | more),
-            metadata={}, submitter_platform="linux", in_set=self.in_set,
+            metadata={}, submitter_platform="linux", in_set=self.in_set, holds=self.holds,
         )  # fmt: skip
         self.job, self.due_ms = clock.fresh_job_id(), self.now_ms + round(hours * 3_600_000)
         manager, due = (
@@ -159,6 +160,27 @@ async def test_all_frames_get_the_accepted_samples_in_time(evening: Evening, kin
     assert await evening.finish() == {offer.offered}
     assert 0 < evening.due_ms - evening.now_ms < 0.3 * left_ms
     assert await evening.warnings() == [f"may miss the deadline of “shot”. {offer.sentence}"]
+
+
+@pytest.mark.parametrize("level", [RESTARTED_HOLDS, RESTARTED_HOLDS - 1])
+async def test_held_frames_are_copied_after_an_offer_unless_they_are_requested_again(
+    evening: Evening, level: int
+) -> None:
+    farm, evening.holds = evening.farm, True
+    await farm.replica.propose(RaiseLevel(level=level))
+    await evening.submit(3)
+    await evening.accept((await evening.until("offer")).offered)
+
+    async def may_copy() -> bool:
+        task = await farm.manager.dispatch.long_poll(evening.worker)
+        order = farm.manager.held_frames.order_for(evening.worker, task)
+        await farm.completes(evening.worker, task.task)
+        return order is not None
+
+    assert await may_copy() == (level == RESTARTED_HOLDS)  # older members would miss wrong copies
+    epoch = (await farm.shown(evening.job)).epoch + 1
+    await farm.replica.propose(RequeueTasks(job=evening.job, tasks=(1,), epoch=epoch, activity=""))
+    assert not await may_copy()
 
 
 async def test_without_an_answer_it_renders_as_it_is_and_the_offer_follows_the_clock(
