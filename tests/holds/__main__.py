@@ -48,19 +48,20 @@ def main():
     parser.add_argument("--blender", choices=BLENDERS, default="5")
     parser.add_argument("--drawn", action="store_true", help="EEVEE, Workbench and Grease Pencil")
     parser.add_argument("--types", action="store_true", help="each modifier, constraint and node")
+    parser.add_argument("--settings", action="store_true", help="each switch of Cycles and passes")
     given = parser.parse_args()
     seeds = [*range(given.first, given.first + given.seeds)]
     with tempfile.TemporaryDirectory() as folder:
-        results = try_scenes(
-            BLENDERS[given.blender], Path(folder), seeds=seeds, drawn=given.drawn, types=given.types
-        )
+        kinds = {name: getattr(given, name) for name in ("drawn", "types", "settings")}
+        results = try_scenes(BLENDERS[given.blender], Path(folder), seeds=seeds, **kinds)
     wrong, plain = wrongly_held(results), [one for one in results if one["is_plain"]]
     found, true = holds(plain, "held"), holds(plain, "equal")
-    for one in wrong:
+    unknown = [one for one in results if "the unknown" in one["obstacle"]]
+    for one in (*wrong, *unknown):
         print(one)  # noqa: T201
     print(f"{len(results)} scenes, {holds(results, 'held')} holds, {len(wrong)} with a wrong one.")  # noqa: T201
     print(f"In {len(plain)} plain scenes, {found} of {true} true holds were found.")  # noqa: T201
-    return bool(wrong) or found < 0.9 * true
+    return bool(wrong or unknown) or found < 0.9 * true
 
 
 if __name__ == "__main__":

@@ -13,7 +13,10 @@ proof_script, folder, wanted = sys.argv[sys.argv.index("--") + 1 :]
 HoldProof = runpy.run_path(proof_script)["HoldProof"]
 scenes = runpy.run_path(str(Path(__file__).with_name("scenes.py")))
 PLAIN, TIMED, DRAWN = scenes["PLAIN"], scenes["TIMED"], scenes["DRAWN"]
-TYPES = scenes["all_types"]()
+TYPES, SETTINGS = scenes["all_types"](), scenes["all_settings"]()
+METADATA = runpy.run_path(
+    str(Path(__file__).parents[2] / "src/flamenco_p2p/files/image_metadata.py")
+)
 FRAMES = range(1, scenes["FRAMES"] + 1)
 
 
@@ -23,19 +26,25 @@ def choose(seed, random, *, drawn):
     return [*names, others[(seed - seed // 3) % len(others)]] if drawn or seed % 3 else names
 
 
+def picture(path):
+    with path.open("rb") as file:
+        METADATA["edited_header"](file, lambda key, text: [(key, text)])
+        return file.read()
+
+
 def try_scene(seed, names):
     place = Path(folder, str(seed))
     place.mkdir()
     print(seed, names, file=sys.stderr, flush=True)  # in case Blender crashes  # noqa: T201
     shot = scenes["Shot"](Random(seed), place)
     for name in names:
-        (PLAIN | TIMED | DRAWN | TYPES)[name](shot)
+        (PLAIN | TIMED | DRAWN | TYPES | SETTINGS)[name](shot)
     proof, pairs = HoldProof(shot.scene), list(itertools.combinations(FRAMES, 2))
     with proof.watching_render():
         bpy.ops.render.render(animation=True)
     held = [pair for pair in pairs if proof.is_held(*pair)]
     seeded = [pair for pair in pairs if proof.needs_fixed_seed(*pair)]
-    pictures = {frame: (place / f"frame{frame}.bmp").read_bytes() for frame in FRAMES}
+    pictures = {frame: picture(*place.glob(f"frame{frame}.*")) for frame in FRAMES}
     return {
         "seed": seed,
         "parts": names,
@@ -50,6 +59,8 @@ def try_scene(seed, names):
 match json.loads(wanted):
     case {"types": True}:
         plans = list(enumerate([name] for name in TYPES))
+    case {"settings": True}:
+        plans = list(enumerate([name] for name in SETTINGS))
     case {"seeds": seeds, "drawn": drawn}:
         plans = [(seed, choose(seed, Random(seed), drawn=drawn)) for seed in seeds]
     case {"parts": names}:

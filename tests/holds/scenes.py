@@ -13,7 +13,8 @@ import bpy
 
 FRAMES = 6
 PLAIN, TIMED, DRAWN = {}, {}, {}
-NEW = bpy.app.version >= (5, 0)
+VERSION = bpy.app.version
+NEW = VERSION >= (4, 5)  # and not Blender 3.4
 
 
 def part(table, *, exists=True):
@@ -23,6 +24,30 @@ def part(table, *, exists=True):
         return function
 
     return add
+
+
+def group(kind, socket):
+    """Return a node group that passes its input on."""
+    tree = bpy.data.node_groups.new(kind, f"{kind}NodeTree")
+    for side in ("INPUT", "OUTPUT"):
+        tree.interface.new_socket("Main", in_out=side, socket_type=f"NodeSocket{socket}")
+    first, last = map(tree.nodes.new, ("NodeGroupInput", "NodeGroupOutput"))
+    tree.links.new(first.outputs[0], last.inputs[0])
+    return tree
+
+
+def frame_input(tree, kind):
+    """Return the output of a new group in a tree, which gets the frame without a node for it."""
+    inner, node = group(kind, "Float"), tree.nodes.new(f"{kind}NodeGroup")
+    inner.interface.items_tree[-1].default_input, node.node_tree = "SCENE_FRAME", inner
+    return node.outputs[0]
+
+
+def modifier_input(modifier, identifier):
+    """Return the owner of a modifier's input, and its path from there."""
+    if VERSION >= (5, 2):
+        return getattr(modifier.properties.inputs, identifier), "value"
+    return modifier, f'["{identifier}"]'
 
 
 class Shot:
@@ -84,7 +109,7 @@ class Shot:
     def shader(self, kind, output=0):
         """Return a node that colours a new cube."""
         material = bpy.data.materials.new("Material")
-        if not NEW:
+        if VERSION < (5, 0):
             material.use_nodes = True
         self.cube().data.materials.append(material)
         tree = material.node_tree
@@ -106,18 +131,35 @@ class Shot:
 
     def composite(self, kind, output=0):
         """Return a node whose output is the picture."""
-        if NEW:
-            tree = bpy.data.node_groups.new("Compositor", "CompositorNodeTree")
-            tree.interface.new_socket("Image", in_out="OUTPUT", socket_type="NodeSocketColor")
-            self.scene.compositing_node_group, end = tree, tree.nodes.new("NodeGroupOutput")
+        if VERSION >= (5, 0):
+            tree = self.effect()
+            end = tree.nodes["Group Output"]
         else:
             self.scene.use_nodes = True
             tree, end = self.scene.node_tree, self.scene.node_tree.nodes["Composite"]
         node = tree.nodes.new(kind)
         tree.links.new(node.outputs[output], end.inputs[0])
         if "Image" in node.inputs:
-            tree.links.new(tree.nodes.new("CompositorNodeRLayers").outputs[0], node.inputs["Image"])
+            source = "NodeGroupInput" if VERSION >= (5, 3) else "CompositorNodeRLayers"
+            tree.links.new(tree.nodes.new(source).outputs[0], node.inputs["Image"])
         return node
+
+    def effect(self):
+        """Return a new tree of the compositor. In a stack, another effect is the active one."""
+        tree = group("Compositor", "Color")
+        if VERSION < (5, 3):
+            self.scene.compositing_node_group = tree
+            return tree
+        for one in (tree, group("Compositor", "Color")):
+            self.scene.compositor_effects.new("Effect").node_group = one
+        return tree
+
+    def in_passes(self):
+        """Save all passes, and compare them."""
+        settings = self.scene.render.image_settings
+        if VERSION >= (5, 0):
+            settings.media_type = "MULTI_LAYER_IMAGE"
+        settings.file_format = "OPEN_EXR_MULTILAYER"
 
     def strip(self, start=1, **options):
         animation = (obj := self.cube()).animation_data_create()
@@ -291,6 +333,130 @@ def handler_of_edits(shot):
 
     obj = shot.cube()
     bpy.app.handlers.depsgraph_update_post.append(turn)
+
+
+@part(PLAIN, exists=NEW)
+def input_of_a_modifier(shot):
+    tree, node = shot.geometry()
+    item = tree.interface.new_socket("Turn", socket_type="NodeSocketFloat")
+    tree.links.new(tree.nodes["Group Input"].outputs[1], node.inputs["Rotation"])
+    shot.key(*modifier_input(bpy.context.object.modifiers[0], item.identifier), 0, 0.7)
+
+
+@part(PLAIN, exists=NEW)
+def fur(shot):
+    shot.turn(shot.cube())
+    bpy.ops.object.quick_fur(density="LOW", length=0.3, radius=0.02)
+    bpy.context.view_layer.objects.active = None
+
+
+@part(PLAIN, exists=VERSION >= (5, 1))
+def bone_info(shot):
+    bpy.ops.object.armature_add()
+    shot.key((rig := bpy.context.object).pose.bones[0], "location", 0, 0.5, 0)
+    tree, node = shot.geometry()
+    info, parts = map(tree.nodes.new, ("GeometryNodeBoneInfo", "FunctionNodeSeparateTransform"))
+    info.inputs["Armature"].default_value, info.inputs["Bone Name"].default_value = rig, "Bone"
+    tree.links.new(info.outputs["Local Pose"], parts.inputs[0])
+    tree.links.new(parts.outputs["Translation"], node.inputs["Translation"])
+
+
+@part(PLAIN, exists=VERSION >= (5, 2))
+def bevel_node(shot):
+    geometry_node(shot, "GeometryNodeMeshBevel").id_data.nodes.new(
+        "NodeComment" if VERSION >= (5, 3) else "NodeFrame"
+    )
+
+
+@part(PLAIN, exists=NEW)
+def zone_that_is_switched_off(shot, switch=None):
+    """Return the modifier's input that chooses the zone, which lies in a group."""
+    inner = zone(shot)
+    modifier, outer = bpy.context.object.modifiers[0], group("Geometry", "Geometry")
+    kind = switch or shot.random.choice(("Bool", "Menu"))
+    node = outer.nodes.new("GeometryNodeSwitch" if kind == "Bool" else "GeometryNodeMenuSwitch")
+    nested, reroute = outer.nodes.new("GeometryNodeGroup"), outer.nodes.new("NodeReroute")
+    setattr(node, "input_type" if kind == "Bool" else "data_type", "GEOMETRY")
+    nested.node_tree, (first, last) = inner, outer.nodes[:2]
+    item = outer.interface.new_socket("Physics", socket_type=f"NodeSocket{kind}")
+    for source, output, target, at in (
+        *((first, 1, reroute, 0), (reroute, 0, node, 0), (first, 0, node, 1)),
+        *((first, 0, nested, 0), (nested, 0, node, 2), (node, 0, last, 0)),
+    ):
+        outer.links.new(source.outputs[output], target.inputs[at])
+    if kind == "Menu":
+        item.default_value = "A"
+    modifier.node_group = outer
+    return modifier_input(modifier, item.identifier)
+
+
+@part(TIMED, exists=NEW)
+def zone_that_is_switched_on(shot, switch=None):
+    owner, path = zone_that_is_switched_off(shot, switch)
+    if path == "value":
+        owner.value = "B" if isinstance(owner.value, str) else True
+    else:
+        owner[path[2:-2]] = type(owner[path[2:-2]])(1)
+    owner.id_data.update_tag()
+    shot.play()
+
+
+@part(TIMED, exists=NEW)
+def zone_that_is_switched_off_later(shot):
+    shot.key(*zone_that_is_switched_off(shot, "Bool"), 1, 0, frames=(1, FRAMES))
+    shot.play()
+    shot.scene.frame_set(FRAMES)
+
+
+@part(TIMED, exists=NEW)
+def zone_behind_a_switch_with_keys(shot):
+    tree = zone_that_is_switched_off(shot, "Bool")[0].id_data.modifiers[0].node_group
+    tree.nodes.remove(tree.nodes["Reroute"])
+    shot.key(tree.nodes["Switch"].inputs[0], "default_value", 1, 0, frames=(1, FRAMES))
+    shot.play()
+    shot.scene.frame_set(FRAMES)
+
+
+@part(TIMED, exists=VERSION >= (5, 2))
+def fur_with_physics(shot):
+    fur(shot)
+    for obj in (one for one in shot.scene.objects if "Hair Dynamics" in one.modifiers):
+        modifier = obj.modifiers["Hair Dynamics"]
+        mode = modifier.node_group.interface.items_tree["Mode"].identifier
+        modifier_input(modifier, mode)[0].value = "Physics (Experimental)"
+        obj.update_tag()
+    shot.play()
+
+
+@part(TIMED, exists=VERSION >= (5, 2))
+def frame_as_default_input(shot):
+    tree, node = shot.geometry()
+    tree.links.new(frame_input(tree, "Geometry"), node.inputs["Rotation"])
+
+
+@part(TIMED, exists=VERSION >= (5, 2))
+def frame_as_default_input_in_the_compositor(shot):
+    node = shot.composite("CompositorNodeExposure")
+    node.id_data.links.new(frame_input(node.id_data, "Compositor"), node.inputs[1])
+
+
+@part(TIMED, exists=VERSION >= (5, 2))
+def time_in_a_shader(shot):
+    shot.shader("GeometryNodeInputSceneTime", 1)
+
+
+@part(TIMED, exists=VERSION >= (5, 2))
+def pixel_jitter(shot):
+    persistent_data(shot)
+    shot.scene.cycles.use_pixel_jitter = True
+
+
+@part(TIMED, exists=VERSION >= (5, 3))
+def motion_passes(shot):
+    passes = bpy.context.view_layer.cycles
+    passes.denoising_store_passes = passes.denoising_store_motion_passes = True
+    shot.turn(frames=(1, 3))
+    shot.in_passes()
 
 
 @part(TIMED)
@@ -520,6 +686,11 @@ def time_in_geometry_nodes(shot):
 
 @part(TIMED, exists=NEW)
 def simulation_zone(shot):
+    zone(shot)
+    shot.play()
+
+
+def zone(shot):
     tree, node = shot.geometry()
     start, end = (tree.nodes.new(f"GeometryNodeSimulation{one}") for one in ("Input", "Output"))
     start.pair_with_output(end)
@@ -527,7 +698,7 @@ def simulation_zone(shot):
     chain = (tree.nodes["Group Input"], start, node, end, tree.nodes["Group Output"])
     for at in range(4):
         tree.links.new(chain[at].outputs["Geometry"], chain[at + 1].inputs["Geometry"])
-    shot.play()
+    return tree
 
 
 @part(TIMED)
@@ -751,6 +922,35 @@ def geometry_node(shot, kind):
     return node
 
 
+def all_settings():
+    """Return a part for each switch and each value of an enum in the settings of renders."""
+
+    def change(shot, path, name, value):
+        shot.turn(frames=(1, 3))
+        shot.in_passes()
+        persistent_data(shot)  # with it, Cycles can count the frames
+        shot.scene.view_layers[0].cycles.denoising_store_passes = True  # others depend on it
+        with suppress(TypeError):  # this machine lacks it
+            setattr(shot.scene.path_resolve(path), name, value)
+
+    scene, found = bpy.context.scene, {}
+    for path in ("render", "cycles", "cycles_curves", "view_layers[0]", "view_layers[0].cycles"):
+        owner = scene.path_resolve(path)
+        for one in (one for one in owner.bl_rna.properties if not one.is_readonly):
+            name, present = one.identifier, getattr(owner, one.identifier)
+            values = [True, False] if isinstance(present, bool) else []
+            values += one.enum_items.keys() if one.type == "ENUM" else []
+            for value in values if name not in _WITHOUT_PICTURES else ():
+                if value != present:
+                    found[f"{path}.{name}={value}"] = partial(
+                        change, path=path, name=name, value=value
+                    )
+    return found
+
+
+_WITHOUT_PICTURES = ("engine", "save_output", "use", "use_multiview", "use_file_extension")
+
+
 def all_types():
     """Return a part for each modifier, constraint and node of this Blender, with its options on."""
 
@@ -758,7 +958,8 @@ def all_types():
         return base.bl_rna.properties["type"].enum_items.keys()
 
     def nodes(*prefixes):
-        return [name for name in dir(bpy.types) if name.startswith(prefixes)]
+        names = (name for name in dir(bpy.types) if name.startswith(prefixes))
+        return [name for name in names if issubclass(getattr(bpy.types, name), bpy.types.Node)]
 
     return {
         f"{make.__name__} {kind}": partial(with_options, make=partial(make, kind=kind))
@@ -767,7 +968,7 @@ def all_types():
             (constraint, kinds(bpy.types.Constraint)),
             (Shot.shader, nodes("ShaderNode")),
             (Shot.composite, nodes("CompositorNode")),
-            (geometry_node, nodes("GeometryNode", "FunctionNode")),
+            (geometry_node, nodes("GeometryNode", "FunctionNode", "Node")),
         )
         for kind in found
         if not kind.endswith(("FLUID", "KeyingScreen", "OutputFile"))  # crash, or write files

@@ -12,14 +12,13 @@ from images_in_ranges import FRAME, plain_scene, script
 
 
 def judge_settings():
-    """Return the settings on neither list, and why scenes with unknown things are not shared."""
+    """Return why scenes with unknown things are not shared."""
     scene, settings = plain_scene(), script("range_rendering")
-    unlisted = {path for path, _, _ in settings.unlisted_settings(scene)}
     why = functools.partial(settings.why_in_one_piece, scene)
-    found = {"unjudged": sorted(unlisted - settings.UNSAFE.keys())}
+    found = {}
     type(scene.cycles).use_novelty = bpy.props.BoolProperty(default=True)
     found["new"] = why()
-    scene.cycles.use_novelty = False
+    type(scene.cycles).use_novelty = bpy.props.BoolProperty()
     found["new, but off"] = why()
     scene.cycles.use_denoising, scene.cycles["denoiser"] = True, 2  # as saved where OptiX is
     return found | {"denoiser": why()}

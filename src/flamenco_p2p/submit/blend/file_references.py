@@ -28,13 +28,13 @@ from flamenco_p2p.submit.blend.data_blocks import (
 )
 from flamenco_p2p.submit.blend.linked_files import imported_files
 from flamenco_p2p.submit.blend.render_visibility import unrendered_pieces
+from flamenco_p2p.submit.blend.simulation_zones import ZONE, needs_zone
 
 _BAKED, _ON_DISK, _EXTERNAL, _BESIDE_MAIN_FILE = 1, 64, 512, 2048  # flags of a PointCache
 _PACKED_BAKE: Final = 1
 _OWN_FOLDER: Final = 2  # flag of a bake
 _EMITTER, _STILL = 0, 0
 _MUTED_WORLD, _ACTIVE_BODY = 1, 0
-_SIMULATION: Final = b"GeometryNodeSimulationOutput"
 
 _SEPARATORS: Final = "/\\"
 _STRIP_IMAGE, _STRIP_MOVIE = 0, 3
@@ -162,6 +162,8 @@ def _node_bakes(blend: Blend, modifier: BlendFileBlock) -> Iterator[Finding]:
 
 def _simulates(blend: Blend, modifier: BlendFileBlock, bake: int) -> bool:
     """Return whether a bake belongs to a simulation; other nodes work without their bakes."""
+    if not needs_zone(blend, modifier):
+        return False
     tree = modifier[b"node_group"]
     while (data_block := blend.data_blocks.get(tree)) is not None and not data_block.is_linked:
         refs = blend.pieces_of(data_block, b"bNestedNodeRef")
@@ -173,7 +175,7 @@ def _simulates(blend: Blend, modifier: BlendFileBlock, bake: int) -> bool:
         nodes = list_items(blend, data_block.head, b"nodes")
         node = next((one for one in nodes if one[b"identifier"] == wanted), None)
         if node is None or node[b"idname"] != b"GeometryNodeGroup":
-            return node is None or node[b"idname"] == _SIMULATION
+            return node is None or node[b"idname"] == ZONE
         tree = node[b"id"]
     return True  # a node group in another file
 

@@ -30,7 +30,11 @@ def file_outputs(*formats: str) -> str:
     return f"""
 is_new = bpy.app.version >= (5, 0)
 if is_new:
-    tree = scene.compositing_node_group = bpy.data.node_groups.new("", "CompositorNodeTree")
+    tree = bpy.data.node_groups.new("", "CompositorNodeTree")
+    if hasattr(scene, "compositor_effects"):
+        scene.compositor_effects.new("Passes").node_group = tree
+    else:
+        scene.compositing_node_group = tree
     tree.interface.new_socket("Image", in_out="OUTPUT", socket_type="NodeSocketColor")
     picture = tree.nodes.new("CompositorNodeRLayers").outputs[0]
     tree.links.new(picture, tree.nodes.new("NodeGroupOutput").inputs[0])

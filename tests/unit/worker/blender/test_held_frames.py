@@ -109,6 +109,27 @@ def test_copies_are_the_files_of_a_render(
     assert not rendered.holds
 
 
+@pytest.mark.bpy("5.3")
+def test_copies_have_the_files_of_all_effects(
+    forked_embedded: BlenderProgram, tmp_path: Path
+) -> None:
+    active = 'scene.compositor_effects.new("Grade").node_group = tree.copy()\n'
+    active += "for node in scene.compositor_effects[1].node_group.nodes[2:]: node.mute = True"
+    save(forked_embedded, tmp_path, file_outputs("PNG") + active)
+    assert render(forked_embedded, tmp_path / "held").holds.copied == 2
+    assert len(list(tmp_path.rglob("v0001_*"))) == 4
+
+
+@pytest.mark.bpy("5.2")
+def test_default_fur_is_held_and_needs_no_earlier_frames(
+    forked_embedded: BlenderProgram, tmp_path: Path
+) -> None:
+    save(forked_embedded, tmp_path, "bpy.ops.object.quick_fur(density='LOW')" + stepped(1, 8, 12))
+    context = render(forked_embedded, tmp_path / "held")
+    assert context.holds.copied == 2
+    assert "earlier frames" not in "".join(context.output())
+
+
 @pytest.mark.parametrize(
     ("change", "finding"),
     [

@@ -137,6 +137,7 @@ class HeldFrames:
             if (frame := next(self._frames, None)) is None:
                 break
             if proof.is_held(hold[-1], frame):
+                began_s = began_s if self._holds else time.thread_time()  # it has read all settings
                 if len(hold) == 1:
                     self._holds.append(hold)
                 hold.append(frame)

@@ -2,7 +2,8 @@
 
 A scene may read the time only through *channels* that can be compared here: F-curves, NLA strips,
 drawings, cameras of markers, and drivers of the frame number alone. Everything else must be known
-not to read it (`timeless_types`). Then equal channels give equal driven values and equal pictures.
+not to read it (`timeless_types`, `judged_settings`). Then equal channels give equal driven values
+and equal pictures.
 """
 
 from __future__ import annotations
@@ -15,10 +16,9 @@ import re
 import runpy
 import tempfile
 from bisect import bisect_right
-from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -26,6 +26,7 @@ import bpy
 
 _SCRIPTS = Path(__file__).parent
 _TIMELESS = runpy.run_path(str(_SCRIPTS / "timeless_types.py"))
+_JUDGED = runpy.run_path(str(_SCRIPTS / "judged_settings.py"))
 _ENGINES = ("CYCLES", "BLENDER_EEVEE", "BLENDER_EEVEE_NEXT", "BLENDER_WORKBENCH")
 _EVENTS_OUTSIDE_RENDERS = (
     *("_extension", "animation_playback", "annotation", "blend_import", "load", "object_bake"),
@@ -34,7 +35,10 @@ _EVENTS_OUTSIDE_RENDERS = (
 _STILL_IMAGES = ("FILE", "GENERATED", "TILED")
 _SEED = "cycles.seed"
 # These choose the files of a frame, and `held_frames` sees them only as in the open frame.
-_FILE_SETTINGS = ("override_node_format", "use_multiview", "use_node_format", "use_nodes")
+_FILE_SETTINGS = (
+    *("enable_for_render", "override_node_format", "save_output", "use_file_extension"),
+    *("use_multiview", "use_node_format", "use_nodes"),
+)
 
 # What drivers may read besides custom properties and those that can be animated.
 _FIXED_PROPERTIES = (
@@ -70,19 +74,39 @@ class HoldProof:
         self._seeds: list[_Channel] = []
         self._reach = 0.0  # how many frames a picture looks ahead and back
         self._settings = {*_FILE_SETTINGS}  # names of the properties on which the proof relies
-        self._animated: set[str] = set()
-        try:
+        self._animated: dict[str, set[tuple[Any, str]]] = {}  # by name: data-blocks and paths
+        self._block: Any = None  # that is being read
+        self._blocks: list[Any] = []
+        with self._noting_obstacle():
             _check_handlers()
-            for block in _used_blocks(scene):
+            self._blocks += _JUDGED["used_blocks"](scene)
+            for block in self._blocks:
                 self._read_block(block, block.name)
                 if tree := getattr(block, "node_tree", None):  # people know it by its owner
                     self._read_block(tree, block.name)
-            for name in self._settings & self._animated:
+            for name in self._settings & self._animated.keys():
                 raise _Obstacle(f"the animated setting {name}")
+
+    @contextmanager
+    def _noting_obstacle(self) -> Iterator[None]:
+        try:
+            yield
         except _Obstacle as error:
             self.obstacle = f"{error} may change each frame"
         except (AttributeError, TypeError) as error:
             self.obstacle = f"this version of Blender describes scenes differently: {error}"
+
+    @cached_property
+    def _is_all_known(self) -> bool:
+        """Look at every setting. That takes longest, so it waits until two frames seem equal."""
+        with self._noting_obstacle(), _JUDGED["Judged"]() as judged:
+            simulated = runpy.run_path(str(_SCRIPTS / "earlier_frames.py"))["simulated_by_nodes"]
+            if obj := simulated(one for one in self._blocks if isinstance(one, bpy.types.Object)):
+                raise _Obstacle(f"the simulation zone of “{obj.name}”")
+            for one in judged.find(self._blocks):
+                if one.is_used or self._is_animated(one.owner, one.name):
+                    raise _Obstacle(one.words)
+        return not self.obstacle
 
     def is_held(self, one: int, other: int) -> bool:
         return self._are_equal(self._seeds, one, other, 0) and self._is_same_scene(one, other)
@@ -92,7 +116,8 @@ class HoldProof:
         return not self._are_equal(self._seeds, one, other, 0) and self._is_same_scene(one, other)
 
     def _is_same_scene(self, one: int, other: int) -> bool:
-        return not self.obstacle and self._are_equal(self._channels, one, other, self._reach)
+        is_same = not self.obstacle and self._are_equal(self._channels, one, other, self._reach)
+        return is_same and self._is_all_known
 
     @staticmethod
     def _are_equal(channels: list[_Channel], one: int, other: int, reach: float) -> bool:
@@ -127,8 +152,14 @@ class HoldProof:
         self._settings.add(name)
         return getattr(owner, name, None)
 
+    def _is_animated(self, owner: Any, name: str) -> bool:
+        with suppress(ValueError):  # Blender knows no path to it
+            paths = self._animated.get(name)
+            return paths is not None and (owner.id_data, owner.path_from_id(name)) in paths
+        return True
+
     def _read_block(self, block: Any, name: str) -> None:
-        kind, title = _kind(block), f"“{name}”"
+        self._block, kind, title = block, _kind(block), f"“{name}”"
         _require(kind in _TIMELESS["DATA_BLOCKS"], f"the {block.bl_rna.name} {title}")
         match kind:
             case "Scene":
@@ -169,13 +200,23 @@ class HoldProof:
         if render.engine == "CYCLES":
             _require(not setting(cycles, "time_limit"), "the time limit")
             _require(not setting(cycles, "use_guiding"), "path guiding")
+            _require(not setting(cycles, "use_pixel_jitter"), "pixel jitter")
             if setting(cycles, "use_animated_seed"):
                 self._seeds.append(_Channel(float))
+        else:
+            _require(not setting(scene.eevee, "time_limit"), "the time limit")
         for owner in (render, scene.eevee):
             if setting(owner, "use_motion_blur"):  # the shutter may open or close on the frame
                 self._reach = max(self._reach, setting(owner, "motion_blur_shutter"))
-        if any(setting(layer, "use_pass_vector") for layer in scene.view_layers):
-            self._reach = max(self._reach, 1)
+        for layer in scene.view_layers:
+            passes = getattr(layer, "cycles", None)
+            _require(not setting(passes, "pass_render_time"), "the pass Render Time")
+            if setting(layer, "use_pass_vector") or setting(
+                passes, "denoising_store_motion_passes"
+            ):
+                self._reach = max(self._reach, 1)
+        for effect in getattr(scene, "compositor_effects", ()):
+            _check_inputs(effect)
         cuts = sorted(one.frame for one in scene.timeline_markers if one.camera)
         self._channels.append(_counter(partial(bisect_right, cuts)))
 
@@ -183,6 +224,7 @@ class HoldProof:
         title = f"“{obj.name}”"
         old_modifiers = getattr(obj, "grease_pencil_modifiers", ())
         for one in (*obj.modifiers, *old_modifiers, *obj.shader_effects):
+            _check_inputs(one)
             if one.type in _TIMELESS["MODIFIERS"] or not self._setting(one, "show_render"):
                 continue
             is_noise = one.type in ("GP_NOISE", "GREASE_PENCIL_NOISE")
@@ -197,6 +239,9 @@ class HoldProof:
             _require(self._setting(obj.pose, "ik_solver") == "LEGACY", f"the IK solver of {title}")
 
     def _read_nodes(self, tree: Any, title: str) -> None:
+        for one in tree.interface.items_tree if hasattr(tree, "interface") else ():
+            is_known = getattr(one, "default_input", "VALUE") in _TIMELESS["DEFAULT_INPUTS"]
+            _require(is_known, f"the default of the input “{one.name}” in {title}")
         for node in tree.nodes:
             is_known = node.bl_idname in _TIMELESS["NODES"]
             if node.bl_idname == "ShaderNodeAttribute":  # it can follow a path to the frame number
@@ -229,7 +274,8 @@ class HoldProof:
             self._add(curve, _expression(curve.driver, what))
 
     def _add(self, curve: Any, channel: _Channel | None) -> None:
-        self._animated.add(curve.data_path.rpartition(".")[2])
+        path = curve.data_path
+        self._animated.setdefault(path.rpartition(".")[2], set()).add((self._block, path))
         _require("animation_data" not in curve.data_path, "an animated NLA setting")
         _require(not re.match(r"(nodes|links)\[.*muted?$", curve.data_path), "muting nodes by keys")
         if channel:
@@ -239,6 +285,14 @@ class HoldProof:
 def _require(is_safe: object, otherwise: str) -> None:
     if not is_safe:
         raise _Obstacle(otherwise)
+
+
+def _check_inputs(owner: Any) -> None:
+    """Since Blender 5.2, each node group has types of its own for them, which no list can have."""
+    inputs = getattr(getattr(owner, "properties", None), "inputs", None)
+    for name in inputs.bl_rna.properties.keys() if inputs else ():
+        kind = getattr(getattr(inputs, name), "type", "VALUE")
+        _require(kind in _TIMELESS["INPUT_TYPES"], f"an input of “{owner.name}”")
 
 
 def _check_handlers() -> None:
@@ -269,23 +323,6 @@ def _kind(block: Any) -> str:
     while struct.base and struct.base.identifier != "ID":
         struct = struct.base
     return str(struct.identifier)
-
-
-def _used_blocks(scene: Any) -> Iterator[Any]:
-    """Yield the data-blocks of a scene, without the footage that only the viewport shows."""
-    uses = defaultdict(list)
-    for block, users in bpy.data.user_map().items():
-        is_footage = isinstance(block, (bpy.types.Image, bpy.types.MovieClip))
-        for user in users:
-            is_empty = isinstance(user, bpy.types.Object) and user.type == "EMPTY"
-            is_reference = is_empty or isinstance(user, bpy.types.Camera)
-            if not (is_footage and is_reference) or getattr(block, "animation_data", None):
-                uses[user].append(block)
-    seen, waiting = {scene}, [scene]
-    while waiting:
-        yield (block := waiting.pop())
-        waiting += (one for one in uses[block] if one not in seen)
-        seen.update(uses[block])
 
 
 def _curves(user: Any) -> list[Any]:

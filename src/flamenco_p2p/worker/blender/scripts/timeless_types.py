@@ -1,6 +1,6 @@
 """Runs inside Blender: the types that are known not to read the time, for `hold_proof`.
 
-The lists cover Blender 3.4 to 5.0. A type that is missing here only costs renders; a wrong entry
+The lists cover Blender 3.4 to 5.3. A type that is missing here only costs renders; a wrong entry
 costs wrong frames, so try it in `tests/holds` first.
 """
 
@@ -35,93 +35,113 @@ _CONSTRAINTS = """
 _TEXTURES = """
     BLEND CLOUDS DISTORTED_NOISE IMAGE MAGIC MARBLE MUSGRAVE NONE STUCCI VORONOI WOOD
 """
+_DEFAULT_INPUTS = """
+    HANDLE_LEFT HANDLE_RIGHT ID_OR_INDEX INDEX INSTANCE_TRANSFORM NORMAL POSITION SELF_OBJECT
+    UNIFORM_IMAGE_COORDINATES VALUE
+"""
 _SHADER_NODES = """
     AddShader AmbientOcclusion Attribute Background Bevel Blackbody BrightContrast BsdfAnisotropic
     BsdfDiffuse BsdfGlass BsdfGlossy BsdfHair BsdfHairPrincipled BsdfMetallic BsdfPrincipled
     BsdfRayPortal BsdfRefraction BsdfSheen BsdfToon BsdfTranslucent BsdfTransparent BsdfVelvet Bump
     CameraData Clamp CombineColor CombineHSV CombineRGB CombineXYZ Displacement EeveeSpecular
     Emission FloatCurve Fresnel Gamma Group HairInfo Holdout HueSaturation Invert LayerWeight
-    LightFalloff LightPath MapRange Mapping Math Mix MixRGB MixShader NewGeometry Normal NormalMap
-    ObjectInfo OutputAOV OutputLight OutputLineStyle OutputMaterial OutputWorld PointInfo RGB
-    RGBCurve RGBToBW RadialTiling SeparateColor SeparateHSV SeparateRGB SeparateXYZ ShaderToRGB
-    Squeeze SubsurfaceScattering Tangent TexBrick TexChecker TexCoord TexEnvironment TexGabor
-    TexGradient TexIES TexImage TexMagic TexMusgrave TexNoise TexSky TexVoronoi TexWave
-    TexWhiteNoise UVAlongStroke UVMap ValToRGB Value VectorCurve VectorDisplacement VectorMath
-    VectorRotate VectorTransform VertexColor VolumeAbsorption VolumeCoefficients VolumeInfo
-    VolumePrincipled VolumeScatter Wavelength Wireframe
+    LightAccumulation LightEvaluation LightFalloff LightInfo LightIterInternalInput
+    LightIterInternalOutput LightPath MapRange Mapping Math Mix MixRGB MixShader NewGeometry Normal
+    NormalMap ObjectInfo OutputAOV OutputLight OutputLineStyle OutputMaterial OutputWorld PointInfo
+    RGB RGBCurve RGBToBW RadialTiling Raycast SeparateColor SeparateHSV SeparateRGB SeparateXYZ
+    ShaderToRGB ShadowRaycast Squeeze SubsurfaceScattering Tangent TexBrick TexChecker TexCoord
+    TexEnvironment TexGabor TexGradient TexIES TexImage TexMagic TexMusgrave TexNoise TexSky
+    TexVoronoi TexWave TexWhiteNoise UVAlongStroke UVMap ValToRGB Value VectorCurve
+    VectorDisplacement VectorMath VectorRotate VectorTransform VertexColor VolumeAbsorption
+    VolumeCoefficients VolumeInfo VolumePrincipled VolumeScatter Wavelength Wireframe
 """
+# Simulation zones are here as far as switches leave them out; `hold_proof` asks for that.
 _GEOMETRY_NODES = """
-    AccumulateField AttributeDomainSize AttributeStatistic BlurAttribute BoundBox CameraInfo
-    CaptureAttribute ClosureInput ClosureOutput CollectionInfo CombineBundle ConvexHull
-    CornersOfEdge CornersOfFace CornersOfVertex CurveArc CurveEndpointSelection
-    CurveHandleTypeSelection CurveLength CurveOfPoint CurvePrimitiveBezierSegment
-    CurvePrimitiveCircle CurvePrimitiveLine CurvePrimitiveQuadrilateral CurveQuadraticBezier
-    CurveSetHandles CurveSpiral CurveSplineType CurveStar CurveToMesh CurveToPoints
-    CurvesToGreasePencil DeformCurvesOnSurface DeleteGeometry DistributePointsInGrid
+    AccumulateField AttributeDomainSize AttributeStatistic BlurAttribute BoneInfo BoundBox
+    CameraInfo CaptureAttribute ClosureInput ClosureOutput ClosureToList ClusterByConnected
+    ClusterByDistance CollectionChildren CollectionInfo CombineBundle CombineList ConstructCurves
+    ConvexHull CornersOfEdge CornersOfFace CornersOfVertex CubeGridTopology CurveArc
+    CurveEndpointSelection CurveHandleTypeSelection CurveLength CurveOfPoint
+    CurvePrimitiveBezierSegment CurvePrimitiveCircle CurvePrimitiveLine CurvePrimitiveQuadrilateral
+    CurveQuadraticBezier CurveSetHandles CurveSpiral CurveSplineType CurveStar CurveToMesh
+    CurveToPoints CurvesToGreasePencil DeformCurvesOnSurface DeleteGeometry DistributePointsInGrid
     DistributePointsInVolume DistributePointsOnFaces DualMesh DuplicateElements EdgePathsToCurves
     EdgePathsToSelection EdgesOfCorner EdgesOfVertex EdgesToFaceGroups EvaluateClosure ExtrudeMesh
-    FaceOfCorner FieldAtIndex FieldAverage FieldMinAndMax FieldOnDomain FieldToGrid FieldVariance
-    FillCurve FilletCurve FlipFaces ForeachGeometryElementInput ForeachGeometryElementOutput
-    GeometryToInstance GetNamedGrid GizmoDial GizmoLinear GizmoTransform GreasePencilToCurves
-    GridAdvect GridCurl GridDivergence GridGradient GridInfo GridLaplacian GridPrune GridToMesh
-    GridVoxelize Group ImageInfo ImageTexture ImportCSV ImportOBJ ImportPLY ImportSTL ImportText
-    ImportVDB IndexOfNearest IndexSwitch InputActiveCamera InputCollection InputCurveHandlePositions
-    InputCurveTilt InputEdgeSmooth InputID InputImage InputIndex InputInstanceBounds
-    InputInstanceRotation InputInstanceScale InputMaterial InputMaterialIndex InputMeshEdgeAngle
-    InputMeshEdgeNeighbors InputMeshEdgeVertices InputMeshFaceArea InputMeshFaceIsPlanar
-    InputMeshFaceNeighbors InputMeshIsland InputMeshVertexNeighbors InputNamedAttribute
-    InputNamedLayerSelection InputNormal InputObject InputPosition InputRadius InputShadeSmooth
-    InputShortestEdgePaths InputSplineCyclic InputSplineResolution InputTangent InputVoxelIndex
-    InstanceOnPoints InstanceTransform InstancesToPoints InterpolateCurves IsViewport JoinGeometry
-    List ListGetItem ListLength MaterialSelection MenuSwitch MergeByDistance MergeLayers MeshBoolean
-    MeshCircle MeshCone MeshCube MeshCylinder MeshFaceSetBoundaries MeshGrid MeshIcoSphere MeshLine
-    MeshToCurve MeshToDensityGrid MeshToPoints MeshToSDFGrid MeshToVolume MeshUVSphere ObjectInfo
-    OffsetCornerInFace OffsetPointInCurve Points PointsOfCurve PointsToCurves PointsToSDFGrid
-    PointsToVertices PointsToVolume Proximity Raycast RealizeInstances RemoveAttribute RepeatInput
+    FaceOfCorner FieldAtIndex FieldAverage FieldMinAndMax FieldOnDomain FieldToGrid FieldToList
+    FieldVariance FillCurve FilletCurve FilterList FlipFaces ForeachGeometryElementInput
+    ForeachGeometryElementOutput GeometryMaterials GeometryToInstance GetAttributeNames
+    GetGeometryBundle GetGeometryComponent GetGridNames GetNamedGrid GizmoDial GizmoLinear
+    GizmoTransform GreasePencilColor GreasePencilDrawTime GreasePencilFillID GreasePencilOpacity
+    GreasePencilStrokeSoftness GreasePencilStrokeVisibility GreasePencilToCurves GridAdvect GridClip
+    GridCurl GridDeactivateVoxels GridDilateAndErode GridDivergence GridGradient GridInfo
+    GridLaplacian GridMean GridMedian GridPrune GridSolvePoisson GridToMesh GridToPoints
+    GridTopologyBoolean GridVoxelize Group ImageInfo ImageTexture ImportCSV ImportOBJ ImportPLY
+    ImportSPZ ImportSTL ImportText ImportVDB IndexOfNearest IndexSwitch InputActiveCamera
+    InputCollection InputCurveHandlePositions InputCurveTilt InputEdgeSmooth InputFont InputID
+    InputImage InputIndex InputInstanceBounds InputInstanceReference InputInstanceRotation
+    InputInstanceScale InputMaterial InputMaterialIndex InputMeshEdgeAngle InputMeshEdgeNeighbors
+    InputMeshEdgeVertices InputMeshFaceArea InputMeshFaceIsPlanar InputMeshFaceNeighbors
+    InputMeshIsland InputMeshVertexNeighbors InputNamedAttribute InputNamedLayerSelection
+    InputNormal InputObject InputPosition InputRadius InputShadeSmooth InputShortestEdgePaths
+    InputSplineCyclic InputSplineResolution InputTangent InputVoxelIndex InstanceOnPoints
+    InstanceTransform InstancesToPoints InterpolateCurves IsViewport JoinGeometry List ListGetItem
+    ListLength MaterialSelection MenuSwitch MergeByDistance MergeLayers MergePoints MeshBevel
+    MeshBoolean MeshCircle MeshCone MeshCube MeshCylinder MeshFaceSetBoundaries MeshGrid
+    MeshIcoSphere MeshLine MeshToCurve MeshToDensityGrid MeshToPoints MeshToSDFGrid MeshToVolume
+    MeshUVSphere NURBSOrder NURBSWeight ObjectInfo OffsetCornerInFace OffsetPointInCurve Points
+    PointsOfCurve PointsSetType PointsToCurves PointsToSDFGrid PointsToVertices PointsToVolume
+    Proximity RasterizePoints Raycast RealizeInstances RemoveAttribute RenameAttribute RepeatInput
     RepeatOutput ReplaceMaterial ResampleCurve ReverseCurve RotateInstances SDFGridBoolean
     SDFGridFillet SDFGridLaplacian SDFGridMean SDFGridMeanCurvature SDFGridMedian SDFGridOffset
     SampleCurve SampleGrid SampleGridIndex SampleIndex SampleNearest SampleNearestSurface
     SampleUVSurface ScaleElements ScaleInstances SelfObject SeparateBundle SeparateComponents
     SeparateGeometry SetCurveHandlePositions SetCurveNormal SetCurveRadius SetCurveTilt
-    SetGeometryName SetGreasePencilColor SetGreasePencilDepth SetGreasePencilSoftness
-    SetGridBackground SetGridTransform SetID SetInstanceTransform SetMaterial SetMaterialIndex
-    SetMeshNormal SetPointRadius SetPosition SetShadeSmooth SetSplineCyclic SetSplineResolution
-    SortElements SplineLength SplineParameter SplitEdges SplitToInstances StoreNamedAttribute
-    StoreNamedGrid StringJoin StringToCurves SubdivideCurve SubdivideMesh SubdivisionSurface Switch
-    Transform TranslateInstances Triangulate TrimCurve UVPackIslands UVTangent UVUnwrap
-    VertexOfCorner Viewer VolumeCube VolumeToMesh Warning
+    SetGeometryBundle SetGeometryName SetGreasePencilColor SetGreasePencilDepth
+    SetGreasePencilSoftness SetGridBackground SetGridTransform SetID SetInstanceTransform
+    SetMaterial SetMaterialIndex SetMeshNormal SetNURBSOrder SetNURBSWeight SetPointRadius
+    SetPosition SetShadeSmooth SetSplineCyclic SetSplineResolution SimulationInput SimulationOutput
+    SortElements SortList SplineLength SplineParameter SplitEdges SplitToInstances
+    StoreNamedAttribute StoreNamedGrid StringJoin StringToCurves SubdivideCurve SubdivideMesh
+    SubdivisionSurface Switch TagFilter TransferAttributes Transform TranslateInstances Triangulate
+    TrimCurve UVPackIslands UVTangent UVUnwrap VertexOfCorner Viewer VolumeCube VolumeToMesh Warning
+    XPBDSolver
 """
 _FUNCTION_NODES = """
     AlignEulerToVector AlignRotationToVector AxesToRotation AxisAngleToRotation BitMath BooleanMath
     CombineColor CombineMatrix CombineTransform Compare EulerToRotation FindInString FloatToInt
-    FormatString HashValue InputBool InputColor InputInt InputRotation InputSpecialCharacters
-    InputString InputVector IntegerMath InvertMatrix InvertRotation MatchString MatrixDeterminant
-    MatrixMultiply ProjectPoint QuaternionToRotation RandomValue ReplaceString RotateEuler
-    RotateRotation RotateVector RotationToAxisAngle RotationToEuler RotationToQuaternion
-    SeparateColor SeparateMatrix SeparateTransform SliceString StringLength StringToValue
-    TransformDirection TransformPoint TransposeMatrix ValueToString
+    FormatString GetVectorComponent HashValue InputBool InputColor InputInt InputIntVector InputMenu
+    InputRotation InputSpecialCharacters InputString InputVector IntegerMath InvertMatrix
+    InvertRotation MatchString MatrixDeterminant MatrixMultiply MatrixSVD ProjectPoint
+    QuaternionToRotation RandomValue ReplaceString ReverseString RotateEuler RotateRotation
+    RotateVector RotationToAxisAngle RotationToEuler RotationToQuaternion SeparateColor
+    SeparateMatrix SeparateTransform SetStringCase SliceString SplitString StringLength
+    StringToValue TransformDirection TransformPoint TransposeMatrix TrimString ValueToString
 """
 _COMPOSITOR_NODES = """
-    AlphaOver AntiAliasing Bilateralblur Blur BokehBlur BokehImage BoxMask BrightContrast
+    AlphaOver AntiAliasing Bilateralblur BlankImage Blur BokehBlur BokehImage BoxMask BrightContrast
     ChannelMatte ChromaMatte ColorBalance ColorCorrection ColorMatte ColorSpill CombHSVA CombRGBA
     CombYCCA CombYUVA CombineColor CombineXYZ Composite ConvertColorSpace ConvertToDisplay Convolve
     CornerPin Crop Cryptomatte CryptomatteV2 CurveRGB CurveVec DBlur Defocus Denoise Despeckle
     DiffMatte DilateErode Displace DistanceMatte DoubleEdgeMask EllipseMask Exposure Filter Flip
     Gamma Glare Group HueCorrect HueSat IDMask Image ImageCoordinates ImageInfo Inpaint Invert
-    Keying Kuwahara Levels LumaMatte MapRange MapUV MapValue Math MixRGB Normal Normalize OutputFile
-    Pixelate Posterize PremulKey RGB RGBToBW RLayers RelativeToPixel Rotate Scale SepHSVA SepRGBA
-    SepYCCA SepYUVA SeparateColor SeparateXYZ SetAlpha Split SplitViewer SunBeams Switch SwitchView
-    Texture Tonemap Transform Translate ValToRGB Value VecBlur Viewer Zcombine
+    Keying Kuwahara Levels LumaMatte MapRange MapUV MapValue MaskToSDF Math MixRGB Normal Normalize
+    OutputFile Pixelate Posterize PremulKey RGB RGBToBW RLayers RelativeToPixel Rotate Scale SepHSVA
+    SepRGBA SepYCCA SepYUVA SeparateColor SeparateXYZ SetAlpha Split SplitViewer StringToImage
+    SunBeams Switch SwitchView Texture Tonemap Transform Translate ValToRGB Value VecBlur Viewer
+    Zcombine
 """
 _OTHER_NODES = """
-    ClosureInput ClosureOutput CombineBundle EnableOutput EvaluateClosure Frame Group GroupInput
-    GroupOutput JoinBundle Reroute SeparateBundle
+    ClosureInput ClosureOutput CombineBundle Comment EnableOutput EvaluateClosure Frame
+    GetBundleItem GetNestedBundlePaths Group GroupInput GroupOutput ImplicitConversion JoinBundle
+    Reroute SeparateBundle StoreBundleItem
 """
 
 DATA_BLOCKS = frozenset(_DATA_BLOCKS.split())
 MODIFIERS = frozenset(_MODIFIERS.split())
 CONSTRAINTS = frozenset(_CONSTRAINTS.split())
 TEXTURES = frozenset(_TEXTURES.split())
+DEFAULT_INPUTS = frozenset(_DEFAULT_INPUTS.split())
+INPUT_TYPES = frozenset(("ATTRIBUTE", "FALLBACK", "LAYER", "VALUE"))  # of modifiers and effects
 NODES = frozenset(
     prefix + name
     for prefix, names in (

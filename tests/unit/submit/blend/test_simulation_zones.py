@@ -1,0 +1,23 @@
+"""A simulation zone is reported as not baked, unless a switch leaves it out."""
+
+import pytest
+
+from flamenco_p2p.submit.blend.data_blocks import Blend, SceneWarning
+from flamenco_p2p.submit.blend.file_references import READERS
+from tests.projects.blenders import run_script
+
+pytestmark = pytest.mark.blender
+
+
+def is_reported(path):
+    with Blend(path) as blend:
+        kind, owners = b"NodesModifierData", blend.data_blocks.values()
+        modifiers = (one for owner in owners for one in blend.pieces_of(owner, kind))
+        return any(SceneWarning.UNBAKED in READERS[kind](blend, one) for one in modifiers)
+
+
+def test_only_zones_that_can_run_are_reported(tmp_path):
+    run_script("embedded", "make_zones", tmp_path)
+    files = list(tmp_path.glob("*.blend"))
+    assert len(files) >= 9
+    assert {one.stem for one in files if not is_reported(one)} == {"fur", "offBool", "offMenu"}
