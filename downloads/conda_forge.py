@@ -4,13 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import shutil
+import sys
 from datetime import UTC, datetime
 from pathlib import Path
 
 import rattler
+from rattler import exceptions
+
+from downloads.retries import tries
 
 # Later packages are ignored, so that the same commit gives the same files.
 NEWEST = datetime(2026, 12, 1, tzinfo=UTC)
+_BROKEN_DOWNLOAD = (
+    exceptions.ExtractError, exceptions.FetchRepoDataError, exceptions.GatewayError,
+    exceptions.InstallerError, exceptions.IoError,
+)  # fmt: skip
 
 
 def install(packages: list[str], folder: Path, *, for_windows: bool = False) -> None:
@@ -28,7 +36,12 @@ def install(packages: list[str], folder: Path, *, for_windows: bool = False) -> 
         )  # fmt: skip
         await rattler.install(records, folder, platform=platform, show_progress=False)
 
-    asyncio.run(solve_and_install())
+    for _ in tries():
+        try:
+            return asyncio.run(solve_and_install())
+        except _BROKEN_DOWNLOAD as error:
+            reason = error
+    sys.exit(f"Cannot get {', '.join(packages)} from conda-forge: {reason}")
 
 
 def install_windows_python(series: str, folder: Path) -> None:

@@ -22,7 +22,8 @@ def run(*command: str, check: bool = True) -> subprocess.CompletedProcess[str]:
     in_environment = Path(sys.executable).parent / command[0]
     command = (str(in_environment) if in_environment.exists() else command[0], *command[1:])
     # A studio's proxy may have its own certificate, which only this machine trusts.
-    environ = {"UV_SYSTEM_CERTS": "true", **os.environ, "SOURCE_DATE_EPOCH": str(TIME_S)}
+    defaults = {"UV_SYSTEM_CERTS": "true", "UV_HTTP_RETRIES": "8"}
+    environ = {**defaults, **os.environ, "SOURCE_DATE_EPOCH": str(TIME_S)}
     if shutil.which(command[0]) is None:
         sys.exit(f"The program {command[0]} is missing. Install it, then try again.")
     done = subprocess.run(command, capture_output=True, text=True, check=False, env=environ)

@@ -15,7 +15,6 @@ from collections.abc import Iterator
 from contextlib import suppress
 from itertools import chain, pairwise
 from multiprocessing.connection import Connection, wait
-from pathlib import Path
 
 import pytest
 
@@ -27,16 +26,6 @@ PAGE = "tests/browser/"
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--processes", type=int, default=1, help="run test files in parallel")
-    parser.addoption("--outcomes", type=Path, help="append each test's outcome to this file")
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    if path := terminalreporter.config.option.outcomes:
-        counted = ("passed", "failed", "error", "skipped")
-        with path.open("a", encoding="ascii") as file:
-            file.write(
-                "".join(f"{one} " * len(terminalreporter.getreports(one)) for one in counted)
-            )
 
 
 @pytest.hookimpl(tryfirst=True)

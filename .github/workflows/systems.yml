@@ -32,12 +32,12 @@ jobs:
         run: python -m pip install -c tests/constraints.txt -e '.[embedded,test]'
       - name: Install Blender's libraries
         if: runner.os == 'Linux'
-        run: python -c 'from tests.__main__ import install, packages_missing; install(packages_missing({}))'
+        run: python -c 'from tests.lanes.running import install_missing; install_missing({})'
       - run: flamenco-p2p selftest --report selftest.txt
       - name: Run the checks and the quick tests
         if: ${{ !cancelled() && steps.install.outcome == 'success' }}
         run: CI=false python -m tests # those that need Debian's programs are skipped
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v6
         if: failure()
         with:
           name: selftest-${{ matrix.system }}
@@ -54,7 +54,7 @@ jobs:
           python-version: "3.11"
       - run: python -m pip install -e '.[downloads]'
       - run: python -m downloads
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v6
         with:
           name: downloads
           path: dist/

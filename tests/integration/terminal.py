@@ -11,7 +11,7 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import chdir, closing, contextmanager
 from pathlib import Path
 from typing import Any
@@ -135,7 +135,7 @@ class Farm:
                 process.kill()
 
 
-def smaller_scene(folder: Path, percent: int) -> Path:
+def smaller_scene(folder: Path, percent: int, blender: Sequence[str] = ("blender",)) -> Path:
     """Save the example scene with few samples, and a percentage of its width and height."""
     scene = folder / "orrery.blend"
     change = (
@@ -143,7 +143,7 @@ def smaller_scene(folder: Path, percent: int) -> Path:
         "bpy.context.scene.cycles.samples = 4; "
         f"bpy.ops.wm.save_as_mainfile(filepath={str(scene)!r})"
     )
-    argv = ["blender", "-b", str(ORRERY), "--python-exit-code", "3", "--python-expr", change]
+    argv = [*blender, "-b", str(ORRERY), "--python-exit-code", "3", "--python-expr", change]
     subprocess.run(argv, check=True, capture_output=True, timeout=LIMIT_S)
     return scene
 

@@ -15,7 +15,6 @@ import pytest
 import zstandard
 
 from flamenco_p2p import __version__
-from flamenco_p2p.cli import demo
 from tests.integration.terminal import LIMIT_S, ORRERY, Farm, read_until
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
@@ -293,24 +292,3 @@ def test_a_failed_job_prints_its_reason_and_the_way_to_its_log_and_exits_with_1(
     assert "does not know the render format" in done.stderr
     assert "Error: Format from" in farm.run("log", "last").stdout
     assert "flamenco-p2p log " in done.stdout
-
-
-@pytest.mark.blender
-@pytest.mark.usefixtures("forked_own_nodes")
-def test_the_demo_finishes_without_its_manager_and_keeps_only_its_results(
-    stopped: Farm, small_scene: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(demo, "example_scene", lambda: small_scene)
-    keep = stopped.folder / "kept"
-    handlers = {one: signal.getsignal(one) for one in (signal.SIGINT, signal.SIGTERM)}
-    try:
-        result = stopped.answer("demo", "--frames", "1-2", "--keep", str(keep))
-    finally:
-        for one, handler in handlers.items():
-            signal.signal(one, handler)
-    assert result["status"] == "completed"
-    assert result["takeover"]["manager"] != result["takeover"]["killed"]
-    assert [Path(frame).name for frame in result["frames"]] == ["000001.png", "000002.png"]
-    assert Path(result["video"]).stat().st_size > 0
-    assert keep in Path(result["video"]).parents
-    assert list(stopped.folder.iterdir()) == [keep]

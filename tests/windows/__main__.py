@@ -18,9 +18,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import IO
 
-from downloads.debian import install
 from downloads.program import build_wheel
-from tests.__main__ import packages_missing, run_checks, run_pytest
+from tests.lanes.running import install_missing, run_checks, run_pytest
 from tests.network.lab.namespaces import leave_the_machines_network
 from tests.windows import selection, wine
 
@@ -63,7 +62,7 @@ def has_wine() -> bool:
     """Install the programs that the lane needs; return whether they are there."""
     if (sys.platform, platform.machine()) != ("linux", "x86_64"):
         return False
-    install(packages_missing(PACKAGES))
+    install_missing(PACKAGES)
     return all(map(shutil.which, PACKAGES))
 
 

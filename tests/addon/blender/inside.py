@@ -3,7 +3,7 @@
 Each test starts with Blender's default scene. The results go to a file, which test_in_blender
 reads: Blender has no pytest. The modules `inside_*` have more tests.
 
-    blender -b --python inside.py -- outcome.json addon.zip addon_in_blender.py folder
+    blender -b --python inside.py -- test_a,test_b outcome.json addon.zip addon_in_blender.py folder
 """
 
 import json
@@ -68,12 +68,12 @@ def test_the_add_on_can_be_uninstalled():
 
 
 def main():
-    """Run all tests and write their results to the file."""
+    """Run the named tests and write their results to the file."""
     runpy.run_path(str(INSTALL))["main"](str(ARCHIVE), "flamenco_p2p_addon")
     outcome = {}
     others = [import_module(path.stem) for path in sorted(HERE.glob("inside_*.py"))]
     for name, test in [item for one in others for item in vars(one).items()] + [*globals().items()]:
-        if name.startswith("test_"):
+        if name in sys.argv[-5].split(","):
             bpy.ops.wm.read_homefile(use_factory_startup=True, use_empty=False)
             try:
                 test()

@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 
 import bpy
-from artist import choose, module, refused, saved_scene, submit
+from artist import choose, module, refused, saved_scene, submit, until
 
 sys.path.append(str(Path(__file__).parents[2] / "projects"))
 from in_blender import add_compositor, add_file_output
@@ -151,7 +151,6 @@ def test_what_a_submission_said_goes_with_its_output_and_its_job_with_its_file()
 
 
 def test_frames_of_others_are_replaced_only_if_the_artist_agrees():
-    """test_in_blender waits for the new frame."""
     folder = render_to("//replaced_")
     scene = bpy.context.scene
     scene.frame_end = 1
@@ -162,3 +161,5 @@ def test_frames_of_others_are_replaced_only_if_the_artist_agrees():
     frame.write_text("painted")
     assert f"1 frame in {folder} would be replaced" in refused()
     submit(replace=True, paused=False)
+    until(lambda: frame.read_bytes().startswith(b"\x89PNG"), within_s=240)
+    assert not [*frame.parent.glob("*(farm)*")]

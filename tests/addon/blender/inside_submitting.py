@@ -156,7 +156,6 @@ def test_processors_may_render_a_scene_for_gpus_if_the_artist_allows_it():
 
 
 def test_frames_arrive_in_the_folder_of_the_scene():
-    """test_in_blender waits for the frames of this job."""
     scene = bpy.context.scene
     render = scene.render
     render.resolution_x = render.resolution_y = 64
@@ -165,11 +164,12 @@ def test_frames_arrive_in_the_folder_of_the_scene():
     scene.cycles.use_denoising = False
     render.image_settings.file_format = "PNG"
     render.filepath = "//render/shot_"
-    saved_scene("rendered.blend")
+    folder = saved_scene().parent
     choose("simple-blender-render")
     bpy.ops.flamenco_p2p.choose_frames(source="CURRENT")
     assert scene.flamenco_p2p_settings.frames == "1"
     submit(paused=False)
+    until((folder / "render" / "shot_0001.png").exists, within_s=240)
 
 
 def test_requeue_says_that_it_does_not_take_a_changed_scene():

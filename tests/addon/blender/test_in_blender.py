@@ -17,7 +17,6 @@ from flamenco_p2p import cli
 from flamenco_p2p.distribution.archives import addon_archive
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.conftest import leaving_nothing_behind
-from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S, Farm
 
 HERE = Path(__file__).parent
@@ -60,43 +59,38 @@ def farm(nothing_left_behind: None, tmp_path_factory: pytest.TempPathFactory) ->
         pytest.param(k, marks=pytest.mark.blender if k == "installed" else ()) for k in BLENDERS
     ],
 )
-def outcome(request: pytest.FixtureRequest, farm: Farm) -> tuple[Path, dict[str, str]]:
-    """The result of each test in a Blender, and the folder with its scenes."""
+def outcome(request: pytest.FixtureRequest, farm: Farm) -> dict[str, str]:
+    """The result of each selected test in a Blender."""
     folder = farm.folder / request.param
     scenes = folder / "scenes"
     scenes.mkdir(parents=True)
     archive = folder / addon_archive().name
     archive.write_bytes(addon_archive().content)
     written = folder / "outcome.json"
+    cases = (one.callspec.params for one in request.session.items if _runs_inside(one))
+    selected = ",".join(one["name"] for one in cases if one["outcome"] == request.param)
     kept = {
         key: text for key, text in os.environ.items() if not key.startswith(("PYTHON", "BLENDER"))
     }
     done = subprocess.run(
-        [*MODEST, *BLENDERS[request.param], "-b", "--python", str(INSIDE), "--",
+        [*MODEST, *BLENDERS[request.param], "-b", "--python", str(INSIDE), "--", selected,
          str(written), str(archive), str(INSTALL), str(scenes)],
         env={**kept, "FLAMENCO_P2P_DATA_DIR": str(farm.data_dir), "HOME": str(folder),
              "XDG_CONFIG_HOME": str(folder / "config"), "TMPDIR": str(folder)},
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=900, check=False,
     )  # fmt: skip
     assert written.exists(), done.stdout[-5000:]
-    return scenes, json.loads(written.read_text(encoding="utf-8"))
+    return json.loads(written.read_text(encoding="utf-8"))
+
+
+def _runs_inside(test: pytest.Function) -> bool:
+    return test.function is test_in_blender
 
 
 @pytest.mark.timeout(1000)
 @pytest.mark.parametrize("name", TESTS)
-def test_in_blender(outcome: tuple[Path, dict[str, str]], name: str) -> None:
-    assert not outcome[1][name], outcome[1][name]
-
-
-def test_the_submitted_frame_is_delivered(outcome: tuple[Path, dict[str, str]]) -> None:
-    folder = next(outcome[0].rglob("rendered.blend")).parent
-    eventually((folder / "render" / "shot_0001.png").exists, LIMIT_S)
-
-
-def test_a_frame_of_others_is_replaced_by_the_new_one(outcome: tuple[Path, dict[str, str]]) -> None:
-    frame = next(outcome[0].rglob("replaced_0001.png"))
-    eventually(lambda: frame.read_bytes().startswith(b"\x89PNG"), LIMIT_S)
-    assert not [*frame.parent.glob("*(farm)*")]
+def test_in_blender(outcome: dict[str, str], name: str) -> None:
+    assert not outcome[name], outcome[name]
 
 
 @pytest.mark.blender

@@ -1,0 +1,1 @@
+"""The lanes: which tests run together, and the programs that they need."""

@@ -1,0 +1,89 @@
+"""Which lane has which tests. Each test belongs to the lane with the longest place that fits."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+
+
+@dataclass(frozen=True)
+class Lane:
+    """Folders, files or single tests, and the Debian package of each program that they start."""
+
+    places: tuple[str, ...]
+    packages: dict[str, str] = field(default_factory=dict)
+
+
+_OWN_NETWORK = {"ip": "iproute2"}
+_CHROMIUM = {"chromium-headless-shell": "chromium-headless-shell"}
+_RENDERING = {"blender": "blender", "ffmpeg": "ffmpeg", **_OWN_NETWORK}
+_SCREEN = {"Xvfb": "xvfb", "xauth": "xauth"}
+
+REAL_CASES = (
+    "tests/browser/test_one_job.py::test_the_player_is_controlled_with_keys",
+    "tests/integration/test_demo.py",
+    "tests/addon/blender/test_in_blender.py::test_in_blender"
+    "[embedded-test_frames_arrive_in_the_folder_of_the_scene]",
+)
+_OF_THIS_SYSTEM = {"linux": REAL_CASES, "win32": ("tests/windows/native",)}.get(sys.platform, ())
+
+# Long files first, so that all cores are busy until the end.
+LANES = {
+    "page": Lane(
+        ("tests/browser",), {**_CHROMIUM, "firefox-esr": "firefox-esr", **_RENDERING, **_SCREEN}
+    ),
+    "addon": Lane(("tests/addon/blender", "tests/addon/farm"), {**_RENDERING, **_SCREEN}),
+    "farm": Lane(
+        ("tests/integration",),
+        {"mosquitto": "mosquitto", "nginx": "nginx", "dbus-daemon": "dbus-daemon",
+         "strip": "binutils", **_RENDERING, **_SCREEN},
+    ),
+    "render": Lane(
+        ("tests/unit/worker/blender", "tests/unit/worker/commands",
+         "tests/unit/worker/tasks/test_task_run.py", "tests/unit/worker/test_programs.py",
+         "tests/unit/submit/test_job_settings.py", "tests/unit/submit/blend/test_device_need.py"),
+        _RENDERING,
+    ),
+    "network": Lane(
+        ("tests/network",),
+        {"nft": "nftables", "munged": "munge", "sbatch": "slurm-client", "slurmctld": "slurmctld",
+         "slurmd": "slurmd", **_RENDERING},
+    ),
+    "quick": Lane(
+        (*_OF_THIS_SYSTEM, "tests/simulation", "tests/explorer", "tests/unit", "tests/jobtypes",
+         "tests/addon/core"),
+        {"gio": "libglib2.0-bin", "openssl": "openssl", **_CHROMIUM, **_OWN_NETWORK},
+    ),
+}  # fmt: skip
+
+ON_EACH_WHEEL = ("tests/addon/blender/test_in_blender.py",)
+"""Repeated with each of today's wheels, besides the tests with the mark `bpy`."""
+
+IN_THE_PROGRAM = (
+    "tests/addon/blender/test_in_a_window.py",
+    "tests/addon/blender/test_in_blender.py",
+)
+"""Repeated with today's real program, besides the tests with the mark `real_blender`."""
+
+
+def lane_of(test: str) -> str | None:
+    """Return the lane of a test's id, or of a file; None if no lane has it."""
+    fitting = [
+        (len(place), name)
+        for name, lane in LANES.items()
+        for place in lane.places
+        if is_in(test, place)
+    ]
+    return max(fitting)[1] if fitting else None
+
+
+def is_in(test: str, place: str) -> bool:
+    """Return whether a folder, a file or a function with parameters has this test."""
+    return test == place or test.startswith((f"{place}/", f"{place}::", f"{place}["))
+
+
+def to_collect(places: Iterable[str]) -> list[str]:
+    """Return the folders and files that have these places, each test only once."""
+    paths = dict.fromkeys(place.partition("::")[0] for place in places)
+    return [path for path in paths if not any(path.startswith(f"{one}/") for one in paths)]
