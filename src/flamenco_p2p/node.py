@@ -58,6 +58,7 @@ from flamenco_p2p.submit.file_upload import AT_ONCE
 from flamenco_p2p.submit.submissions import Submissions
 from flamenco_p2p.submit.upload_targets import LocalUploadTarget
 from flamenco_p2p.system.background import background
+from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
 from flamenco_p2p.system.networks import Networks, host_names, url_for_others
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.transfer_service import TransferService, TransferSettings
@@ -377,7 +378,7 @@ class _Node:
 
 def _emptied_folder(folder: Path) -> Path:
     shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir(mode=0o700, parents=True)
+    folder.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True)
     return folder
 
 

@@ -22,6 +22,7 @@ KILL = "on Windows, signal 0 is Ctrl+C; use psutil.pid_exists"
 ARGUMENT = "Windows does not support this argument"
 EVENT_LOOP = "the event loop of Windows lacks this"
 FORK = "Windows cannot fork, and macOS not safely"
+MODE = "on Windows, 0o700 may lock out the user; use disk.PRIVATE_FOLDER_MODE"
 FOLDER = "use tempfile or os.devnull"
 
 _POSIX_ARGUMENTS = {"preexec_fn", "pass_fds", "dir_fd", "src_dir_fd", "dst_dir_fd", "reuse_port"}
@@ -83,6 +84,8 @@ def _faults_of_call(call: ast.Call, name: str) -> Iterator[str]:
             yield BINARY
     elif "encoding" not in keywords and _uses_text(call, name, keywords):
         yield ENCODING
+    if name in ("mkdir", "makedirs") and re.search(rf"\b{0o700}\b", ast.unparse(call)):
+        yield MODE
     if name == "strftime" and _has_posix_code(call.args):
         yield TIME_CODE
     if is_of_os and name == "kill" and ast.unparse(call.args[1]) == "0":
@@ -151,6 +154,7 @@ def test_the_program_and_the_add_on_are_portable() -> None:
         (ARGUMENT, "Popen(c, pass_fds=[3])", "Popen(c)"),
         (ARGUMENT, "os.utime(p, follow_symlinks=False)", "os.stat(p, follow_symlinks=False)"),
         (EVENT_LOOP, "loop.add_reader(f, g)", "if os.name != 'nt': loop.add_reader(f, g)"),
+        (MODE, "p.mkdir(mode=0o700)", "p.mkdir(mode=PRIVATE_FOLDER_MODE)"),
         (FORK, "get_context('fork')", "get_context('spawn')"),
         (FOLDER, "Path('/tmp/x')", "Path(tempfile.gettempdir())"),
         (MOUNT, "if os.name != 'nt': return\np.is_mount", "if os.name == 'nt': return\np.is_mount"),

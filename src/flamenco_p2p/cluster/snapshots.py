@@ -31,7 +31,7 @@ from flamenco_p2p.store import snapshots
 from flamenco_p2p.store.reads.farm import ReaderLock
 from flamenco_p2p.store.snapshots import DamagedDatabase, Snapshot, check_snapshot, is_in_lineage
 from flamenco_p2p.system.background import background
-from flamenco_p2p.system.disk import flush_open, replace
+from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE, flush_open, replace
 from flamenco_p2p.wire.cluster import peer_protocol as protocol
 
 log = logging.getLogger(__name__)
@@ -318,7 +318,7 @@ class _Download:
 
     def find_partial_file(self) -> None:
         """Find the partial file of an earlier try; delete all others."""
-        self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        self.folder.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True, exist_ok=True)
         for complete_file in self.folder.glob("*.db"):
             complete_file.unlink()  # downloaded, but never used
         for path in self.folder.glob("*.part"):

@@ -17,6 +17,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
 from flamenco_p2p.system.node_search import ADDRESS_FILE
 
 log = logging.getLogger(__name__)
@@ -84,10 +85,18 @@ def make_private(folder: Path) -> None:
 
     They must still reach a shared storage in it. On Windows they can pass through a closed folder;
     elsewhere it stays open, and its entries are closed. A umask would also close delivered frames.
+    Raises `Refused` if this user is locked out.
     """
+    if locked := [name for name in _PRIVATE_FOLDERS if not _regain_access(folder / name)]:
+        raise Refused(
+            f"Only administrators may use {', '.join(locked)} in the data folder {folder}, as an "
+            "older flamenco-p2p was started as administrator.",
+            remedy="Start this version once as administrator, and end it: that repairs them. "
+            "Then start it as usual.",
+        )
     for name in _LASTING_FOLDERS:
         with _warn_on_error(folder / name):
-            (folder / name).mkdir(mode=0o700, exist_ok=True)
+            (folder / name).mkdir(mode=PRIVATE_FOLDER_MODE, exist_ok=True)
     with _warn_on_error(folder):
         _restrict_access(folder)
 
@@ -114,6 +123,8 @@ if sys.platform == "win32":
     _FILE: Final = 1  # SE_FILE_OBJECT
     _ACL: Final = 4  # DACL_SECURITY_INFORMATION
     _PROTECTED_ACL: Final = c_ulong(0x80000000 | _ACL)  # it inherits nothing
+    _INHERITING_ACL: Final = c_ulong(0x20000000 | _ACL)
+    _OWNER_ONLY: Final = ";OW)"
     _QUERY: Final = 8  # TOKEN_QUERY
     _TOKEN_USER: Final = 1
     _ALL_USERS: Final = r";(WD|BU|AU|IU|DU)\)"
@@ -130,6 +141,17 @@ if sys.platform == "win32":
         entries = (f"(A;OICI;FA;;;{who})" for who in (_own_user(), "SY", "BA"))
         _write_acl(folder, "D:P" + "".join(entries))
 
+    def _regain_access(folder: Path) -> bool:
+        """Let a folder inherit its rights again (see `PRIVATE_FOLDER_MODE`); false if denied."""
+        try:
+            if _OWNER_ONLY in read_acl(folder):  # it is changed last: what is in it may be denied
+                acls = {path: read_acl(path) for path in (*folder.rglob("*"), folder)}
+                for path in (path for path, acl in acls.items() if acl.startswith("D:P")):
+                    _write_acl(path, "D:", _INHERITING_ACL)
+        except OSError as error:
+            return not isinstance(error, PermissionError)
+        return True
+
     def read_acl(path: Path) -> str:
         """Return who may use a file, in SDDL. Raises `OSError`."""
         descriptor, text = c_void_p(), c_wchar_p()
@@ -141,14 +163,14 @@ if sys.platform == "win32":
             _check(convert(descriptor, 1, _ACL, byref(text), None))
             return text.value or ""
 
-    def _write_acl(path: Path, text: str) -> None:
+    def _write_acl(path: Path, text: str, kind: c_ulong = _PROTECTED_ACL) -> None:
         descriptor, acl, flag = c_void_p(), c_void_p(), byref(c_int())
         convert = _SECURITY.ConvertStringSecurityDescriptorToSecurityDescriptorW
         with _freeing(descriptor):
             _check(convert(text, 1, byref(descriptor), None))
             _check(_SECURITY.GetSecurityDescriptorDacl(descriptor, flag, byref(acl), flag))
             write = _SECURITY.SetNamedSecurityInfoW
-            if code := write(str(path), _FILE, _PROTECTED_ACL, None, None, acl, None):
+            if code := write(str(path), _FILE, kind, None, None, acl, None):
                 raise ctypes.WinError(code)
 
     def _own_user() -> str:
@@ -175,6 +197,9 @@ if sys.platform == "win32":
             ctypes.windll.kernel32.LocalFree(pointer)
 
 else:
+
+    def _regain_access(folder: Path) -> bool:
+        return True
 
     def _restrict_access(folder: Path) -> None:
         for entry in folder.iterdir():

@@ -7,7 +7,12 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from flamenco_p2p.system.disk import SQLITE_SUFFIXES, rename_durably, sqlite_side_files
+from flamenco_p2p.system.disk import (
+    PRIVATE_FOLDER_MODE,
+    SQLITE_SUFFIXES,
+    rename_durably,
+    sqlite_side_files,
+)
 
 QUARANTINE_FOLDER = "attic"
 MAX_BYTES = 2 * 1024**3
@@ -37,7 +42,7 @@ def move_to_quarantine(path: Path, name: str = "") -> Path | None:
     if not path.exists():
         return None
     target = path.parent / QUARANTINE_FOLDER / (name or unused_name(path))
-    target.parent.mkdir(mode=0o700, exist_ok=True)
+    target.parent.mkdir(mode=PRIVATE_FOLDER_MODE, exist_ok=True)
     for side in sqlite_side_files(path):
         rename_durably(side, target.with_name(target.name + side.name[len(path.name) :]))
     rename_durably(path, target)

@@ -22,7 +22,7 @@ from flamenco_p2p.store.farm_state import load_metadata
 from flamenco_p2p.store.quarantine import move_to_quarantine, unused_name
 from flamenco_p2p.store.raft_log import RaftLog
 from flamenco_p2p.store.tables import newest_level
-from flamenco_p2p.system.disk import flush, rename_durably, sqlite_side_files
+from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE, flush, rename_durably, sqlite_side_files
 
 log = logging.getLogger(__name__)
 
@@ -50,7 +50,7 @@ def make_snapshot(farm_db: Path, folder: Path) -> Snapshot:
     Blocks for about as long as the disk takes; the writer goes on meanwhile. Raises
     `DamagedDatabase`, or another `sqlite3.Error` or `OSError` if the disk is full.
     """
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    folder.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True, exist_ok=True)
     part = folder / "unfinished"
     _delete(part)
     try:
@@ -83,7 +83,7 @@ def stored_snapshots(folder: Path) -> list[Snapshot]:
 
 def adopt_snapshot(received: Path, folder: Path) -> Path:
     """Move a checked snapshot of another node, a file on the same disk, into the folder."""
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    folder.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True, exist_ok=True)
     with closing(open_reader(received)) as db:
         index = load_metadata(db).index
     path = folder / f"{index:019d}.{_digest(received)}.db"

@@ -35,6 +35,9 @@ WRITTEN_AT_ONCE: Final = 256 * 1024
 BUSY_PAUSES_S: Final = (0.05, 0.1, 0.2, 0.4)
 """How long to wait for a program that has a file open, if the file cannot be renamed meanwhile."""
 
+PRIVATE_FOLDER_MODE: Final = 0o777 if sys.platform == "win32" else 0o700
+"""On Windows, the data folder passes on its rights. With 0o700, Python would admit only the owner,
+which is the group of administrators if it runs as one."""
 O_BINARY: Final[int] = getattr(os, "O_BINARY", 0)
 """Without it, Windows changes line ends, and cuts off a last byte 0x1A when it opens a file."""
 

@@ -6,6 +6,7 @@ import getpass
 import os
 import shutil
 import socket
+import stat
 import subprocess
 import sys
 from contextlib import suppress
@@ -105,7 +106,7 @@ def _temporary_home() -> str:
 
     with suppress(OSError):
         folder = Path(tempfile.gettempdir(), f"flamenco-p2p-{user_id()}")
-        folder.mkdir(mode=0o700, exist_ok=True)
+        folder.mkdir(mode=stat.S_IRWXU, exist_ok=True)
         if folder.lstat().st_uid == user_id() and not folder.is_symlink():
             return str(folder)
     return tempfile.mkdtemp()

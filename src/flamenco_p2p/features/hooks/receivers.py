@@ -26,6 +26,7 @@ from flamenco_p2p.features.hooks.wire import HookMessage
 from flamenco_p2p.features.provider.wire import MachineRequest
 from flamenco_p2p.integrations.delivery import DeliveryFailed, NothingDone, post
 from flamenco_p2p.rules.units import format_duration
+from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
 from flamenco_p2p.worker import process
 
 ADDRESS_TIMEOUT_S: Final = 30
@@ -155,5 +156,5 @@ async def _run_command(
 
 def _save_output(path: Path, lines: list[str]) -> None:
     with suppress(OSError):  # the last line is reported anyway
-        path.parent.mkdir(mode=0o700, exist_ok=True)
+        path.parent.mkdir(mode=PRIVATE_FOLDER_MODE, exist_ok=True)
         path.write_text("".join(f"{line}\n" for line in lines), "utf-8", "replace")
