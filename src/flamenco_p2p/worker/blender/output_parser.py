@@ -1,4 +1,4 @@
-"""Parse the output of Blender 3.4 to 5.2: saved files, rendered frames, and errors.
+"""Parse the output of Blender 3.4 to 5.3: saved files, rendered frames, and errors.
 
 Blender ends with status 0 even after a missing scene, an unknown format or a full disk. Only its
 output shows these errors.
@@ -23,6 +23,8 @@ from flamenco_p2p.rules.errors import error_in, is_out_of_memory, quote_error
 
 # Blender 5 puts a time and a category before the message: `00:00.327  render           | Saved: …`.
 _LINE_PREFIX: Final = r"(?:^\s*|render +\| +)"
+# It does so for errors, too, unless Python has caused them: `00:02.121  reports  | ERROR …`.
+_REPORT: Final = re.compile(r"^[\d:.]+ +reports +\| (ERROR|WARNING) ")
 _SAVED: Final = re.compile(_LINE_PREFIX + r"Saved: '(.+)'")
 _REMOVED: Final = "A script has removed: "  # by scripts/render_outputs
 _FRAME_TIME: Final = re.compile(
@@ -40,7 +42,7 @@ _REMAINING: Final = re.compile(r"Remaining: ?([0-9:]+[0-9.]*)")
 _READ_BLEND: Final = re.compile(r"(?:^|\| )Read blend: ")
 _DRIVER_ERROR: Final = re.compile(r"^Error in (?:Py)?Driver")
 _SCRIPT_FAILED: Final = re.compile(r"^Error: script failed, ")
-_UNREADABLE_SCRIPT: Final = re.compile(r"^Error: Python: (\w+: Python file .+)")
+_UNREADABLE_SCRIPT: Final = re.compile(r"^(?:Error: Python: )?(\w+: Python file .+)")
 # A syntax error has no first line of its own, only the place in the file.
 _TRACEBACK: Final = re.compile(
     r"Traceback \(most recent call last\):|^(?:Error: Python:)?\s+File \".*\", line \d+$"
@@ -382,6 +384,14 @@ _PATTERNS: Final = (
     _warning(r"(?i)shader graph: failed to read file ['\"]?(.+?)['\"]?\.?$", _UNREADABLE),
     _warning(r"Image file '?(.+?)'? failed to (?:load|open)", _UNREADABLE),
     _warning(r"^(.+): \(EXR_ERR_\w+\) Preparing to read", _UNREADABLE),
+    _ends_run(
+        r"ERROR Failed to load config from project: (.+)",
+        "Blender cannot load the project's colour configuration: {0}",
+    ),
+    _warning(
+        r"(OpenColorIO Error: .*?(?:OCIO profile.*|be located)|Failed to load config from .+)",
+        "Colours may differ, as Blender cannot use their configuration: {0}",
+    ),
     _warning(r"^libpng error: .*Read error", f"A PNG picture is cut short. {MAYBE_INCOMPLETE}"),
     _warning(
         r"^This Blender was built without OSL",
@@ -431,7 +441,9 @@ _PATTERNS: Final = (
     ),
     _missing_file(r"Image file '?(.+?)'? does not exist", "A texture"),
     _missing_file(r"^A sequence lacks the picture (.+)", "A picture of a sequence"),
-    _missing_file(r"(?:ERROR|WARNING) Could not read (?:\w+ )?file from (.+)", "A file"),
+    _missing_file(
+        r"(?:ERROR|WARNING|Error:|Warning:) Could not read (?:\w+ )?file from (.+)", "A file"
+    ),
     _fails_task(
         r"System is out of GPU (?:and shared host )?memory|"
         r"[Oo]ut of memory in (?:CUDA|HIP|cu|hip)|couldn't allocate integrator state",
@@ -470,6 +482,7 @@ _PATTERNS: Final = (
 
 
 def find_issue(line: str, *, on_card: bool = False) -> BlenderIssue | None:
+    line = _REPORT.sub(lambda level: f"{level[1].title()}: ", line)
     for issue in _PATTERNS:
         if (on_card or not issue.needs_card) and (match := issue.pattern.search(line)):
             message = issue.message
