@@ -9,6 +9,8 @@ from typing import Any, NamedTuple
 
 import bpy
 
+from flamenco_p2p.worker.blender.scripts.held_overrides import moved_input
+
 from ..core.errors import FarmError
 from ..core.formatting import join_names
 
@@ -60,6 +62,8 @@ def find(path, scene, seen=None):
             elif isinstance(name, str) and isinstance(owner, bpy.types.bpy_prop_collection):
                 present, value = _item(owner, name, walked, {} if seen is None else seen)
                 text = text if present == name else _key(present)
+            elif moved := moved_input(owner, name):
+                return find(".".join((walked, *moved)) + path[step.end() :], scene, seen)
             else:
                 value = owner[name]
             walked += text

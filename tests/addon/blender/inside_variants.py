@@ -247,3 +247,17 @@ def test_of_a_folder_only_changed_files_are_submitted_and_broken_ones_are_listed
     assert [(job.name, job.status) for job in newest_row()] == [("new", "paused")]
     job = current.client._json("GET", f"/api/v3/jobs/{newest_row()[0].id}")
     assert job["conditions"]["max_machines"] == 3
+
+
+def test_an_input_of_geometry_nodes_is_found_by_its_path_from_before_blender_5_2():
+    tree = bpy.data.node_groups.new("Grown", "GeometryNodeTree")
+    if hasattr(tree, "interface"):
+        size = tree.interface.new_socket("Size", socket_type="NodeSocketVector")
+    else:
+        size = tree.inputs.new("NodeSocketVector", "Size")
+    size.default_value = 1, 2, 3
+    bpy.data.objects["Cube"].modifiers.new("Nodes", "NODES").node_group = tree
+    path = f'objects["Cube"].modifiers["Nodes"]["{size.identifier}"]'
+    paths, scene = module("property_paths"), bpy.context.scene
+    assert paths.present_value(path, scene) == [1, 2, 3]
+    assert paths.present_value(f"{path}[1]", scene) == 2

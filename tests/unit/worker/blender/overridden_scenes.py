@@ -148,6 +148,40 @@ def linked(scene):
     tree.nodes["Background"].inputs[1].default_value = 1
 
 
+def noded(scene):
+    """The overrides are written as before Blender 5.2."""
+    tree = bpy.data.node_groups.new("Moved", "GeometryNodeTree")
+    if hasattr(tree, "interface"):
+        tree.interface.new_socket("Geometry", in_out="OUTPUT", socket_type="NodeSocketGeometry")
+    else:
+        tree.outputs.new("NodeSocketGeometry", "Geometry")
+    start, end = (tree.nodes.new(f"NodeGroup{side}") for side in ("Input", "Output"))
+    cube, move = (tree.nodes.new(f"GeometryNode{name}") for name in ("MeshCube", "Transform"))
+    tree.links.new(cube.outputs[0], move.inputs[0])
+    tree.links.new(move.outputs[0], end.inputs[0])
+    inputs = [move.inputs["Translation"], cube.inputs["Vertices X"], move.inputs["Scale"]]
+    for socket in inputs:
+        if hasattr(tree, "interface"):
+            kind = f"NodeSocket{socket.type.title()}"
+            tree.interface.new_socket(socket.name, socket_type=kind)
+        else:
+            tree.inputs.new(socket.bl_idname, socket.name)
+        tree.links.new(start.outputs[socket.name], socket)
+    modifier = scene.objects["Cube"].modifiers.new("Nodes", "NODES")
+    modifier.node_group = tree
+    place, corners, scale = (one.identifier for one in start.outputs[:3])
+    path = 'objects["Cube"].modifiers["Nodes"]'
+    yield [f'{path}["{place}"][2]=1', f'{path}["{corners}"]=3', f'{path}["{scale}"]=(3,2,1)']
+    for name, value in ((place, (0.0, 0.0, 1.0)), (corners, 3), (scale, (3.0, 2.0, 1.0))):
+        if hasattr(modifier, "properties"):
+            getattr(modifier.properties.inputs, name).value = value
+        elif name == corners:
+            modifier[name] = value
+        else:
+            modifier[name][:] = value
+    modifier.id_data.update_tag()
+
+
 def stubborn(scene):
     handle("frame_change_post", "bpy.data.lights[0].evaluated_get(graph).energy = 10")
     scene.view_layers[0].material_override = bpy.data.materials.new("Clay")

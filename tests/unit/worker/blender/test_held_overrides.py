@@ -18,7 +18,7 @@ from tests.unit.worker.recording_context import RecordingContext
 
 pytestmark = pytest.mark.blender
 
-HOLDING = ("animated", "scripted", "cut", "edit", "linked")
+HOLDING = ("animated", "scripted", "cut", "edit", "linked", "noded")
 NIGHT_COLOUR = 'worlds["Night"].node_tree.nodes["Background"].inputs[0].default_value'
 
 

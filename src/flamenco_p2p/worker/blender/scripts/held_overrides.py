@@ -291,10 +291,21 @@ def _handler(method: Any, event: str, *, is_last: bool) -> Any:
     return handle
 
 
+def moved_input(owner: Any, key: Any) -> tuple[str, ...]:
+    """Return the names that have replaced `owner[key]` for an input of geometry nodes since 5.2."""
+    if not isinstance(owner, bpy.types.NodesModifier) or not hasattr(owner, "properties"):
+        return ()
+    socket, attribute, _ = str(key).partition("_attribute_name")
+    return "properties", "inputs", socket, attribute.removeprefix("_") or "value"
+
+
 def _find_property(start: Any, *steps: tuple[bool, Any]) -> _Property:
     owners = [start]
-    for is_key, name in steps[:-1]:
-        owners.append(owners[-1][name] if is_key else getattr(owners[-1], name))
+    for at, (is_key, name) in enumerate(steps, 1):
+        if is_key and (names := moved_input(owners[-1], name)):
+            return _find_property(owners[-1], *((False, one) for one in names), *steps[at:])
+        if at < len(steps):
+            owners.append(owners[-1][name] if is_key else getattr(owners[-1], name))
     is_key, name = steps[-1]
     if isinstance(owners[-1], bpy.types.bpy_struct):
         return _Property(owners[-1], name, is_key)
@@ -316,6 +327,9 @@ def _converted(target: _Property, value: Any) -> list[tuple[_Property, Any]]:
     """Return a value in the type of its property; of a vector, each item by itself."""
     present = target.read()
     if isinstance(present, str):
+        if type(value) is int and target.name == "value":  # of a menu of geometry nodes, before 5.2
+            items = getattr(_definition(target), "enum_items", ())
+            value = next((one.identifier for one in items if one.value == value), value)
         return [(target, str(value) if type(value) in (int, float) else value)]
     if present is None or isinstance(present, bpy.types.bpy_struct):
         if isinstance(value, str) and value != "None":
