@@ -68,8 +68,8 @@ class GraphicsCard(Struct, frozen=True, kw_only=True, omit_defaults=True):
 class RenderDevices(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """What a Blender can render with on its machine, besides the processor.
 
-    `cards`: a card appears once for each type. `problem`: why there are none, if Blender failed
-    when it was asked. `eevee_problem`: why it cannot render with EEVEE. `memory_mib`: the machine's
+    `cards`: a card appears once for each type. `problem`: why cards are missing, such as an
+    old driver. `eevee_problem`: why it cannot render with EEVEE. `memory_mib`: the machine's
     main memory; 0: unknown. `missing_features`: see `FEATURES`.
     """
 

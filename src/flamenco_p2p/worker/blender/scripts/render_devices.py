@@ -11,6 +11,7 @@ import os
 import runpy
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -31,10 +32,12 @@ def list_devices(types: str, features: str) -> None:
     last, because Blender aborts where that is impossible.
     """
     _print_answer({"missing_features": _missing_features(features.split(","))})
-    cards = []
+    cards, outdated = [], dict[str, str]()
     for kind in filter(None, types.split(",")):
         cards += [{"type": kind, "name": _name(one), "id": one.id} for one in _cards_of_type(kind)]
-    _print_answer({"cards": cards})
+        if names := [_name(one) for one in _cards_of_type(kind, usable=False)]:
+            outdated |= dict.fromkeys(names, _needed_driver(kind))
+    _print_answer({"cards": cards, "outdated": outdated})
     _print_answer({"eevee": _drawing_device()})
 
 
@@ -62,14 +65,31 @@ def _cycles_preferences() -> Any:
     return None if addon is None else addon.preferences
 
 
-def _cards_of_type(kind: str) -> list[Any]:
-    """Return the cards of a type; none if this Blender does not know the type."""
+def _cards_of_type(kind: str, *, usable: bool = True) -> list[Any]:
+    """Return the cards of a type; none if this Blender does not know the type.
+
+    Since 5.3, Cycles also lists those whose driver is too old, but leaves them out when it renders.
+    """
     preferences = _cycles_preferences()
     try:
         found = [] if preferences is None else preferences.get_devices_for_type(kind)
     except (RuntimeError, TypeError, ValueError):
         return []
-    return [one for one in found if one.type == kind]
+    cards = (one for one in found if one.type == kind)
+    return [one for one in cards if getattr(one, "meets_driver_requirement", True) == usable]
+
+
+def _needed_driver(kind: str) -> str:
+    """Return "Requires NVIDIA driver version 580 or newer", or "". Only the preferences say it."""
+    from unittest.mock import MagicMock  # takes the place of their window
+
+    preferences, layout = _cycles_preferences(), MagicMock()
+    with suppress(Exception):  # a private function of Cycles
+        preferences._draw_devices(layout, kind, preferences.get_device_list(kind))
+    labels = [
+        call.kwargs.get("text", "") for call in layout.mock_calls if call[0].endswith("label")
+    ]
+    return str(labels[0]) if labels else ""
 
 
 def _name(card: Any) -> str:
@@ -189,7 +209,8 @@ def _enable_cards(kind: str, names: list[str], number: str) -> list[str]:
         return []
     for one in preferences.devices:
         one.use = one.type == kind and one.id in {card.id for card in used}
-    return [_name(one) for one in used]
+    # Cycles' own count also knows reasons of later versions to leave out a card.
+    return [_name(one) for one in used] if preferences.get_num_gpu_devices() else []
 
 
 def count_cards(scene: Any) -> int:
@@ -199,8 +220,7 @@ def count_cards(scene: Any) -> int:
     preferences = _cycles_preferences()
     if preferences is None or not any(map(_wants_card, _rendered_scenes(scene))):
         return 0
-    kind = preferences.compute_device_type
-    return sum(one.use and one.type == kind for one in preferences.devices)
+    return int(preferences.get_num_gpu_devices())
 
 
 def _say(line: str) -> None:

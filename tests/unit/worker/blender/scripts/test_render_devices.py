@@ -13,6 +13,8 @@ import pytest
 from msgspec.structs import replace
 
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed, GraphicsCard, RenderDevices
+from flamenco_p2p.system.hardware import GraphicsDrivers
+from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.blender.devices import SCRIPT, fallback_after_failure, missing_device
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs, script_call_arguments
@@ -24,8 +26,9 @@ import bpy, _cycles, cycles.engine
 
 def available_devices(kind):
     cards = {cards!r}.get(kind, ())
-    found = [(name, kind, kind + name, False, False, False, False, True) for name in cards]
-    return (*found, ("CPU", "CPU", "CPU", False, False, False, False, True))
+    listed = [*((name, kind, kind + name) for name in cards), ("CPU", "CPU", "CPU")]
+    # The last two, since 5.3: its driver is new enough; it has DLSS.
+    return [(*one, *[False] * 4, True, one[0] != "Old", False) for one in listed]
 
 def create(*args, **options):
     preferences = bpy.context.preferences.addons["cycles"].preferences
@@ -291,3 +294,46 @@ async def test_a_blender_that_was_built_without_osl_says_so(
     machine.has()
     await machine.render(change=USES_OSL)
     assert "Open Shading Language" in "".join(machine.context.remarks)
+
+
+@pytest.mark.bpy("5.3")
+@pytest.mark.parametrize(
+    ("cards", "used"),
+    [
+        ({"OPTIX": ["Old"], "CUDA": ["Big"]}, "CUDA: Big"),
+        ({"CUDA": ["Old", "Big"]}, "CUDA: Big"),
+    ],
+)
+async def test_a_card_with_too_old_a_driver_is_left_out(
+    forked_embedded: BlenderProgram, gpu_scene: Path, tmp_path: Path, cards: dict, used: str
+) -> None:
+    _, context = await device_used(forked_embedded, gpu_scene, tmp_path, cards)
+    assert f"Cycles renders with {used}" in context.output()
+
+
+@pytest.mark.bpy("5.3")
+async def test_the_processor_does_not_silently_replace_a_card_with_too_old_a_driver(
+    forked_embedded: BlenderProgram, gpu_scene: Path, tmp_path: Path
+) -> None:
+    cards = {"OPTIX": ["Old"], "CUDA": ["Old"]}
+    with pytest.raises(CommandFailed, match="no graphics card that Blender can use"):
+        await device_used(forked_embedded, gpu_scene, tmp_path, cards, DeviceNeed(gpu=True))
+
+
+@pytest.mark.bpy("5.3")
+async def test_a_machine_says_which_driver_its_card_needs(
+    embedded_blender: BlenderProgram, tmp_path: Path
+) -> None:
+    (stand_in := tmp_path / "cards.py").write_text(CARDS.format(cards={"OPTIX": ["Old"]}))
+    blender = replace(embedded_blender, argv=(*embedded_blender.argv, "-P", str(stand_in)))
+    found = await devices._ask(blender, GraphicsDrivers(may_render=True, identity=""))
+    assert found.cards == ()
+    assert re.search(r"of Old is too old .*NVIDIA driver version \d+.* Update the", found.problem)
+
+
+async def test_a_card_that_cycles_itself_does_not_count_is_not_relied_on(machine: Machine) -> None:
+    """As in a later Blender with another reason to leave out a card that it lists."""
+    machine.has("CUDA")
+    with (machine._folder / "cards.py").open("a") as file:
+        file.write("cycles.properties.CyclesPreferences.get_num_gpu_devices = lambda _: 0")
+    assert "no graphics card that Blender can use" in await machine.failure()
