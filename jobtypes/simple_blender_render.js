@@ -97,7 +97,8 @@ const JOB_TYPE = {
       eval: "(lambda v, m, layers: __import__('json').dumps({" +
         "**{n: getattr(v, n) for n in ('view_transform', 'look', 'exposure', 'gamma', 'use_curve_mapping', 'use_white_balance', 'white_balance_temperature', 'white_balance_tint') if hasattr(v, n)}, " +
         "**({'curves': [m.black_level[:], m.white_level[:], m.tone, m.extend, [[[*p.location, p.handle_type] for p in c.points] for c in m.curves]]} if v.use_curve_mapping else {}), " +
-        "**({'OCIO_configuration': True} if __import__('os').environ.get('OCIO') else {}), " +
+        // Blender 5.2 sets OCIO to its own configuration.
+        "**({'OCIO_configuration': True} if [1 for one in map(__import__('os').getenv, ('OCIO', 'BLENDER_OCIO')) if one and not one.startswith(__import__('bpy').utils.system_resource('DATAFILES'))] else {}), " +
         "'layers': layers}))(C.scene.view_settings, C.scene.view_settings.curve_mapping, C.scene.view_layers.keys())",
       description: "The colour management and the order of view layers, with which the page shows EXR files",
     },

@@ -19,6 +19,8 @@ from pathlib import Path
 from typing import IO
 from urllib.parse import urlsplit
 
+from flamenco_p2p.system.blender_variables import for_other_programs
+
 from .background import ProgressReporter
 from .errors import FarmError, NodeUnreachable
 from .farm_client import FarmClient
@@ -28,8 +30,6 @@ START_TIMEOUT_S = 60.0
 CHECK_EVERY_S = 0.2
 INSTALL_HINT = "Download flamenco-p2p and start it once. Blender then finds it."
 TERMINAL_HINT = f"Run “{PROGRAM}” in a terminal to see more."
-# These variables are for Blender's own Python.
-_BLENDERS_OWN = ("PYTHONHOME", "PYTHONPATH", "PYTHONUSERBASE", "PYTHONNOUSERSITE")
 
 GROUP = ("239.255.255.250", 1900)
 SEARCH_S = 1.5
@@ -98,13 +98,12 @@ def _start(
     command: tuple[str, ...], output: IO[bytes], environ: Mapping[str, str]
 ) -> subprocess.Popen[bytes]:
     """Start the command in its own session, so that it keeps running when Blender is closed."""
-    environment = {name: value for name, value in environ.items() if name not in _BLENDERS_OWN}
     flags = 0
     if sys.platform == "win32":
         flags = subprocess.CREATE_NEW_PROCESS_GROUP | subprocess.CREATE_NO_WINDOW
     return subprocess.Popen(  # noqa: S603 -- the program that the user installed
         command,
-        env=environment,
+        env=for_other_programs(environ),
         stdin=subprocess.DEVNULL,
         stdout=output,
         stderr=output,

@@ -8,10 +8,12 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from flamenco_p2p.system.blender_variables import save_start_script
 from flamenco_p2p.system.node_search import read_address, read_token, usual_folders
 
 PROGRAM = "flamenco-p2p"
@@ -41,6 +43,14 @@ def own_node(environ: Mapping[str, str] = os.environ) -> Node | None:
         if (url := read_address(folder)) and (token := read_token(folder)):
             return Node(url.rstrip("/"), token)
     return None
+
+
+def artists_blender(program: str, environ: Mapping[str, str] = os.environ) -> str:
+    """Return the program of this Blender, after telling this machine's node how it starts."""
+    for folder in filter(read_address, data_folders(environ)) if program else ():
+        with suppress(OSError):  # most Blenders start without it
+            save_start_script(folder, program, environ)
+    return program
 
 
 def origin() -> Mapping[str, str]:

@@ -9,6 +9,7 @@ from flamenco_p2p.submit.new_job import NewJob
 
 from ..core.errors import FarmError
 from ..core.farm_client import submitter
+from ..core.find_node import artists_blender
 from ..core.sets import submit_files
 from .saved_file import current_profile
 from .scene_properties import OUTPUTS, chosen_conditions
@@ -72,7 +73,7 @@ class FLAMENCO_P2P_OT_submit_files(bpy.types.Operator):
             "paths": [*map(str, paths)],
             "job": job.body(submitter()),
             "scene_output": self.output == "SCENE",
-            "blender_path": bpy.app.binary_path,
+            "blender_path": artists_blender(bpy.app.binary_path),
             "copied_addons": getattr(preferences(), "copied_addons", "").split(),
             "profile": {"colours": current_profile()["colours"]},
         }

@@ -8,6 +8,8 @@ from pathlib import Path
 import bpy
 from bpy.props import BoolProperty, StringProperty
 
+from flamenco_p2p.system.blender_variables import chosen_colours
+
 from ..core.background import Background
 from ..core.formatting import counted, size_text
 from ..core.submission import FilesMoved, NeedsConsent
@@ -164,7 +166,10 @@ def current_profile():
     """Return what the scene needs of this Blender, in the node's format: add-ons and colours."""
     allowed = _allowed()
     addons = [one | {"copy": one["module"] in allowed} for one in used_addons(bpy)]
-    return {"colours": os.environ.get("OCIO", ""), "addons": addons}
+    # Since 5.3, Blender also sets the variable for a project, whose files the node reads itself.
+    source = getattr(getattr(bpy.data, "colorspace", None), "ocio_config_source", "OCIO")
+    colours = chosen_colours(os.environ, bpy.app.version[:2]) if source.endswith("OCIO") else ""
+    return {"colours": colours, "addons": addons}
 
 
 def _allowed():

@@ -18,6 +18,7 @@ from bpy.props import BoolProperty, IntProperty, StringProperty
 from flamenco_p2p.worker.blender.scripts.earlier_frames import order_settings
 
 from ..core.errors import FarmError
+from ..core.find_node import artists_blender
 from ..core.formatting import submission_text
 from ..core.growing_image import is_one_image
 from ..core.remedies import replaced_tests
@@ -86,7 +87,7 @@ def request_for(scene, *, name="", job_type="", settings=None, test=False, sourc
         profile=current_profile(),
         whole_folders=tuple(chosen.whole_folders.splitlines()),
         output=scene_output(source, known, chosen_values),
-        blender=bpy.app.binary_path,
+        blender=artists_blender(bpy.app.binary_path),
         comment=chosen.comment,
         tag=chosen.worker_tag,
         conditions=chosen_conditions(scene),

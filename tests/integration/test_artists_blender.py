@@ -67,6 +67,7 @@ COLOURS = """
 ocio_profile_version: 1
 search_path: tables
 roles:
+  default: Linear
   reference: Linear
   scene_linear: Linear
   default_byte: Odd

@@ -407,7 +407,7 @@ class Terminal(Submitter):
             except Refused as refusal:
                 self.warn(str(refusal))
                 is_refused = True
-        profile = await find_profile(blender, scene.path)
+        profile = await find_profile(blender, scene.path, scene.saved_by)
         output = request.settings.get("render_output_root") or default_output_root(scene.path)
         wanted = PreflightWanted(
             blendfile=str(scene.path),

@@ -35,6 +35,7 @@ from flamenco_p2p.submit.new_job import (
     default_output_root,
 )
 from flamenco_p2p.submit.variants import Each
+from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES, start_script
 from flamenco_p2p.system.tools import user_and_host
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.submissions import ExpectedSubmission, Recipe, SceneQuestion, WantedWay
@@ -185,7 +186,7 @@ async def scene_in_blender(
     if node is not None and not request.paused:
         # Settings of other job types may read this program's environment, as Blender does for OCIO.
         is_shipped = request.job_type in (DEFAULT_JOB_TYPE, IMAGE_JOB_TYPE)
-        reader = blender.argv if is_shipped and not os.environ.get("OCIO") else ()
+        reader = blender.argv if is_shipped and not any(map(os.getenv, COLOUR_VARIABLES)) else ()
         ask_node = await announce_submission(  # the node keeps the early scan of only one file
             node, scene.path, request.way, reader, only_blender=bool(request.blenders)
         )
@@ -268,7 +269,9 @@ def _absolute(text: str, file: Path | None) -> str:
 async def own_blenders(target: TargetNode, named: str = "") -> Programs:
     settings = await asyncio.to_thread(load_config, target.data_dir, {}, {})
     copies = await asyncio.to_thread(CopyFolder(target.data_dir).blenders)
-    return await find_blenders([*filter(None, [named]), *settings.config.blenders], copies)
+    script = start_script(target.data_dir, named)  # the add-on saves one if `named` may need it
+    artists = [str(script), named] if await asyncio.to_thread(script.exists) else [named]
+    return await find_blenders([*filter(None, artists), *settings.config.blenders], copies)
 
 
 def output_folder(settings: Mapping[str, Any]) -> str | None:

@@ -97,7 +97,8 @@ async def plan(submitter: Submitter, request: JobRequest) -> list[Planned]:
     programs = await job_builder.own_blenders(submitter.target, request.blender_path)
     async with job_builder.scene_in_blender(request, scene, programs, submitter.target) as opened:
         planned, profile = await asyncio.gather(
-            plan_jobs(submitter, request, opened), find_profile(opened.blender, scene.path)
+            plan_jobs(submitter, request, opened),
+            find_profile(opened.blender, scene.path, scene.saved_by),
         )
     profile = await submitter.with_consent(profile, wanted=request.with_addons)
     return [replace(one, blendfile=scene.path, profile=profile) for one in planned]

@@ -27,6 +27,7 @@ from flamenco_p2p.library.shots import Shots
 from flamenco_p2p.library.submission import Planned, Submitted, Submitter
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.submit.shot_submissions import ShotsOrder
+from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES
 from flamenco_p2p.wire.jobs import parse_submitted_job
 from flamenco_p2p.wire.shots import ShotFailure, ShotsSubmission
 from flamenco_p2p.wire.submissions import BlenderProfile
@@ -122,7 +123,7 @@ def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C the node ends, and stops this process
     order = msgspec.json.decode(sys.stdin.buffer.readline(), type=ShotsOrder)
     if (profile := order.wanted.profile) is not None and profile.colours:
-        os.environ["OCIO"] = profile.colours  # for the Blender that reads the scenes
+        os.environ.update(dict.fromkeys(COLOUR_VARIABLES, profile.colours))  # for reading scenes
     # On Windows, a pending read of stdin would block imports and the start of programs.
     pipe = os.dup(0)
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)

@@ -20,6 +20,7 @@ import msgspec
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.submit.job_settings import ADDON_CORE, running_blender
+from flamenco_p2p.system.blender_variables import chosen_colours
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.wire.submissions import BlenderProfile, UsedAddon
 
@@ -37,9 +38,11 @@ _USED_FOLDERS: Final = ("scripts/addons", "scripts/startup", "extensions/*")
 _IGNORED_PREFIXES: Final = (".", "__pycache__", "flamenco")
 
 
-async def find_profile(blender: Sequence[str], blendfile: Path) -> BlenderProfile:
+async def find_profile(
+    blender: Sequence[str], blendfile: Path, saved_by: tuple[int, int]
+) -> BlenderProfile:
     """Return what the scene needs. `blender`: its command; without an answer, it has no add-ons."""
-    colours = os.environ.get("OCIO", "")
+    colours = await asyncio.to_thread(chosen_colours, os.environ, saved_by)
     if colours and "://" not in colours:
         colours = str(await asyncio.to_thread(Path(colours).absolute))
     if not blender or not await asyncio.to_thread(_has_other_addons):

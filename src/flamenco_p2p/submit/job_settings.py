@@ -48,6 +48,7 @@ T = TypeVar("T")
 _POLL_S: Final = 0.02
 _ANSWER: Final = "answer.json"
 _LOG: Final = "log.txt"
+_STARTED: Final = "Blender has started."
 _TRUE_WORDS: Final = frozenset({"true", "yes", "on", "1"})
 _FALSE_WORDS: Final = frozenset({"false", "no", "off", "0"})
 
@@ -110,7 +111,8 @@ async def opened_scene(
     blendfile, saved_by = await asyncio.to_thread(check_blend_file, blendfile)
     async with temporary_folder() as folder, AsyncExitStack() as stack:
         # The order matters: options apply to later arguments only.
-        argv = [*blender_argv, "-b", "--factory-startup", "--disable-autoexec", str(blendfile)]
+        argv = [*blender_argv, "-b", "--factory-startup", "--disable-autoexec"]
+        argv += ["--python-expr", f"import bpy; print({_STARTED!r}, flush=True)", str(blendfile)]
         argv += ["--python", str(READ_SCENE), "--", str(folder / _ANSWER)]
         blender = running_blender(argv, folder / _LOG)
         start = partial(stack.enter_async_context, blender)
@@ -269,7 +271,7 @@ class OpenScene:
             await asyncio.to_thread(delete_file, file)  # the next answer has the same name
             return msgspec.json.decode(answer, type=kind)
         log = await asyncio.to_thread((self.folder / _LOG).read_text, "utf-8", "replace")
-        raise _no_answer(self.blendfile, self.saved_by, process.returncode or 0, log)
+        raise _no_answer(self, process.returncode or 0, log.splitlines())
 
 
 @asynccontextmanager
@@ -340,12 +342,19 @@ def _invalid_value(key: str, text: str, remedy: str) -> Refused:
     return Refused(f'The setting "{key}" cannot be "{text}".', remedy=remedy)
 
 
-def _no_answer(blendfile: Path, saved_by: tuple[int, int], status: int, log: str) -> Refused:
+def _no_answer(scene: OpenScene, status: int, lines: Sequence[str]) -> Refused:
     outcome = (
         f"crashed (signal {-status})" if status < 0 else f"gave no answer (exit code {status})"
     )
-    saved = f"Blender {saved_by[0]}.{saved_by[1]}"
+    said = quote_error(line for line in lines if line != _STARTED)
+    if _STARTED not in lines:
+        return Refused(
+            f'Blender {outcome} while starting as "{scene.blender[-1]}". {said}',
+            remedy="The file is not the cause. Repair that Blender. If a script starts it, put "
+            "the script into PATH, or name it in this machine's settings.",
+        )
+    saved = "Blender {}.{}".format(*scene.saved_by)
     return Refused(
-        f'Blender {outcome} while reading "{blendfile}". {quote_error(log.splitlines())}',
+        f'Blender {outcome} while reading "{scene.blendfile}". {said}',
         remedy=f"Open it in {saved}, which saved it, or a newer one. If that fails, it is damaged.",
     )

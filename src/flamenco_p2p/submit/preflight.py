@@ -31,7 +31,12 @@ from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.file_upload import Progress
 from flamenco_p2p.submit.job_scan import keep_for_set, lacks_unseen, unsolved_problems
 from flamenco_p2p.submit.job_settings import is_path_of_other_system
-from flamenco_p2p.submit.profile_files import brings_addons, profile_files, profile_problems
+from flamenco_p2p.submit.profile_files import (
+    brings_addons,
+    profile_files,
+    profile_problems,
+    with_project_colours,
+)
 from flamenco_p2p.system.disk import flush_open
 from flamenco_p2p.system.errors import file_error_text, is_disk_full
 from flamenco_p2p.wire import submissions as wire
@@ -63,7 +68,7 @@ async def preflight(request: wire.PreflightWanted, context: SubmissionContext) -
     copies_files = choice.mode == "peer"
     async with temporary_folder(context.folder) as folder:
         await complete_scan(
-            scan, request.output, request.profile, folder, copies_files=copies_files,
+            scan, path, request.output, request.profile, folder, copies_files=copies_files,
             paths_differ=context.shared_paths_differ(),
         )  # fmt: skip
     if copies_files:
@@ -115,7 +120,7 @@ def _is_image(request: wire.SubmissionWanted) -> bool:
 
 
 async def complete_scan(
-    scan: ScanResult, output: str, profile: wire.BlenderProfile, folder: Path, *,
+    scan: ScanResult, blendfile: Path, output: str, profile: wire.BlenderProfile, folder: Path, *,
     copies_files: bool, paths_differ: bool,
 ) -> None:  # fmt: skip
     """Add to a scan the problems of the output folder, and what the artist's Blender brings."""
@@ -128,6 +133,7 @@ async def complete_scan(
             unedited = (os.fsdecode(file.path) for file in scan.files if file.edits)
             scan.problems += map(problems.absolute_paths, unedited)
         return
+    profile = await asyncio.to_thread(with_project_colours, profile, blendfile)
     found = await asyncio.to_thread(profile_files, profile, folder)
     scan.files += found.files
     scan.problems += found.problems

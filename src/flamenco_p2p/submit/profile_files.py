@@ -6,7 +6,6 @@ Nothing else leaves the artist's machine: no preferences, and no add-on without 
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
@@ -15,7 +14,10 @@ import msgspec
 from msgspec import Struct, field, structs
 
 from flamenco_p2p.config import os_name
+from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.submit import problems
+from flamenco_p2p.submit.blend.colour_config import read_colour_config
+from flamenco_p2p.submit.blend.paths import project_colours, project_of
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
 from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire import submissions as wire
@@ -25,14 +27,7 @@ _ARCHIVE: Final = ".ocioz"
 _LEFT_OUT: Final = frozenset({"__pycache__", ".git", ".svn", ".mypy_cache", ".DS_Store"})
 _PROGRAMS: Final = (".so", ".pyd", ".dll", ".dylib", ".exe")
 
-_TABLES: Final = "tables"
-_SEARCH_PATH: Final = re.compile(
-    r"^search_path:[ \t]*(?P<line>[^\n]*)\n(?P<list>(?:[ \t]*-[^\n]*\n)*)", re.MULTILINE
-)
-_SOURCE: Final = re.compile(
-    r"(?P<key>\bsrc:[ \t]*)"
-    r"(?:\"(?P<double>[^\"\n]+)\"|'(?P<single>[^'\n]+)'|(?P<plain>[^\s,}][^,}\n]*))"
-)
+_FIRST_WITH_PROJECTS: Final = (5, 3)
 
 
 class ProfileFiles(Struct):
@@ -54,6 +49,14 @@ def profile_problems(profile: wire.BlenderProfile, *, copies_files: bool) -> lis
         for addon in profile.addons
         if not (addon.copy and copies_files)
     ]
+
+
+def with_project_colours(profile: wire.BlenderProfile, blendfile: Path) -> wire.BlenderProfile:
+    """Name the project's configuration, as the paths in its copy may not hold elsewhere. Blocks."""
+    colours = "" if profile.colours else project_colours(project_of(str(blendfile)))
+    if colours and check_blend_file(blendfile)[1] >= _FIRST_WITH_PROJECTS:
+        return structs.replace(profile, colours=colours)
+    return profile
 
 
 def profile_files(profile: wire.BlenderProfile, folder: Path) -> ProfileFiles:
@@ -114,7 +117,9 @@ def _add_colours(found: ProfileFiles, config: str, folder: Path) -> str:
             {wire.COLOURS: edited, **{f"{beside}/{at}": one for at, one in copy.files.items()}},
         )
     except OSError as error:
-        found.problems.append(problems.unreadable(config, "variable OCIO", file_error_text(error)))
+        found.problems.append(
+            problems.unreadable(config, "colour management", file_error_text(error))
+        )
         return ""
     return place
 
@@ -122,43 +127,3 @@ def _add_colours(found: ProfileFiles, config: str, folder: Path) -> str:
 def _add(found: ProfileFiles, files: Mapping[str, Path]) -> None:
     for place, path in files.items():
         found.files.append(NeededFile.of(path, f"{wire.FOLDER}/{place}"))
-
-
-class ColourConfig(Struct, frozen=True):
-    text: bytes
-    files: Mapping[str, Path]  # real paths, by their places beside the configuration
-
-
-def read_colour_config(config: Path) -> ColourConfig:
-    """Return a configuration whose tables lie in one folder beside it. Raises `OSError`. Blocks.
-
-    A table that does not exist is left out: Blender complains about it if the scene needs it.
-    """
-    text = config.read_bytes().decode("utf-8", "surrogateescape").replace("\r\n", "\n")
-    folders = [config.parent / folder for folder in _search_path(text)] or [config.parent]
-    places: dict[str, str] = {}
-    files: dict[str, Path] = {}
-
-    def move(match: re.Match[str]) -> str:
-        name = (match["double"] or match["single"] or match["plain"]).strip()
-        if name not in places:
-            found = next((one for folder in folders if (one := folder / name).is_file()), None)
-            if found is None:
-                return match[0]
-            places[name] = f"{len(places)}{found.suffix}"
-            files[f"{_TABLES}/{places[name]}"] = found
-        return f"{match['key']}{places[name]}"
-
-    text = _SOURCE.sub(move, text)
-    line = f"search_path: {_TABLES}\n"
-    text = _SEARCH_PATH.sub(line, text) if _SEARCH_PATH.search(text) else f"{text}\n{line}"
-    return ColourConfig(text.encode("utf-8", "surrogateescape"), files)
-
-
-def _search_path(text: str) -> Iterator[str]:
-    if (found := _SEARCH_PATH.search(text)) is None:
-        return
-    listed = (entry.strip().removeprefix("-") for entry in found["list"].splitlines())
-    for entry in (*re.split(r"[:,\[\]]", found["line"]), *listed):
-        if folder := entry.strip().strip("\"'"):
-            yield folder

@@ -274,7 +274,7 @@ class SubmissionRun:
             scan.files.append(await asyncio.to_thread(list_file, scan.awaited, self._folder))
         await self._start_blender(scan.device)
         await preflight.complete_scan(
-            scan, self._output, self._request.profile, self._folder,
+            scan, path, self._output, self._request.profile, self._folder,
             copies_files=shared is None, paths_differ=self._context.shared_paths_differ(),
         )  # fmt: skip
         if scan.blocking_problems and not self._request.missing_ok:

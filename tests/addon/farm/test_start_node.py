@@ -59,3 +59,24 @@ def test_the_error_contains_the_nodes_last_message(tmp_path: Path) -> None:
     environ = environment(tmp_path, sys.executable, "-c", "exit('The disk is full.')")
     with pytest.raises(FarmError, match="The disk is full"):
         start_node(ProgressReporter(""), environ | {"PATH": "", "XDG_DATA_HOME": str(tmp_path)})
+
+
+@pytest.mark.parametrize(
+    ("colours", "passed_on"),
+    [
+        ("/opt/blender/5.2/datafiles/colormanagement/config.ocio", ""),
+        ("/show/config.ocio", "OCIO "),
+    ],
+)
+def test_the_node_does_not_inherit_what_belongs_to_this_blender(
+    tmp_path: Path, colours: str, passed_on: str
+) -> None:
+    lists = "import os; exit(' '.join(sorted(n for n in os.environ if n[:4] in ('OCIO', 'BLEN'))))"
+    environ = environment(tmp_path, sys.executable, "-c", lists)
+    environ = {name: one for name, one in environ.items() if not name.startswith("BLENDER")}
+    own = dict.fromkeys(("BLENDER_SYSTEM_RESOURCES", "BLENDER_SYSTEM_PYTHON"), "/opt/blender")
+    studio = {"OCIO": colours, "BLENDER_SYSTEM_SCRIPTS": "/show/scripts"}
+    nowhere = {"PATH": "", "XDG_DATA_HOME": str(tmp_path)}
+    with pytest.raises(FarmError) as error:
+        start_node(ProgressReporter(""), environ | own | studio | nowhere)
+    assert error.value.problem.endswith(f"once. BLENDER_SYSTEM_SCRIPTS {passed_on}".strip())

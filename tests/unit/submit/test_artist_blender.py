@@ -29,5 +29,34 @@ async def test_blender_is_asked_only_where_somebody_has_installed_add_ons(
     file.parent.mkdir(parents=True)
     file.write_bytes(b"sun_position")
     blender = [sys.executable, "-c", f"open({str(asked)!r}, 'w')"]
-    await find_profile(blender, tmp_path / "scene.blend")
+    await find_profile(blender, tmp_path / "scene.blend", (4, 2))
     assert asked.exists() == asks
+
+
+@pytest.mark.parametrize(
+    ("folder", "is_installation", "saved_by", "is_copied"),
+    [
+        ("Blender 5.2/5.2", True, (5, 2), False),
+        ("usr/share/blender", True, (5, 2), False),
+        ("Blender 3.6/3.6", True, (5, 2), True),  # a studio keeps the colours of an old show
+        (".config/blender/5.2", False, (5, 2), True),  # Blender prefers it to its own
+    ],
+)
+async def test_blenders_own_colours_are_not_copied(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, folder: str, is_installation: bool,
+    saved_by: tuple[int, int], is_copied: bool,
+) -> None:  # fmt: skip
+    config = tmp_path / folder / "datafiles/colormanagement/config.ocio"
+    (tmp_path / folder / "scripts/modules" / ("bpy" * is_installation)).mkdir(parents=True)
+    monkeypatch.setenv("OCIO", str(config))
+    profile = await find_profile((), tmp_path / "scene.blend", saved_by)
+    assert profile.colours == (str(config) if is_copied else "")
+
+
+@pytest.mark.parametrize(("saved_by", "used"), [((4, 5), "ocio://all"), ((5, 0), "ocio://own")])
+async def test_the_variable_for_blender_alone_has_priority_since_it_exists(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, saved_by: tuple[int, int], used: str
+) -> None:
+    monkeypatch.setenv("OCIO", "ocio://all")
+    monkeypatch.setenv("BLENDER_OCIO", "ocio://own")
+    assert (await find_profile((), tmp_path / "scene.blend", saved_by)).colours == used

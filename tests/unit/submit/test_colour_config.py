@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.submit.profile_files import read_colour_config
+from flamenco_p2p.submit.blend.colour_config import read_colour_config
 
 SPACES = """
 colorspaces:

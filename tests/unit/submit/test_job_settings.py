@@ -418,6 +418,17 @@ class TestABlenderThatMisbehaves:
         with pytest.raises(Refused, match="Missing DNA block"):
             await ask(ORRERY, blender=(sys.executable, "-c", f"print('{output}')"))
 
+    async def test_a_file_is_not_blamed_for_a_blender_that_does_not_start(self) -> None:
+        with pytest.raises(Refused, match=r"while starting .*No module named") as refusal:
+            await ask(ORRERY, blender=(sys.executable, "-c", "import its_resources"))
+        assert "damaged" not in str(refusal.value)
+
+    @pytest.mark.blender
+    async def test_a_file_is_suspected_if_blender_has_started(self, tmp_path: Path) -> None:
+        (cut := tmp_path / "cut.blend").write_bytes(b"BLENDER-v304" + bytes(100))
+        with pytest.raises(Refused, match=r"while reading .* it is damaged"):
+            await ask(cut, blender=EMBEDDED)
+
     async def test_a_blender_that_hangs_is_stopped(self) -> None:
         hang = "import threading; threading.Event().wait()"
         with pytest.raises(Refused, match="Blender hangs while reading") as refusal:

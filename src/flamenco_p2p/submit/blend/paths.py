@@ -5,8 +5,11 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
+
+from flamenco_p2p.submit.blend.colour_config import read_colour_config
 
 VARIABLE: Final = re.compile("[{%#<*]")  # begins a place for a number or a wildcard: “f_{n}.ply”
 _OF_A_NODE: Final = frozenset({"node.json", "raft.db"})
@@ -72,25 +75,23 @@ def project_of(blendfile: str) -> str:
 
 
 def project_settings_files(root: str) -> Iterator[str]:
-    """Yield the files and folders of the settings of the project in `root`, even missing ones."""
-    settings = f"{root}/{PROJECT_SETTINGS}"
-    if not os.path.exists(settings):  # noqa: PTH110 - this raises no errors
-        return
-    import tomllib  # few projects have settings
+    """Yield the files of the settings of the project in `root`, even missing ones."""
+    if (config := project_colours(root)) is not None:
+        yield f"{root}/{PROJECT_SETTINGS}"
+    if config:
+        yield config
+        with suppress(OSError):
+            tables = read_colour_config(Path(config)).files.values()
+            yield from (os.path.normpath(one).replace(os.sep, "/") for one in tables)
 
+
+def project_colours(root: str) -> str | None:
+    """Return the file of a project's colour configuration; "" for none, None without settings."""
     try:
-        color_config = tomllib.loads(Path(settings).read_text(encoding="utf-8")).get("ocio_config")
-    except (OSError, UnicodeError, tomllib.TOMLDecodeError):
-        return  # Blender does not read it either
-    yield settings
-    if not isinstance(color_config, str) or "/" not in color_config.replace("\\", "/"):
-        return  # a config that comes with Blender
-    config = Path(os.path.normpath(color_config.replace("{project_root}", root).replace("\\", "/")))
-    yield config.as_posix()
-    try:
-        text = config.read_text(encoding="utf-8", errors="replace")
-    except OSError:
-        return
-    search_path = re.search(r'(?m)^search_path:\s*["\']?([^"\'\n]+)', text)
-    for folder in search_path[1].split(":") if search_path else ():
-        yield (config.parent / folder.strip()).as_posix()
+        text = Path(root, PROJECT_SETTINGS).read_text(encoding="utf-8")
+        import tomllib  # few projects have settings
+
+        config = str(tomllib.loads(text).get("ocio_config")).replace("{project_root}", root)
+    except (OSError, ValueError):
+        return None  # Blender does not read it either
+    return (is_absolute(config) and linked_path(config, root)) or ""

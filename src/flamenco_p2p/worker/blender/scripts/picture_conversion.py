@@ -98,7 +98,8 @@ def _set_view(view: Any, wanted: dict[str, Any]) -> str:
                 if view.use_curve_mapping:
                     _set_curves(view.curve_mapping, value)
             elif name == "OCIO_configuration":
-                missing += [] if os.environ.get("OCIO") else [name]
+                own = bpy.utils.system_resource("DATAFILES")  # Blender 5.2 sets the variable itself
+                missing += [name] if (os.getenv("OCIO") or own).startswith(own) else []
             else:
                 setattr(view, name, value)
         except (AttributeError, LookupError, TypeError, ValueError):  # as in an older Blender

@@ -1,0 +1,62 @@
+"""Environment variables of a running Blender: its own, and those of its user. Functions block.
+
+Blender's add-on contains this file, so it only uses the standard library of Python 3.10.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import shlex
+from collections.abc import Mapping
+from pathlib import Path
+
+COLOUR_VARIABLES = ("BLENDER_OCIO", "OCIO")  # Blender prefers the first one
+_FIRST_WITH_OWN_VARIABLE = (5, 0)
+_USUAL_COLOURS = ("datafiles", "colormanagement", "config.ocio")
+_OF_ONE_BLENDER = re.compile(
+    r"PYTHON(HOME|PATH|USERBASE|NOUSERSITE)|BLENDER_SYSTEM_(RESOURCES|DATAFILES|PYTHON)"
+)
+_FOR_THE_START = re.compile(r"PYTHON(HOME|PATH)|BLENDER_SYSTEM_\w+|(DY)?LD_\w+")
+
+
+def chosen_colours(environ: Mapping[str, str], series: tuple[int, ...]) -> str:
+    """Return the colour configuration that a person has named for a Blender; "" for none.
+
+    Blender 5.2 sets `OCIO` to its own one. That of another series is somebody's choice.
+    """
+    named = environ.get("BLENDER_OCIO") if series >= _FIRST_WITH_OWN_VARIABLE else ""
+    config = Path(named := named or environ.get("OCIO", ""))
+    if config.parts[-3:] != _USUAL_COLOURS:
+        return named
+    folder = config.parents[2]  # it is named after its series, except in packages of Linux
+    is_other = re.fullmatch(r"\d+\.\d+", folder.name) and folder.name != "{}.{}".format(*series)
+    return "" if os.path.isdir(folder / "scripts/modules/bpy") and not is_other else named  # noqa: PTH112 -- this raises no errors
+
+
+def for_other_programs(environ: Mapping[str, str]) -> dict[str, str]:
+    """Return a Blender's variables without those that would mislead another one, or a Python."""
+    kept = {name: value for name, value in environ.items() if not _OF_ONE_BLENDER.fullmatch(name)}
+    if Path(kept.get("OCIO", "")).parts[-3:] == _USUAL_COLOURS:
+        del kept["OCIO"]
+    return kept
+
+
+def start_script(data_folder: Path, program: str) -> Path:
+    return data_folder / "start-scripts" / hashlib.sha256(os.fsencode(program)).hexdigest()[:16]
+
+
+def save_start_script(data_folder: Path, program: str, environ: Mapping[str, str]) -> None:
+    """Let a node start a running Blender again, which may need variables. Raises `OSError`."""
+    script = start_script(data_folder, program)
+    needed = [f"{name}={one}" for name, one in environ.items() if _FOR_THE_START.fullmatch(name)]
+    if not needed or os.name == "nt":  # there, Blender finds everything beside its program
+        script.unlink(missing_ok=True)
+        return
+    script.parent.mkdir(exist_ok=True)
+    new = script.with_suffix(f".{os.getpid()}")
+    text = f'#!/bin/sh\nexport {shlex.join(needed)}\nexec {shlex.quote(program)} "$@"\n'
+    new.touch(0o700)
+    new.write_bytes(os.fsencode(text))
+    new.replace(script)
