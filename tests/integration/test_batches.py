@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from flamenco_p2p.worker.capacity import IdleCores
+from flamenco_p2p.system.resources import IdleCores
 from flamenco_p2p.worker.tasks import purposes
 from tests.integration.studio import (
     ONE_TRY,

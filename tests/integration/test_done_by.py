@@ -12,7 +12,7 @@ from PIL import Image
 import flamenco_p2p
 from flamenco_p2p.cli import submission
 from flamenco_p2p.rules.queue import sample_search
-from flamenco_p2p.worker.capacity import IdleCores
+from flamenco_p2p.system.resources import IdleCores
 from tests.integration.studio import NO_VIDEO, patiently, save_scenes, studio_in
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]

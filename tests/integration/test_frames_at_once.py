@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 from flamenco_p2p.rules.frames import batches
-from flamenco_p2p.worker.capacity import IdleCores
+from flamenco_p2p.system.resources import IdleCores
 from tests.integration.studio import NO_VIDEO, before_each_frame, save_scene, studio_in
 
 pytestmark = pytest.mark.usefixtures("forked_blender")

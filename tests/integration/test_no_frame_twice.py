@@ -18,8 +18,9 @@ import pytest
 from flamenco_p2p.farm.job_decisions import HandBackTasks
 from flamenco_p2p.manager.work import claims
 from flamenco_p2p.rules.frames import batches
+from flamenco_p2p.system.resources import IdleCores
 from flamenco_p2p.worker import state_machine
-from flamenco_p2p.worker.capacity import FramesAtOnce, IdleCores
+from flamenco_p2p.worker.capacity import FramesAtOnce
 from flamenco_p2p.worker.commands import blender
 from flamenco_p2p.worker.tasks import purposes, task_run, task_runner
 from tests import stand_in_blender

@@ -12,7 +12,7 @@ import pytest
 
 from flamenco_p2p.rules.frames import batches
 from flamenco_p2p.rules.jobs import persistent_data
-from flamenco_p2p.worker.capacity import IdleCores
+from flamenco_p2p.system.resources import IdleCores
 from tests.browser.test_same_everywhere import in_terminal
 from tests.integration.api.requests import Farm
 from tests.integration.studio import patiently, run_command, studio_in

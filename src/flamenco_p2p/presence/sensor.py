@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from flamenco_p2p import clock
 from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
-from flamenco_p2p.system import hardware
+from flamenco_p2p.system import hardware, resources
 from flamenco_p2p.system.tools import runs_on
 
 _log = logging.getLogger(__name__)
@@ -162,7 +162,7 @@ class OtherLoad:
     def __init__(self) -> None:
         self._next_look_s = self._next_graphics_s = 0.0
         self._busy_until_s = 0.0
-        self._cores = psutil.cpu_count() or 1
+        self._cores = resources.host_cores()  # people's programs are not confined with the farm
         self._total: tuple[float, float] | None = None
         self._sample: Sample | None = None
 
@@ -185,8 +185,7 @@ class OtherLoad:
 
     def _is_processor_busy(self, own: Collection[int]) -> bool:
         """Since the last call. The many processes are only read while the total load is high."""
-        times, at_s = psutil.cpu_times(), clock.steady_s()
-        total_s = times.user + times.system + getattr(times, "nice", 0.0)  # not on Windows
+        total_s, at_s = resources.host_busy_s(), clock.steady_s()
         last, self._total = self._total, (at_s, total_s)
         if last is None or not is_high((total_s - last[1]) / (at_s - last[0]), self._cores):
             self._sample = None

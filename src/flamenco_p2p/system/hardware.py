@@ -19,7 +19,8 @@ import psutil
 
 from flamenco_p2p.rules.cluster.members import MachineTraits
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
-from flamenco_p2p.system.tools import answer_of, runs_on, text_of
+from flamenco_p2p.system import resources
+from flamenco_p2p.system.tools import answer_of, output_of, runs_on, text_of
 from flamenco_p2p.wire.machines import Graphics, Hardware, Load
 
 _NVIDIA: Final = ("nvidia-smi", "--query-gpu=name,memory.total", "--format=csv,noheader,nounits")
@@ -33,6 +34,12 @@ _WINDOWS: Final = (
     "Get-CimInstance Win32_VideoController | Select-Object Name | ConvertTo-Json",
 )  # fmt: skip
 _MAC: Final = ("system_profiler", "SPDisplaysDataType", "-json")
+_MAC_LOAD: Final = ("ioreg", "-r", "-d", "1", "-w", "0", "-c", "IOAccelerator")
+_WINDOWS_LOAD: Final = (  # unlike the names of the counters, this one is not translated
+    "powershell", "-NoProfile", "-Command",
+    "(Get-CimInstance Win32_PerfFormattedData_GPUPerformanceCounters_GPUEngine)"
+    ".UtilizationPercentage",
+)  # fmt: skip
 _SUPPLIES: Final = Path("/sys/class/power_supply")
 _PCI: Final = re.compile(r'"(?:VGA compatible|3D|Display) controller" "[^"]*" "([^"]*)"')
 
@@ -46,7 +53,7 @@ _LIBRARY_FOLDERS: Final = (
 )  # fmt: skip
 _LIBRARIES: Final = (
     "libcuda.so*", "libnvoptix.so*", "libamdhip64.so*", "libze_loader.so*", "libze_intel_gpu.so*",
-    "libEGL_*.so*",
+    "libEGL_*.so*", "libvulkan*.so*", "libGLX_nvidia.so*",
 )  # fmt: skip
 _HIDING_VARIABLES: Final = (
     "CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES",
@@ -56,6 +63,7 @@ _DISPLAY_DRIVERS: Final = (
     r"SYSTEM\CurrentControlSet\Control\Class\{4d36e968-e325-11ce-bfc1-08002be10318}"
 )
 _MEMORY_VALUE: Final = "HardwareInformation.qwMemorySize"
+_IDLE_CORES: Final = resources.IdleCores()
 
 
 @lru_cache(maxsize=1)
@@ -63,8 +71,8 @@ def hardware(data_dir: Path) -> Hardware:
     return Hardware(
         system=_system(),
         processor=_processor(),
-        cores=psutil.cpu_count() or 1,
-        memory_bytes=psutil.virtual_memory().total,
+        cores=resources.cores(),
+        memory_bytes=resources.memory().total,
         disk_bytes=shutil.disk_usage(data_dir).total,
         graphics=graphics(),
     )
@@ -74,8 +82,8 @@ def load(data_dir: Path, *, of_graphics: bool = False) -> Load:
     """The processor's load is since the last call. `of_graphics` wakes idle graphics cards."""
     busy, memory = graphics_load() if of_graphics else (None, None)
     return Load(
-        processor=psutil.cpu_percent(),
-        memory_free_bytes=psutil.virtual_memory().available,
+        processor=_IDLE_CORES.busy_percent(),
+        memory_free_bytes=resources.memory().available,
         disk_free_bytes=shutil.disk_usage(data_dir).free,
         graphics=busy,
         graphics_memory=memory,
@@ -90,6 +98,15 @@ def graphics_load() -> tuple[float | None, float | None]:
         if all(number.isdecimal() for number in (busy, used, total)) and int(total):
             cards.append((float(busy), 100 * int(used) / int(total)))
     return max(cards, default=(None, None))
+
+
+def any_graphics_load() -> int:
+    """Return the percent of the busiest card of any maker on Windows or a Mac. Takes seconds."""
+    if runs_on("darwin"):
+        found = re.findall(r'"Device Utilization %"=(\d+)', answer_of(*_MAC_LOAD))
+    else:
+        found = (output_of(*_WINDOWS_LOAD) or "").split() if runs_on("win32") else []
+    return max((int(one) for one in found if one.isdecimal()), default=0)
 
 
 def parse_nvidia_load(output: str) -> list[tuple[float, float]]:

@@ -14,10 +14,10 @@ from typing import Final, NamedTuple
 
 import psutil
 
-from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.rules.errors import is_out_of_memory
 from flamenco_p2p.rules.frames.batches import wanted_size
+from flamenco_p2p.system import resources
 
 MOST: Final = 16
 _FRAMES_ALONE: Final = 3
@@ -122,20 +122,6 @@ class FramesAtOnce:
         return 1 + max(round(more), int(more >= _LEAST_ROOM))
 
 
-class IdleCores:
-    def __init__(self) -> None:
-        self._before: tuple[float, float] | None = None
-
-    def measure(self) -> float:
-        """Return the idle cores since the last call; infinite at the first one. Blocks briefly."""
-        times = psutil.cpu_times()
-        now_s, idle_s = steady_s(), times.idle + getattr(times, "iowait", 0.0)  # only on Linux
-        before, self._before = self._before, (now_s, idle_s)
-        if before is None or now_s <= before[0]:
-            return math.inf
-        return max(0.0, (idle_s - before[1]) / (now_s - before[0]))
-
-
 class MemoryMonitor:
     """Measures the peak memory of the processes in `running`, by their ids."""
 
@@ -174,7 +160,7 @@ def missing_memory(why: str, peak_bytes: int) -> DeviceNeed | None:
     `why`: the sentences about the failure. `peak_bytes`: what its programs used at most. If that is
     little, other programs filled the memory, and the task may succeed here later.
     """
-    installed_bytes = psutil.virtual_memory().total
+    installed_bytes = resources.MEMORY_BYTES
     if not is_out_of_memory(why) or peak_bytes < _LARGE_SHARE * installed_bytes:
         return None
     return DeviceNeed(memory_over_mib=installed_bytes >> 20)
@@ -182,8 +168,8 @@ def missing_memory(why: str, peak_bytes: int) -> DeviceNeed | None:
 
 def free_memory_share() -> float:
     """Return which part of this machine's memory is free, from 0 to 1. Blocks briefly."""
-    memory = psutil.virtual_memory()
-    return float(memory.available / memory.total)
+    memory = resources.memory()
+    return memory.available / memory.total
 
 
 def has_roomy_memory() -> bool:
@@ -193,7 +179,7 @@ def has_roomy_memory() -> bool:
 
 def room_for_more(used_bytes: int) -> int:
     """Return how many more programs of this size fit into this machine's memory. Blocks briefly."""
-    memory = psutil.virtual_memory()
+    memory = resources.memory()
     spare_bytes = memory.available - _ROOMY_SHARE * memory.total
     return max(0, int(spare_bytes / used_bytes)) if used_bytes else 0
 

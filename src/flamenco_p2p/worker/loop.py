@@ -17,7 +17,6 @@ from pathlib import Path
 from typing import Final, assert_never
 
 import msgspec
-import psutil
 from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
@@ -27,6 +26,7 @@ from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.system import resources
 from flamenco_p2p.system.disk import read_json, write_atomically
 from flamenco_p2p.wire.blender_versions import InstalledBlender
 from flamenco_p2p.worker import state_machine as sm
@@ -283,7 +283,7 @@ class FarmRequests:
 
     async def _sign_on(self, programs: Programs) -> str:
         """Sign on; return the status that the farm wants the worker to have."""
-        memory_mib = psutil.virtual_memory().total >> 20
+        memory_mib = resources.MEMORY_BYTES >> 20
         answer = await self._farm.sign_on(
             name=self._options.name,
             software=self._options.software,

@@ -57,6 +57,8 @@ def test_the_identity_changes_with_cards_drivers_and_hidden_cards(
     seen.append(graphics_drivers(tmp_path).identity)
     add_library(tmp_path, "libcuda.so.1", "535.1")
     seen.append(graphics_drivers(tmp_path).identity)
+    add_library(tmp_path, "libvulkan_radeon.so", "25.0")  # Blender 5.3 prefers it to OpenGL
+    seen.append(graphics_drivers(tmp_path).identity)
     monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "")
     seen.append(graphics_drivers(tmp_path).identity)
     assert len(set(seen)) == len(seen)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import os
 
-import psutil
 import pytest
 
 from flamenco_p2p.farm.devices import DeviceNeed
+from flamenco_p2p.system import resources
 from flamenco_p2p.worker.capacity import FrameMemory, memory_bytes, missing_memory
 
 GB = 1_000_000_000
@@ -41,7 +41,7 @@ def test_a_leak_or_a_full_machine_closes_it(measurements: list[tuple[float, floa
 def test_a_task_that_filled_the_memory_needs_a_larger_machine(
     why: str, share: float, is_missing: bool
 ) -> None:
-    installed = psutil.virtual_memory().total
+    installed = resources.MEMORY_BYTES
     needs = DeviceNeed(memory_over_mib=installed >> 20) if is_missing else None
     assert missing_memory(why, round(share * installed)) == needs
 

@@ -8,13 +8,13 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
-import psutil
 import pytest
 from msgspec.structs import replace
 
 from flamenco_p2p.config import Config
 from flamenco_p2p.farm.devices import GraphicsCard, RenderDevices
 from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.system import resources
 from flamenco_p2p.worker import service as service_module
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
@@ -113,7 +113,7 @@ async def test_the_farm_hears_of_graphics_cards_once_blender_has_answered(
         (blender,) = (await farm.next_call("sign-on"))["blenders"]
         assert blender["devices"] == {
             "cards": [{"type": "HIP", "name": "Radeon"}], "eevee": "gpu",
-            "memory_mib": psutil.virtual_memory().total >> 20,
+            "memory_mib": resources.MEMORY_BYTES >> 20,
         }  # fmt: skip
 
 

@@ -12,6 +12,7 @@ import logging
 import re
 from collections.abc import Sequence
 from contextlib import suppress
+from itertools import starmap
 from pathlib import Path
 from typing import Any, Final
 
@@ -32,7 +33,7 @@ from flamenco_p2p.farm.devices import (
     RenderDevices,
 )
 from flamenco_p2p.rules.errors import quote_error
-from flamenco_p2p.system import hardware
+from flamenco_p2p.system import hardware, resources
 from flamenco_p2p.system.hardware import GraphicsDrivers, card_memory_mib, graphics_drivers
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.worker import process
@@ -67,6 +68,7 @@ class _CachedAnswer(msgspec.Struct, frozen=True):
 class _Line(msgspec.Struct, frozen=True):
     missing_features: tuple[str, ...] = ()
     cards: list[dict[str, str]] | None = None
+    outdated: dict[str, str] = {}  # by the name of a card: which driver it needs, if known
     eevee: Drawing = Drawing.UNKNOWN
 
 
@@ -216,7 +218,8 @@ def _evaluate(answers: Sequence[_Line], lines: Sequence[str], status: int | None
     eevee = next((one.eevee for one in answers if one.eevee), silence)
     failure = {None: "did not answer", 0: "gave no answer"}.get(status, "crashed")
     missing = next((one.missing_features for one in answers if one.missing_features), ())
-    problem = eevee_problem = ""
+    outdated = (card for one in answers for card in one.outdated.items())
+    problem, eevee_problem = " ".join(starmap(_outdated_text, outdated)), ""
     if cards is None:
         problem = f"Blender {failure} when it looked for graphics cards. {quote_error(lines)}"
         eevee = Drawing.UNKNOWN
@@ -232,6 +235,11 @@ def _evaluate(answers: Sequence[_Line], lines: Sequence[str], status: int | None
     )  # fmt: skip
 
 
+def _outdated_text(card: str, needed: str) -> str:
+    said = f" (Blender says: {needed})" if needed else ""
+    return f"The driver of {card} is too old for this Blender{said}. Update the driver."
+
+
 def _with_memory(cards: Sequence[dict[str, str]]) -> tuple[GraphicsCard, ...]:
     if not cards:
         return ()
@@ -239,7 +247,7 @@ def _with_memory(cards: Sequence[dict[str, str]]) -> tuple[GraphicsCard, ...]:
 
     def memory_mib(card: dict[str, Any]) -> int:
         if psutil.MACOS:  # the card uses the machine's memory
-            return int(psutil.virtual_memory().total) >> 20
+            return resources.MEMORY_BYTES >> 20
         size = known.get(card["name"])
         return size >> 20 if size else card_memory_mib(card["name"], card["id"])
 
@@ -261,7 +269,8 @@ def _cache_answer(
 
 
 def _cache_file(blender: BlenderProgram, drivers: GraphicsDrivers) -> Path:
-    """Versions that probe other features use another file. Raises `OSError` without the Blender."""
+    """Versions that probe in another way use another file. Raises `OSError` without the Blender."""
     program = program_identity(blender.argv[0])
-    identity = repr((program, blender.version, drivers.identity, tuple(FEATURES)))
+    probe = SCRIPT.read_bytes(), tuple(FEATURES)
+    identity = repr((program, blender.version, drivers.identity, probe))
     return cache_folder() / "devices" / hashlib.sha256(identity.encode()).hexdigest()[:32]

@@ -14,8 +14,9 @@ from typing import Any, Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.system.process_activity import idle_timeout
+from flamenco_p2p.system.resources import IdleCores
 from flamenco_p2p.worker import capacity, process
-from flamenco_p2p.worker.capacity import FrameCost, FrameMemory, IdleCores, free_memory_share
+from flamenco_p2p.worker.capacity import FrameCost, FrameMemory, free_memory_share
 
 # Blender is closed after these times, as people may need the memory.
 IDLE_LIMIT_S: Final = 180.0  # without a frame

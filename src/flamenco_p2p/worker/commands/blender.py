@@ -21,6 +21,8 @@ from flamenco_p2p.rules.frames.blender_arguments import render_commands, split_a
 from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
 from flamenco_p2p.rules.frames.overrides import is_override_script
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
+from flamenco_p2p.system import resources
+from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.wire.submissions import DESCRIPTION, FOLDER, BlenderProfile
 from flamenco_p2p.worker.blender import devices, frame_files
@@ -209,7 +211,7 @@ async def _render(
 
 async def _remark_on_own_colours(context: CommandContext, *, is_at_risk: bool) -> None:
     """Only a job with copied files can bring a configuration."""
-    if is_at_risk and context.folders is not None and os.environ.get("OCIO"):
+    if is_at_risk and context.folders is not None and any(map(os.getenv, COLOUR_VARIABLES)):
         await context.remark(_OWN_COLOURS)
 
 
@@ -251,9 +253,13 @@ def _image_request(
 
 
 def _command_line(program: Sequence[str], arguments: Sequence[str]) -> list[str]:
-    """Return the command line of a Blender that ends if a script among its arguments fails."""
+    """Return the command line of a Blender that ends if a script among its arguments fails.
+
+    By itself, Blender starts a thread for each core of the host. The job's own number comes later.
+    """
+    threads = ("--threads", str(resources.CORES)) if resources.IS_CONFINED else ()
     end = () if _SCRIPTS_OF_JOBS.isdisjoint(arguments) else ("--python-exit-code", "1")
-    return [*program, *end, *arguments]
+    return [*program, *threads, *end, *arguments]
 
 
 def artist_profile(folders: TaskFolders | None) -> tuple[Sequence[str], Mapping[str, str]]:
@@ -267,7 +273,7 @@ def artist_profile(folders: TaskFolders | None) -> tuple[Sequence[str], Mapping[
     if colours and "://" not in colours:
         colours = str(description.parent / colours)
     call = script_call_arguments(SCRIPTS / "artist_profile.py", "use_profile", str(description))
-    return ("--factory-startup", *call), {"OCIO": colours} if colours else {}
+    return ("--factory-startup", *call), dict.fromkeys(COLOUR_VARIABLES, colours) if colours else {}
 
 
 def _without_file(program: Sequence[str], before: Sequence[str]) -> list[str]:

@@ -16,7 +16,6 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import Final
 
-import psutil
 from msgspec import structs
 
 from flamenco_p2p.client.answers import AssignedTask, Command
@@ -27,6 +26,7 @@ from flamenco_p2p.farm.files import TaskFileProvider
 from flamenco_p2p.farm.jobs import FIRST_EPOCH, FrameProgress
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.rules.errors import add_memory_use
+from flamenco_p2p.system import resources
 from flamenco_p2p.system.disk import flush
 from flamenco_p2p.system.power import MIN_SLEEP_S
 from flamenco_p2p.wire.blender_versions import BlenderNeed
@@ -116,7 +116,7 @@ class Purpose:
         needs = run.commands.missing_device(why) or missing_memory(why, peak_bytes)
         run.lacks_device = needs is not None
         why = task_files.with_artists_paths(why, run.commands.folders)
-        why = add_memory_use(why, peak_bytes, psutil.virtual_memory().total)
+        why = add_memory_use(why, peak_bytes, resources.MEMORY_BYTES)
         await run.reports.failed(why, needs)
 
     async def release(self) -> None:

@@ -13,14 +13,13 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from typing import Final, TypeVar
 
-import psutil
-
 from flamenco_p2p.client.answers import AssignedTask, MayKeepRunning
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.rules.frames.image_slices import image_part
 from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
+from flamenco_p2p.system import resources
 from flamenco_p2p.system.background import background
 from flamenco_p2p.worker import state_machine
 from flamenco_p2p.worker.capacity import FramesAtOnce
@@ -64,7 +63,7 @@ class TaskRunner:
             farm, self._children, self._keep_awake, options, self._close_idle
         )
         self.slot = Slot(self._children)
-        self.frames_at_once = FramesAtOnce(psutil.cpu_count() or 1)
+        self.frames_at_once = FramesAtOnce(resources.CORES)
         self._runs: dict[TaskRun, asyncio.Task[bool]] = {}
         self._present: TaskRun | None = None  # stays after its end
         self._more_slots: dict[int, Slot] = {}

@@ -13,6 +13,7 @@ import pytest
 from PIL import Image
 
 from flamenco_p2p.farm.files import TaskFolders
+from flamenco_p2p.system import resources
 from flamenco_p2p.worker.commands import CommandFailed, blender_run, run_command
 from flamenco_p2p.worker.programs import BlenderProgram, BlenderRequirement, Programs
 from tests.forked_blender import not_forked
@@ -388,3 +389,17 @@ async def test_the_log_gets_the_progress_of_blender_5_now_and_then(
     await run_command("blender-render", values, context)
     await context.resident_blender.close()
     assert any(line.startswith("Progress: ") for line in context.output()) == (not every_s)
+
+
+@not_forked
+@pytest.mark.parametrize(("own", "threads"), [((), 3), (("-t", "5"), 5)])
+async def test_blender_has_a_thread_for_each_granted_core_unless_the_job_says_otherwise(
+    machine: RecordingContext, small_scene: Path, monkeypatch: pytest.MonkeyPatch,
+    own: tuple[str, ...], threads: int,
+) -> None:  # fmt: skip
+    monkeypatch.setattr(resources, "CORES", 3)
+    monkeypatch.setattr(resources, "IS_CONFINED", True)
+    asks = "import bpy; print('Threads:', bpy.context.scene.render.threads)"
+    values = render(small_scene, "", "") | {"args": [*own, "--python-expr", asks]}
+    await run_command("blender-render", values, machine)
+    assert f"Threads: {threads}" in machine.output()

@@ -171,9 +171,15 @@ class CommandLine:
 
     def set_threads(self) -> None:
         threads = self.frame(self.next_argument("thread number"))
-        self.scene.render.threads_mode = "FIXED" if threads else "AUTO"
-        if threads:
-            self.scene.render.threads = threads
+
+        def apply(*_: Any) -> None:  # as in Blender, it is for all files and scenes
+            for scene in self.bpy.data.scenes:
+                scene.render.threads_mode = "FIXED" if threads else "AUTO"
+                scene.render.threads = threads or scene.render.threads
+
+        apply()
+        if __name__ == "__main__":  # in an open Blender, it would outlast its job
+            self.bpy.app.handlers.load_post.append(self.bpy.app.handlers.persistent(apply))
 
     def set_scene(self) -> None:
         name = self.next_argument("scene name")
