@@ -47,4 +47,5 @@ def app_info(version: str) -> dict[str, object]:
         # A script has no architecture, so macOS would ask for Rosetta.
         "LSArchitecturePriority": ["arm64"], "LSRequiresNativeExecution": True,
         "NSLocalNetworkUsageDescription": "To find the other computers of the farm.",
+        "NSAppleEventsUsageDescription": "To shut down this Mac when the farm is done.",
     }  # fmt: skip

@@ -6,9 +6,13 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 
+from downloads.pythons import SERIES
 from downloads.tools import run
 
 Command = tuple[str, ...]
+
+ENTITLEMENTS = Path(__file__).with_name("entitlements.plist")
+_PYTHON = f"Contents/Resources/python/bin/python{SERIES}"
 
 
 def windows_commands(setup: Path, signed: Path, environ: Mapping[str, str]) -> list[Command]:
@@ -33,8 +37,11 @@ def macos_commands(app: Path, environ: Mapping[str, str]) -> list[Command]:
     sign = ("rcodesign", "sign", "--p12-file", certificate, *password)
     if not (key := environ.get("SIGN_MACOS_API_KEY_FILE")):
         return [(*sign, str(app))]
+    # Notarization needs the hardened runtime. The app's script becomes Python, which sends events.
+    scopes = ("", f"{_PYTHON}:")
+    rights = (word for at in scopes for word in ("--entitlements-xml-file", f"{at}{ENTITLEMENTS}"))
     return [
-        (*sign, "--for-notarization", str(app)),
+        (*sign, "--for-notarization", *rights, str(app)),
         ("rcodesign", "notary-submit", "--api-key-file", key, "--staple", str(app)),
     ]
 

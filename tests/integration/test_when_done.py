@@ -280,6 +280,7 @@ def test_a_refusal_is_explained_and_not_repeated(
     anna.run("when-done", "shut-down", "--all")
     anna.end_a_queue()
     anna.says("refuses (Denied). Allow org.freedesktop.login1.power-off")
+    anna.says("and org.freedesktop.login1.power-off-multiple-sessions")
     anna.rounds()
     assert system.calls == ["PowerOff"]
     assert json.loads(anna.run("when-done", "--json").output)[0]["state"] == "refused"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import plistlib
 import re
 import shutil
 import subprocess
@@ -57,6 +58,18 @@ def test_downloads_are_signed_only_with_a_certificate() -> None:
     sign, notarize = signing.macos_commands(app, environ | {"SIGN_MACOS_API_KEY_FILE": "k"})
     assert "--for-notarization" in sign
     assert "--staple" in notarize
+
+
+def test_the_app_may_ask_for_the_permission_to_shut_down(tmp_path: Path) -> None:
+    assert macos.app_info("1.0.0")["NSAppleEventsUsageDescription"]
+    environ = {"SIGN_MACOS_P12": "m.p12", "SIGN_MACOS_API_KEY_FILE": "k"}
+    sign, _ = signing.macos_commands(tmp_path, environ)
+    (python,) = re.findall(
+        r"\$resources(/python/bin/[\w.]+)", (HERE / "start_macos.sh").read_text()
+    )
+    assert f"Contents/Resources{python}:{signing.ENTITLEMENTS}" in sign
+    rights = plistlib.loads(signing.ENTITLEMENTS.read_bytes())
+    assert rights["com.apple.security.automation.apple-events"]
 
 
 def test_the_app_needs_no_rosetta() -> None:

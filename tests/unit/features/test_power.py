@@ -13,6 +13,7 @@ from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.features.power import machine, rules
 from flamenco_p2p.features.power.records import PowerPlan, PowerState, WhenDone
+from flamenco_p2p.system import hardware
 from tests import NO_POWER
 
 A, B, C = ALL = [NodeId(name * 16) for name in (b"a", b"b", b"c")]
@@ -77,3 +78,58 @@ async def test_windows_and_macos_are_asked_without_force(monkeypatch: pytest.Mon
 def test_a_refusal_quotes_the_system() -> None:
     refusal = machine._run((sys.executable, "-c", "exit('Access is denied.')"), "Ask")
     assert refusal == "the system refuses (Access is denied). Ask"
+
+
+@pytest.fixture
+def mac(monkeypatch: pytest.MonkeyPatch) -> Mock:
+    """Stands for the programs that run in the background of a Mac."""
+    monkeypatch.setattr(machine, "output_of", started := Mock())
+    monkeypatch.setattr(machine, "_in_background", lambda call: call())
+    monkeypatch.setattr(machine, "own_system", machine.Mac)
+    monkeypatch.setattr(machine, "user_id", lambda: 501)
+    return started
+
+
+async def test_a_mac_warns_in_a_dialog_that_ends_by_itself(mac: Mock) -> None:
+    await machine.Mac().warn('It "sleeps".', 60)
+    *_, script, text = mac.call_args.args
+    assert "giving up after 60" in script
+    assert text == 'It "sleeps".'
+    assert mac.call_args.kwargs["limit_s"] > 60
+
+
+def test_a_mac_asks_for_the_permission_when_a_shutdown_is_chosen(mac: Mock) -> None:
+    machine.prepare_shutdown()
+    assert mac.call_args.args[-1] == 'tell application "System Events" to count processes'
+
+
+async def test_a_mac_that_may_not_shut_down_sleeps(
+    mac: Mock, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(machine, "_run", run := Mock(side_effect=["not authorised", ""]))
+    assert not await machine.Mac().turn_off(WhenDone.SHUT_DOWN)
+    assert run.call_args.args[0] == ("/usr/bin/pmset", "sleepnow")
+    assert "not authorised" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("system", "answer"),
+    [
+        (
+            "darwin",
+            '"PerformanceStatistics" = {{"Tiler Utilization %"=99,"Device Utilization %"={}}}',
+        ),
+        ("win32", "0\r\n{}\r\n3\r\n"),
+    ],
+)
+@pytest.mark.parametrize(("percent", "reason"), [(97, "another program works"), (12, "")])
+def test_a_render_on_a_card_of_any_maker_keeps_the_machine_on(
+    monkeypatch: pytest.MonkeyPatch, system: str, answer: str, percent: int, reason: str
+) -> None:
+    monkeypatch.setattr(hardware, "runs_on", system.__eq__)
+    for name in ("answer_of", "output_of"):
+        monkeypatch.setattr(hardware, name, lambda *_: answer.format(percent))
+    monkeypatch.setattr(machine.sensor, "sample", lambda: machine.sensor.Sample(0.0, {}))
+    own = machine.Machine()
+    own._measure()
+    assert own._measure() == reason

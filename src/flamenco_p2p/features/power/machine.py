@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import ctypes
+import logging
 import math
 import os
 import re
 import subprocess
 import threading
+from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -20,12 +23,17 @@ from flamenco_p2p import clock
 from flamenco_p2p.features.power.records import WhenDone
 from flamenco_p2p.presence import linux, sensor
 from flamenco_p2p.rules.workers.machine_use import Presence
+from flamenco_p2p.system import hardware
 from flamenco_p2p.system.power import private_bus
-from flamenco_p2p.system.tools import NO_WINDOW, answer_of, runs_on, user_id
+from flamenco_p2p.system.tools import NO_WINDOW, answer_of, output_of, runs_on, user_id
 from flamenco_p2p.worker.giving_way import KeepAwake
+
+log = logging.getLogger(__name__)
 
 WORKING_CORES: Final = 0.5  # a bake on one core leaves room for the farm, but must not be cut off
 _ANSWER_S: Final = 30.0
+_PERMISSION_S: Final = 300.0  # for a person to answer
+_TO_SYSTEM_EVENTS: Final = 'tell application "System Events" to'
 _TITLE: Final = "Render farm"
 _LOGIND: Final = ("org.freedesktop.login1", "/org/freedesktop/login1")
 _MANAGER: Final = "org.freedesktop.login1.Manager"
@@ -72,7 +80,8 @@ class Logind:
             return ""
         remedy = f"Check that `systemctl {method.lower()}` works there"
         if answer.error_name.endswith(("AccessDenied", "AuthorizationRequired")):
-            remedy = f"Allow org.freedesktop.login1.{right} for the node's user in polkit"
+            right = f"org.freedesktop.login1.{right}"  # the second if another user is logged in
+            remedy = f"Allow {right} and {right}-multiple-sessions for the node's user in polkit"
         return _refusal(str(answer.body[0] if answer.body else answer.error_name), remedy)
 
     async def close(self) -> None:
@@ -93,7 +102,7 @@ class Windows:
         """The time limit is for a call that waits. Without it, the box is there in the morning."""
         show, answer = self._dlls.wtsapi32.WTSSendMessageW, ctypes.byref(ctypes.c_uint32())
         box = None, _THIS_SESSION, _TITLE, 2 * len(_TITLE), text, 2 * len(text), 0, seconds
-        threading.Thread(target=show, args=(*box, answer, True), daemon=True).start()
+        _in_background(partial(show, *box, answer, True))
 
     def has_modern_standby(self) -> bool:
         capabilities = (ctypes.c_ubyte * _CAPABILITIES_BYTES)()
@@ -121,19 +130,26 @@ class Mac:
         assertions = await asyncio.to_thread(answer_of, "/usr/bin/pmset", "-g", "assertions")
         return f"“{found[1]}”" if (found := re.search(_KEEPS_MAC_AWAKE, assertions)) else ""
 
-    async def warn(self, text: str, _: int) -> None:
-        script = f'display notification "{text}" with title "{_TITLE}"'
-        await asyncio.to_thread(answer_of, "/usr/bin/osascript", "-e", script)
+    async def warn(self, text: str, seconds: int) -> None:
+        """macOS shows a notification only if Script Editor may send them, and does not ask."""
+        script = f'display alert "{_TITLE}" message (item 1 of argv) giving up after {seconds}'
+        command = ("/usr/bin/osascript", "-e", f"on run argv\n{script}\nend run", text)
+        _in_background(partial(output_of, *command, limit_s=seconds + _ANSWER_S))
 
     async def turn_off(self, action: WhenDone) -> str:
-        command: tuple[str, ...] = ("/usr/bin/pmset", "sleepnow")
         remedy = "Start the node as the user who is logged in"
-        if action is WhenDone.SHUT_DOWN and user_id() == 0:
-            command = ("/sbin/shutdown", "-h", "now")
-        elif action is WhenDone.SHUT_DOWN:
-            command = ("/usr/bin/osascript", "-e", 'tell application "System Events" to shut down')
-            remedy += ", and let it control System Events (Privacy & Security, Automation)"
-        return await asyncio.to_thread(_run, command, remedy)
+        if action is WhenDone.SHUT_DOWN:
+            by_event = ("/usr/bin/osascript", "-e", f"{_TO_SYSTEM_EVENTS} shut down")
+            command = ("/sbin/shutdown", "-h", "now") if user_id() == 0 else by_event
+            more = ", and let it control System Events (Privacy & Security, Automation)"
+            if not (refusal := await asyncio.to_thread(_run, command, remedy + more)):
+                return ""
+            log.warning("This machine sleeps instead of shutting down: %s.", refusal)
+        return await asyncio.to_thread(_run, ("/usr/bin/pmset", "sleepnow"), remedy)
+
+
+def _in_background(call: Callable[[], object]) -> None:
+    threading.Thread(target=call, daemon=True).start()
 
 
 def _run(command: tuple[str, ...], remedy: str) -> str:
@@ -155,6 +171,13 @@ def own_system() -> Logind | Windows | Mac:
     if private_bus():
         return Logind()
     return Windows() if runs_on("win32") else Mac() if runs_on("darwin") else Logind()
+
+
+def prepare_shutdown() -> None:
+    """Let macOS ask now, and not at night, whether this program may shut it down."""
+    if isinstance(own_system(), Mac) and user_id() != 0:
+        command = ("/usr/bin/osascript", "-e", f"{_TO_SYSTEM_EVENTS} count processes")
+        _in_background(partial(output_of, *command, limit_s=_PERMISSION_S))
 
 
 class Machine:
@@ -200,7 +223,9 @@ class Machine:
             return "it checks whether other programs work"
         cores = sensor.cores_by_program(before, self._sample, {os.getpid()}).values()
         works = max(cores, default=0) >= WORKING_CORES or sum(cores) >= sensor.BUSY_CORES
-        return "another program works" if works or sensor.is_graphics_card_busy() else ""
+        works = works or sensor.is_graphics_card_busy()
+        works = works or hardware.any_graphics_load() >= sensor.GRAPHICS_PERCENT
+        return "another program works" if works else ""
 
     async def close(self) -> None:
         await self._sensor.close()

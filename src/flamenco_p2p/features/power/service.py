@@ -45,6 +45,7 @@ GOES_WITHIN_S: Final = 60.0  # after the system has accepted
 FROZEN_S: Final = 30.0  # Modern Standby stops programs, but no clock
 WAKES_WITHIN_MS: Final = 90_000  # of a call, by two machines' clocks
 WAKING_INPUT_S: Final = 10.0  # desktops count waking as input
+_MACHINE: Final = f"{__package__}.machine"
 _NOT_GONE: Final = "the system has accepted, but not acted. A program may have unsaved work"
 
 
@@ -109,6 +110,8 @@ class PowerService:
                 raise
             if change.once:
                 self._has_caught_up, self._on_s = True, -math.inf
+            if self.plan.action is WhenDone.SHUT_DOWN:
+                (await asyncio.to_thread(import_module, _MACHINE)).prepare_shutdown()
             return self.plan
 
     async def _store(self, change: PowerChange) -> None:
@@ -328,7 +331,7 @@ class PowerService:
 
     async def _own_machine(self) -> Machine:
         if self._machine is None:  # most nodes never need it
-            module = await asyncio.to_thread(import_module, f"{__package__}.machine")
+            module = await asyncio.to_thread(import_module, _MACHINE)
             self._machine = module.Machine()
             self._tasks.create_task(self._machine.keep_awake.run())
         return self._machine
