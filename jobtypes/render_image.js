@@ -86,7 +86,7 @@ const JOB_TYPE = {
 const SLICES = 64;
 const MOST_SLICED = 16; // before the last ones, whole images keep all machines busy
 const SAVING = "import bpy; r = bpy.context.scene.render; r.use_file_extension = True; " +
-  "r.use_overwrite = r.use_placeholder = False";
+  "r.use_overwrite = r.use_placeholder = False\nif hasattr(r, 'save_output'): r.save_output = True";
 
 /** Return the output path with the job's time. A folder with the job's name stays as it is. */
 function outputPath({ name, created, settings }) {

@@ -136,6 +136,7 @@ const JOB_TYPE = {
   ],
 };
 
+const OUTPUT_ON = "\nif hasattr(r, 'save_output'): r.save_output = True"; // the Output panel, since Blender 5.2
 const STRIDES = [16, 8, 4, 2, 1]; // of the rounds, with the whole shot first
 const VIDEO_FORMATS = ["FFMPEG", "AVI_RAW", "AVI_JPEG"];
 const EXTENSIONS = { // of frames; a video is made from PNG frames
@@ -283,7 +284,7 @@ function blender(settings, pattern, chunk, also = "") {
     ...(outputRules ? { outputRules } : {}),
     args: [
       ...sceneArguments(settings),
-      "--python-expr", savingOfFrames(settings, pattern) + also,
+      "--python-expr", savingOfFrames(settings, pattern) + also + (/(^|&)only_passes=1/.test(outputRules) ? "" : OUTPUT_ON),
       ...(settings.no_extension && !also ? ["--use-extension", "0"] : []),
       "--render-output", pattern,
       "--render-format", isVideo(settings) ? "PNG" : settings.format,

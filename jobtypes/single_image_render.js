@@ -237,6 +237,7 @@ r.border_max_y = ${share(Math.min(area.top, top + MARGIN), area.height)}
 r.use_compositing = r.use_sequencer = r.use_stamp = False
 r.use_file_extension = True
 r.use_overwrite = r.use_placeholder = False
+if hasattr(r, 'save_output'): r.save_output = True
 i = r.image_settings
 if hasattr(i, 'media_type'):
     i.media_type = 'IMAGE'

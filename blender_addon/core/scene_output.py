@@ -1,7 +1,7 @@
 """Where *Render Animation* saves the files of a scene, as settings of a job.
 
-Blender itself names the frames, so its rules for `//`, `#` and `{…}` are not repeated here. The
-program's `submit` runs this file, too, so it imports nothing of the add-on.
+Blender itself names the frames, so its rules for `//` and `#` are not repeated here. The program's
+`submit` runs this file, too, so it imports nothing of the add-on.
 """
 
 # Paths are texts: symlinks stay as the artist knows them, and there may be many names.
@@ -12,18 +12,19 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 
+from flamenco_p2p.files.path_templates import REMEDY, PathTemplates, safe_name
 from flamenco_p2p.worker.blender.scripts.compositor import nodes as compositor_nodes
 
 PROBE = 1_234_567  # a frame whose number is recognised in a path
 DEFAULT_DIGITS = 4  # of frame numbers in a name without "#"
 VIDEO_FRAMES = " (farm frames)"  # ends the name of the folder for the frames of a video
 NODE_FOLDERS = "node_folders"  # job types with this setting tell machines where nodes save
-_CHANGING = re.compile(r"\{(camera_name|resolution_[xy]|fps)\b")  # variables of templates
 _SAVING = re.compile(r"""filepath|base_path|\.directory|abspath|["']//""")
 _EXTENSIONS = {
     **{"OPEN_EXR": "exr", "OPEN_EXR_MULTILAYER": "exr", "JPEG": "jpg", "JPEG2000": "jp2"},
@@ -31,13 +32,18 @@ _EXTENSIONS = {
 }
 
 
+class BadOutputPath(Exception):
+    """Its arguments are the problem and the remedy."""
+
+
 @dataclass(frozen=True)
 class NodeOutput:
     """What a File Output node saves."""
 
     named: str  # its path as the artist typed it
-    path: str  # the same, absolute if that is possible here
-    files: tuple[str, ...]  # their paths, with `#` for digits
+    path: str  # its folder, up to the first variable of a render; absolute if that is possible here
+    files: tuple[str, ...]  # the paths that have no such variable, with `#` for digits
+    rest: str = ""  # of its folder, as a template that begins with a slash
 
 
 @dataclass(frozen=True)
@@ -56,10 +62,13 @@ class SceneOutput:
     project: str = ""  # the folder of the .blend
     template: str = ""  # the output path, if it changes from frame to frame
     no_extension: bool = False
+    only_passes: bool = False  # the Output panel is turned off, so no frame is saved
 
     @property
     def shown_path(self) -> str:
         """The path for the panel; with several views or cameras, that of the first one."""
+        if self.only_passes:
+            return os.path.join(os.path.dirname(self.pattern), "")
         return self.files[0][1] if self.files else self.video or self.pattern + self.extension
 
     @property
@@ -69,8 +78,10 @@ class SceneOutput:
         video = dict.fromkeys(self.name_of(path) for _, path in videos)
         files = () if self.video else self.files
         rules = {"root": self.folder, "project": self.project, "template": self.template}
+        rules["only_passes"] = "1" * self.only_passes
         rules = {key: one[:2] + one[2:].replace(os.sep, "/") for key, one in rules.items() if one}
         return {
+            **({"fps": 0} if self.only_passes else {}),  # no video
             "render_output_root": self.folder,
             "render_output_path": self.pattern,
             "overwrite": self.overwrite,
@@ -90,10 +101,39 @@ class SceneOutput:
 def output_of(bpy: Any, scene: Any, *, with_nodes: bool, frames: Sequence[int] = ()) -> SceneOutput:
     """Return a scene's output. `with_nodes`: the job can follow its File Output nodes.
 
-    `frames`: those of the job in ascending order, if they are not the scene's.
+    `frames`: those of the job in ascending order, if they are not the scene's. Raises
+    `BadOutputPath`.
     """
+    if not with_nodes:
+        return _frames_output(scene, frames, with_nodes=False)
+    render, templates = scene.render, PathTemplates(bpy.app.version, bpy.data.filepath)
+    nodes = [_node_output(bpy, templates, *one) for one in _file_output_nodes(scene)]
+    near = [one.path for one in nodes if os.path.isabs(one.path)]
+    # Without such nodes Blender would refuse to render, so the job saves its frames.
+    if near and not getattr(render, "save_output", True):
+        project, unused = os.path.dirname(bpy.data.filepath), os.path.join(near[0], "unsaved_####")
+        output = SceneOutput(near[0], unused, project=project, only_passes=True)
+    else:
+        output = _frames_output(scene, frames, with_nodes=True)
+        output = _with_all_names(bpy, templates, scene, output)
+    folders = {output.folder, *(os.path.dirname(path) for _, path in output.files)}
+    if os.path.isabs(start := bpy.path.abspath(templates.split(output.template)[0])):
+        folders.add(os.path.abspath(os.path.dirname(start)))
+    root = os.path.commonpath([*folders])
+    if output.project and _may_save_files(bpy.data.texts):
+        root = _common_folder({root, output.project}) or root  # scripts may save anywhere in it
+    return with_node_outputs(replace(output, folder=root), nodes, templates.escape)
+
+
+def _frames_output(scene: Any, frames: Sequence[int], *, with_nodes: bool) -> SceneOutput:
     render = scene.render
-    output = read_scene_output(
+    try:
+        render.frame_path()
+    except RuntimeError as error:
+        why = str(error).strip().rpartition("\n- ")[2]
+        problem = f"Blender cannot use the output path “{render.filepath}”: {why}"
+        raise BadOutputPath(problem, REMEDY) from None
+    return read_scene_output(
         partial(_video_path, scene, frames)
         if render.is_movie_format
         else lambda frame: render.frame_path(frame=frame),
@@ -101,17 +141,6 @@ def output_of(bpy: Any, scene: Any, *, with_nodes: bool, frames: Sequence[int] =
         is_video=render.is_movie_format,
         overwrite=render.use_overwrite,
     )
-    if not with_nodes:
-        return output
-    output = _with_all_names(bpy, scene, output)
-    folders = {output.folder, *(os.path.dirname(path) for _, path in output.files)}
-    if os.path.isabs(start := bpy.path.abspath(output.template.partition("{")[0])):
-        folders.add(os.path.abspath(os.path.dirname(start)))
-    root = os.path.commonpath([*folders])
-    if output.project and _may_save_files(bpy.data.texts):
-        root = _common_folder({root, output.project}) or root  # scripts may save anywhere in it
-    nodes = [_node_output(bpy, node) for node in _file_output_nodes(scene)]
-    return with_node_outputs(replace(output, folder=root), nodes)
 
 
 def _video_path(scene: Any, frames: Sequence[int], _frame: int) -> str:
@@ -137,7 +166,9 @@ def _may_save_files(texts: Any) -> bool:
     return are_run and any(_SAVING.search(text.as_string()) for text in texts)
 
 
-def _with_all_names(bpy: Any, scene: Any, output: SceneOutput) -> SceneOutput:
+def _with_all_names(
+    bpy: Any, templates: PathTemplates, scene: Any, output: SceneOutput
+) -> SceneOutput:
     """Add the names that frames have for each view and camera, to find those that exist."""
     render, project = scene.render, os.path.dirname(bpy.data.filepath)
     views = [""]
@@ -145,16 +176,25 @@ def _with_all_names(bpy: Any, scene: Any, output: SceneOutput) -> SceneOutput:
         chosen = render.stereo_views if render.views_format == "STEREO_3D" else render.views
         views = [view.file_suffix for view in chosen if view.use]
     path = output.video or _pattern(lambda frame: render.frame_path(frame=frame))
-    cuts, template = {0: path}, ""
-    if not output.video and bpy.app.version >= (4, 5) and _CHANGING.search(render.filepath):
-        stem = os.path.splitext(os.path.basename(bpy.data.filepath))[0]  # a copy has another one
-        template = render.filepath.replace("{blend_name}", re.sub("([{}])", r"\1\1", stem))
-        template = re.sub(r"^\{blend_dir\}[/\\]?", "//", template)
-        markers = [one for one in scene.timeline_markers if one.camera and scene.camera]
-        for at, marker in enumerate(sorted(markers, key=lambda one: one.frame)):
-            parts = path.rsplit(scene.camera.name, template.count("{camera_name}"))
-            name = re.sub(r'[/\\:*?"<>|]', "_", marker.camera.name)
-            cuts[max(0, marker.frame) if at else 0] = name.join(parts)
+    cuts, template = {0: path}, templates.resolve(render.filepath, **_names(bpy, scene))
+    template = template if templates.split(template)[1] and not output.video else ""
+
+    def named_for(camera: Any) -> str:
+        sizes = {axis: getattr(render, axis) for axis in ("resolution_x", "resolution_y")}
+        values = {axis: size * render.resolution_percentage // 100 for axis, size in sizes.items()}
+        values |= {"fps": render.fps / render.fps_base, "camera_name": safe_name(camera.name)}
+        text: str = bpy.path.abspath(templates.split(templates.resolve(template, **values))[0])
+        return os.path.abspath(text)
+
+    markers = [one for one in scene.timeline_markers if one.camera and scene.camera and template]
+    for at, marker in enumerate(sorted(markers, key=lambda one: one.frame)):
+        own, other = named_for(scene.camera), named_for(marker.camera)
+        # After the part that they share come Blender's number and extension.
+        end = len(os.path.commonprefix([own, path]))  # noqa: RUF071
+        cuts[max(0, marker.frame) if at else 0] = other.removesuffix(own[end:]) + path[end:]
+    if template and render.filepath.startswith("{") and not template.startswith(("{", "//")):
+        with suppress(ValueError):  # other machines may have other paths for a shared folder
+            template = "//" + os.path.relpath(f"{template}_", templates.escape(project))[:-1]
     views = views if len(views) > 1 else [""]
     files = [(at, view.join(os.path.splitext(one))) for at, one in cuts.items() for view in views]
     return replace(
@@ -164,6 +204,13 @@ def _with_all_names(bpy: Any, scene: Any, output: SceneOutput) -> SceneOutput:
         template=template,
         no_extension=not (render.use_file_extension or output.video),
     )
+
+
+def _names(bpy: Any, scene: Any, node: Any = None) -> dict[str, str]:
+    """Return the arguments of `PathTemplates.resolve` for the path of a scene, or of its node."""
+    library = (node or scene).id_data.library
+    names = {"scene_name": safe_name(scene.name), "node_name": safe_name((node or scene).name)}
+    return names | {"library": bpy.path.abspath(library.filepath) if library else ""}
 
 
 def _pattern(path_of: Callable[[int], str]) -> str:
@@ -187,20 +234,21 @@ def read_scene_output(
     return SceneOutput(os.path.dirname(pattern), pattern, extension, overwrite=overwrite)
 
 
-def with_node_outputs(output: SceneOutput, nodes: Iterable[NodeOutput]) -> SceneOutput:
+def with_node_outputs(
+    output: SceneOutput, nodes: Iterable[NodeOutput], escape: Callable[[str], str] = str
+) -> SceneOutput:
     """Return an output whose folder contains the files of File Output nodes, as far as possible."""
     root, folders = output.folder, {output.folder}
     placed, places = [], {}
     for node in nodes:
-        # Templates are resolved while rendering, so only the folder before them is known.
-        paths = (os.path.join(node.path, ""), *node.files)
-        own = {os.path.dirname(path.partition("{")[0]) for path in paths}
+        own = {node.path, *map(os.path.dirname, node.files)}
         places[node.named] = ""
         if all(map(os.path.isabs, own)) and (common := _common_folder(folders | own)):
             root, folders = common, folders | own
             placed.append(node)
-    places |= {node.named: _below(node.path, root) for node in placed}
-    passes = {_below(file, root) for node in placed for file in node.files if "{" not in file}
+    for node in placed:
+        places[node.named] = (escape(_below(node.path, root)) + node.rest).removeprefix("./")
+    passes = {_below(file, root) for node in placed for file in node.files}
     return replace(output, folder=root, node_folders=places, passes=tuple(sorted(passes)))
 
 
@@ -230,23 +278,23 @@ def _existing(folder: str) -> str:
     return folder
 
 
-def _file_output_nodes(first: Any) -> Iterator[Any]:
-    """Yield the nodes that save files when a scene is rendered, with the scenes of its strips."""
+def _file_output_nodes(first: Any) -> Iterator[tuple[Any, Any]]:
+    """Yield the nodes that save files for a scene or its strips, each after its own scene."""
     scenes = [first]
     for scene in scenes:  # grows meanwhile
         for node in compositor_nodes(scene):
             if node.type == "OUTPUT_FILE" and any(socket.is_linked for socket in node.inputs):
-                yield node
+                yield scene, node
         editor = scene.sequence_editor if first.render.use_sequencer else None
         for strip in getattr(editor, "strips_all", getattr(editor, "sequences_all", ())):
             if strip.type == "SCENE" and not strip.mute and strip.scene not in (None, *scenes):
                 scenes.append(strip.scene)
 
 
-def _node_output(bpy: Any, node: Any) -> NodeOutput:
+def _node_output(bpy: Any, templates: PathTemplates, scene: Any, node: Any) -> NodeOutput:
     is_new = hasattr(node, "directory")  # since Blender 5
-    named = node.directory if is_new else node.base_path
-    path = bpy.path.abspath(named.replace("\\", os.sep))
+    named, names = node.directory if is_new else node.base_path, _names(bpy, scene, node)
+    path = templates.resolve(named, names["library"]).replace("\\", os.sep)
     start = os.path.join(path, node.file_name if is_new else "")
     if node.format.file_format == "OPEN_EXR_MULTILAYER":
         parts = [(start if is_new else path, node.format)]
@@ -261,11 +309,17 @@ def _node_output(bpy: Any, node: Any) -> NodeOutput:
     files = []
     for stem, settings in parts:
         extension = "." + _EXTENSIONS.get(settings.file_format, settings.file_format.lower())
+        stem, unknown = templates.split(templates.resolve(stem, **names))
         name = stem.removesuffix(extension) if "#" in os.path.basename(stem) else f"{stem}####"
-        files.append(os.path.normpath(name + extension))
+        files += [] if unknown else [os.path.normpath(bpy.path.abspath(name + extension))]
     if not is_new and node.format.file_format == "OPEN_EXR_MULTILAYER":
         path = os.path.dirname(path)
-    return NodeOutput(named, os.path.normpath(path), tuple(files))
+    # Nodes with the same path share their place, so their own names stay variables.
+    folder, rest = templates.split(path)
+    if rest:
+        folder, name = os.path.split(folder)
+        rest = f"/{templates.escape(name)}{rest}".replace(os.sep, "/").rstrip("/")
+    return NodeOutput(named, os.path.normpath(bpy.path.abspath(folder)), tuple(files), rest)
 
 
 def _below(path: str, folder: str) -> str:

@@ -24,8 +24,9 @@ from .widgets import draw_button, draw_text
 
 # The properties of a scene from which settings of jobs are read: frames, formats, names of files.
 _IN_SETTINGS = re.compile(
-    r"(bpy\.context\.)?(scene\.)?(frame_|view_settings|render\.(fps|filepath|image_settings|ffmpeg"
-    r"|views|use_(overwrite|file_extension|multiview|compositing|stamp_filename)))"
+    r"(bpy\.context\.)?(scene\.)?(frame_|view_settings|compositor_effects|render\.(fps|filepath"
+    r"|views|image_settings|ffmpeg|save_output|use_(overwrite|file_extension|multiview|compositing"
+    r"|stamp_filename)))"
 )
 
 

@@ -16,9 +16,10 @@ from bpy import props
 
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, default_output_root
 
+from ..core.errors import FarmError
 from ..core.frames import frames_of
 from ..core.growing_image import IMAGE_JOB_TYPE
-from ..core.scene_output import NODE_FOLDERS, output_of
+from ..core.scene_output import NODE_FOLDERS, BadOutputPath, output_of
 from ..core.setting_values import evaluate_all, names_for
 from .session import session
 
@@ -148,7 +149,8 @@ def _fill_from_scene(scene, job_type):
         if not group.is_property_set(one.key)
     ]
     if empty:
-        found, _ = evaluate_settings(scene, job_type, {})
+        given = {OUTPUT_ROOT: default_output_root(bpy.data.filepath)}  # the scene's may be invalid
+        found, _ = evaluate_settings(scene, job_type, given)
         for key in empty:
             if key in found:
                 setattr(group, key, found[key])
@@ -205,14 +207,17 @@ def has_scene_output(job_type):
 def scene_output(scene, job_type, given):
     """Return where Blender would save the frames; None if the job gets a folder of its own.
 
-    `given`: the chosen values of the job's settings.
+    `given`: the chosen values of the job's settings. Raises `FarmError`.
     """
     is_chosen = scene.flamenco_p2p.output == "SCENE" and has_scene_output(job_type)
     if not is_chosen or given.get(OUTPUT_ROOT) or given.get(OUTPUT_PATH):
         return None
     frames = frames_of(str(given.get(FRAMES, ""))) if scene.render.is_movie_format else ()
     with_nodes = job_type.setting(NODE_FOLDERS) is not None
-    return output_of(bpy, scene, with_nodes=with_nodes, frames=frames)
+    try:
+        return output_of(bpy, scene, with_nodes=with_nodes, frames=frames)
+    except BadOutputPath as error:
+        raise FarmError(*error.args) from None
 
 
 class Context:
@@ -256,9 +261,12 @@ def update_shown(scene, job_type, given):
     """Update the texts for the panel; return whether they have changed."""
     global stale
     stale = False
+    try:
+        output = scene_output(scene, job_type, given)
+    except FarmError:  # while it is being typed; a submission says why
+        output, given = None, given | {OUTPUT_PATH: scene.render.filepath}
     found, errors = evaluate_settings(scene, job_type, given)
     texts = {key: str(value) for key, value in found.items()}
-    output = scene_output(scene, job_type, given)
     # A new folder's name is not known yet, so only the place where it will be is shown.
     new_folder = texts.get(OUTPUT_PATH, "").partition("{timestamp}")[0]
     texts[OUTPUT] = new_folder if output is None else output.shown_path

@@ -69,3 +69,142 @@ def test_a_job_for_each_view_layer_warns_that_an_effect_reads_the_first(farm):
     file = save(farm, 'scene.view_layers.new("Back"); add_effect(scene)')
     said = farm.run("submit", str(file), "--each", "view_layer=all", "--paused").output
     assert "The compositor needs “ViewLayer”" in " ".join(said.split())
+
+
+PROJECT = """schema_version = 1
+name = "Film"
+variables = [{ name = "take", type = "INTEGER", value = 7 }]
+"""
+CUT = """
+scene.frame_end = 4
+scene.timeline_markers.new("", frame=1).camera = scene.camera
+scene.timeline_markers.new("", frame=2).camera = add_camera(scene)
+"""
+
+
+def add_project(farm):
+    (farm.folder / "film/.blender_project").mkdir(parents=True)
+    (farm.folder / "film/.blender_project/project.toml").write_text(PROJECT)
+
+
+@pytest.mark.bpy("5.3")
+def test_frames_and_passes_follow_the_variables_of_the_project(farm):
+    add_project(farm)
+    (farm.folder / "film/shots/.git").mkdir(parents=True)  # nearer, but unknown to Blender
+    code = """
+render.filepath = "{project_root}/renders/{camera_name}/{take:##}_"
+add_file_output(*add_effect(scene), "{project_root}/{{x}}/{node_name}", "p_").file_name = "{take}"
+"""
+    file = save(farm, CUT + code)
+    names, said = compare(farm, file, *NO_PREVIEW)
+    assert {"renders/eye/07_0004.png", "{x}/File Output/7p_0001.png"} < {*names}
+    assert "too far" not in said
+    again = farm.run("submit", str(file), "--output", "scene", "--paused", *NO_PREVIEW).output
+    assert "8 files are replaced" in again
+
+
+@pytest.mark.bpy("5.3")
+def test_a_variable_for_a_folder_brings_no_path_of_a_worker_into_the_jobs_own_folder(farm):
+    add_project(farm)
+    file = save(farm, 'add_file_output(*add_effect(scene), "{project_root}", "p_")')
+    farm.run("submit", str(file), "--wait", *NO_PREVIEW)
+    (frame,), (passed,) = (file.parent.rglob(name) for name in ("000001.png", "p_0001.png"))
+    assert passed.parent == frame.parent / "film"
+
+
+@pytest.mark.bpy("5.0")
+def test_passes_are_named_after_the_same_cameras_as_in_blender(farm):
+    code = 'add_file_output(*add_compositor(scene), "//passes/{camera_name}", "p_")'
+    names, _ = compare(farm, save(farm, CUT + code), *NO_PREVIEW)
+    assert "shots/passes/eye/p_0004.png" in names
+
+
+VIDEO = """
+render.image_settings.media_type = "VIDEO"
+render.ffmpeg.format, render.ffmpeg.codec = "MKV", "FFV1"
+"""
+
+
+@pytest.mark.bpy("5.0")
+def test_a_video_is_named_after_its_scene(farm):
+    file = save(farm, VIDEO + 'scene.name, render.filepath = "Night {1}", "//{scene_name}_"')
+    farm.run("submit", str(file), "--output", "scene", "--wait")
+    assert [one.name for one in file.parent.glob("*.mkv")] == ["Night {1}_0001-0002.mkv"]
+
+
+@pytest.mark.parametrize(
+    ("code", "options"),
+    [
+        ('render.filepath = "//{shot}"', ("--output", "scene")),
+        ('add_file_output(*add_compositor(scene), "//{shot}", "p")', ()),
+        ('add_file_output(*add_compositor(scene), "//", "{shot}")', ()),
+        pytest.param(VIDEO + 'render.filepath = "//{shot}"', (), marks=pytest.mark.bpy("5.0")),
+    ],
+    ids=["frames", "folder of a node", "name of a pass", "video"],
+)
+def test_an_unknown_variable_is_refused(farm, code, options):
+    said = farm.run("submit", str(save(farm, code)), *options, expect=2).output
+    said = " ".join(said.split())
+    assert "{shot}”" in said
+    assert "unknown variable" in said.lower()
+    assert "Correct the path in Blender" in said
+
+
+BAKE = """
+tree = bpy.data.node_groups.new("drift", "GeometryNodeTree")
+for side in ("INPUT", "OUTPUT"):
+    tree.interface.new_socket("Shape", in_out=side, socket_type="NodeSocketGeometry")
+first, last = map(tree.nodes.new, ("NodeGroupInput", "NodeGroupOutput"))
+kinds = ("SimulationInput", "SimulationOutput", "Transform")
+begin, end, move = (tree.nodes.new(f"GeometryNode{kind}") for kind in kinds)
+begin.pair_with_output(end)
+tree.links.new(first.outputs[0], begin.inputs[0])
+tree.links.new(begin.outputs[1], move.inputs[0])
+tree.links.new(move.outputs[0], end.inputs["Geometry"])
+tree.links.new(end.outputs[0], last.inputs[0])
+modifier = cube.modifiers.new("drift", "NODES")
+modifier.node_group, modifier.bake_target = tree, "DISK"
+modifier.bake_directory = "{project_root}/bakes/{blend_name}_{take:###}"
+move.inputs["Translation"].default_value = (1, 0, 0)
+bpy.context.view_layer.update()
+bpy.ops.object.simulation_nodes_cache_bake(selected=False)
+move.inputs["Translation"].default_value = (0, 0, 1)  # a new simulation would differ
+"""
+
+
+@pytest.mark.bpy("5.3")
+def test_a_bake_is_found_through_its_template(farm):
+    add_project(farm)
+    compare(farm, save(farm, BAKE), *NO_PREVIEW)
+    assert (farm.folder / "film/bakes/shot_007").is_dir()
+
+
+OFF = "render.save_output = False\n"
+PASSES = 'add_file_output(*add_compositor(scene), "//passes/", "p_")\n'
+
+
+@pytest.mark.bpy("5.2")
+def test_without_the_output_panel_the_scenes_output_has_only_passes_also_in_holds(farm):
+    file = save(farm, OFF + PASSES + 'scene.frame_end, render.filepath = 6, "/nowhere/"')
+    names, _ = compare(farm, file)
+    assert names == [f"shots/passes/p_000{frame}.png" for frame in range(1, 7)]
+    assert "copied" in farm.run("jobs", "last").stdout
+
+
+@pytest.mark.bpy("5.2")
+@pytest.mark.parametrize(
+    ("code", "options", "made"),
+    [
+        (PASSES, ("--draft", "--override", "engine=cycles"), "000002.png"),
+        (PASSES, (), "*.mp4"),
+        (VIDEO, (), "*.mkv"),
+        ("", ("--output", "scene"), "out/0002.png"),
+        ("", ("--type", "render-image"), "000001.png"),
+        ("", ("--type", "single-image-render"), "merged.png"),
+    ],
+    ids=["draft", "preview", "video", "nothing else", "still", "tiles"],
+)
+def test_other_jobs_save_their_frames_without_the_output_panel(farm, code, options, made):
+    file = save(farm, OFF + code)
+    farm.run("submit", str(file), "--wait", *options)
+    assert len([*file.parent.rglob(made)]) == 1

@@ -6,11 +6,21 @@ import json
 from collections.abc import Callable
 from pathlib import Path
 from random import Random
+from typing import Any
 
 import bpy
-from in_blender import add_compositor, add_file_output, strips
+from in_blender import add_compositor, add_effect, add_file_output, strips
 from random_scene import IS_5, Scene, copy_view, cuts, stereo
 
+HAS_EFFECTS = bpy.app.version >= (5, 3)
+PROJECT = """schema_version = 1
+name = "A: film"
+variables = [
+    { name = "renders", type = "STRING", subtype = "FILEPATH", value = "//all renders" },
+    { name = "artist", type = "STRING", subtype = "NONE", value = "Ann/{Bo}" },
+    { name = "take", type = "INTEGER", value = 7 },
+]
+"""
 BEFORE = ("render_pre", "frame_change_pre", "frame_change_post")
 AFTER = ("render_post", "render_write")
 HANDLER = """import bpy, os
@@ -86,9 +96,10 @@ def side_files(made: Scene) -> None:
 
 def node_by_script(made: Scene) -> None:
     """Let a script set the folder of a File Output node."""
-    add_file_output(*add_compositor(made.scene), "//unused/", "depth_")
-    tree, name = ("compositing_node_group", "directory") if IS_5 else ("node_tree", "base_path")
-    add_handler(made, BEFORE, f'scene.{tree}.nodes["File Output"].{name} = "//p/%d/" % (frame % 2)')
+    node = add_file_output(*add_compositor(made.scene), "//unused/", "depth_")
+    tree = f"bpy.data.node_groups[{node.id_data.name!r}]" if IS_5 else "scene.node_tree"
+    name = "directory" if IS_5 else "base_path"
+    add_handler(made, BEFORE, f'{tree}.nodes["File Output"].{name} = "//p/%d/" % (frame % 2)')
 
 
 def strip_with_node(made: Scene) -> None:
@@ -142,12 +153,81 @@ def overrides(made: Scene) -> None:
     (made.folder / "overrides.json").write_text(json.dumps(chosen))
 
 
+def nodes_tree(made: Scene) -> tuple[Any, Any]:
+    """Return a tree of the scene's compositor, and the rendered picture in it."""
+    if HAS_EFFECTS:
+        return add_effect(made.scene, brightens=made.random.random() < 0.5)
+    tree = made.scene.compositing_node_group
+    if tree is None:
+        return add_compositor(made.scene)
+    layers = tree.nodes.new("CompositorNodeRLayers")
+    layers.scene = made.scene
+    return tree, layers.outputs[0]
+
+
+def effects(made: Scene) -> None:
+    """Add effects, of which some save files, some are turned off, and any is selected."""
+    stack = made.scene.compositor_effects
+    for number in range(made.random.randint(1, 3)):
+        tree, picture = nodes_tree(made)
+        if made.random.random() < 0.6:
+            add_file_output(tree, picture, f"//effect {number}/", "e_")
+        stack[-1].enable_for_render = made.random.random() < 0.8
+        stack[-1].enable_for_preview = made.random.random() < 0.5
+    stack.active = made.random.choice([*stack])
+
+
+def variables(made: Scene) -> tuple[list[str], list[str]]:
+    """Return beginnings of paths, and names. Since Blender 5.3, the scene gets a project."""
+    starts = ["//", "{blend_dir}/", "{blend_dir_lib}"]
+    names = ["{blend_name}", "{blend_name_lib}", "{scene_name}", "{camera_name}", "{fps:##.#}"]
+    names += ["{resolution_x:####}", "{{x}}"]
+    if HAS_EFFECTS:
+        (made.folder / ".blender_project").mkdir(exist_ok=True)
+        (made.folder / ".blender_project/project.toml").write_text(PROJECT)
+        starts += ["{project_root}/", "{project_root}/", "{renders}/"]
+        names += ["{project_name}", "{take:###}", "{artist}"]
+    return starts, names
+
+
+def more_templates(made: Scene) -> None:
+    """Use any variables in the output path."""
+    starts, names = variables(made)
+    start, folder, name = map(made.random.choice, (starts, names, names))
+    made.scene.render.filepath = f"{start}t/{folder}/{name}_"
+
+
+def node_templates(made: Scene) -> None:
+    """Use any variables in the paths of a File Output node."""
+    starts, names = variables(made)
+    names.append("{node_name}")
+    start, folder, name = map(made.random.choice, (starts, names, names))
+    if made.random.random() < 0.5 and not made.scene.timeline_markers:
+        cuts(made)
+    node = add_file_output(*nodes_tree(made), f"{start}n/{folder}", "p_")
+    node.file_name = name
+
+
+def output_off(made: Scene) -> None:
+    """Turn the Output panel off, so that only File Output nodes save."""
+    if not len(strips(made.scene)):  # else the compositor does not run
+        add_file_output(*nodes_tree(made), "//only/", "p_")
+        made.scene.render.save_output, made.scene.render.use_compositing = False, True
+
+
 PARTS = (
     *(template, no_extension, path_by_script, path_by_frame, side_files, node_by_script),
     *(strip_with_node, video, overwrite_off, overrides),
+)
+NEWER = (
+    *(((5, 3), effects), ((5, 0), more_templates)),
+    *(((5, 0), node_templates), ((5, 2), output_off)),
 )
 
 
 def choose_outputs(random: Random) -> list[Callable[[Scene], None]]:
     """Return the last functions that make a scene, in their order."""
-    return [plain_path, *(part for part in PARTS if random.random() < 0.22)]
+    parts = [plain_path, *(part for part in PARTS if random.random() < 0.22)]
+    newer = [part for since, part in NEWER if random.random() < 0.3 and bpy.app.version >= since]
+    last = [part for part in parts if part in (overwrite_off, overrides)]
+    return [*(part for part in parts if part not in last), *newer, *last]

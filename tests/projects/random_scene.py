@@ -100,7 +100,7 @@ def render_settings(made: Scene) -> None:
         render, 0.15,
         *("engine", "filepath", "fps", "fps_base", "resolution_x", "resolution_y"),
         *("resolution_percentage", "use_file_extension", "threads", "threads_mode"),
-        *("frame_map_old", "frame_map_new", "compositor_device"),
+        *("frame_map_old", "frame_map_new", "compositor_device", "save_output"),
         "use_persistent_data",  # frames then depend on the ones before
         "use_single_layer",  # for the window; without one, Freestyle's lines would be missing
         *("use_border", "use_multiview", "use_freestyle", "use_simplify", "use_motion_blur"),
@@ -326,7 +326,7 @@ def hair_curves(made: Scene) -> None:
 
 def pencil(made: Scene) -> None:
     """Draw with the grease pencil."""
-    if IS_5:
+    if bpy.app.version >= (4, 3):
         bpy.ops.object.grease_pencil_add(type="MONKEY")
     else:
         bpy.ops.object.gpencil_add(type="MONKEY")
@@ -559,7 +559,7 @@ def field_sources(made: Scene, tree: Any) -> list[Any]:
     tree.links.new(time.outputs["Frame"], scaled.inputs[0])
     chance = tree.nodes.new("FunctionNodeRandomValue")
     noise = tree.nodes.new("ShaderNodeTexNoise")
-    return [scaled.outputs[0], chance.outputs[1], noise.outputs[0]]
+    return [scaled.outputs[0], next(one for one in chance.outputs if one.enabled), noise.outputs[0]]
 
 
 def fill_inputs(made: Scene, tree: Any, node: Any, sources: list[Any]) -> None:
@@ -674,7 +674,7 @@ def library(made: Scene) -> None:
         into.objects = ["linked"]
     linked = into.objects[0]
     if made.random.random() < 0.5:
-        linked = linked.override_create(remap_local_usages=True)
+        linked = linked.override_create(remap_local_usages=True) or linked
         linked.location.y = made.random.uniform(-1, 1)
     made.scene.collection.objects.link(linked)
 
@@ -737,7 +737,7 @@ def sequencer(made: Scene) -> None:
 
     def effect(kind: str, channel: int, *inputs: Any) -> Any:
         time = {"length": length} if IS_5 else {"frame_end": start + length}
-        names = ("input1", "input2") if IS_5 else ("seq1", "seq2")
+        names = ("input1", "input2") if bpy.app.version >= (4, 5) else ("seq1", "seq2")
         time |= dict(zip(names, inputs, strict=False))
         return strips(scene).new_effect(
             name=kind, type=kind, channel=channel, frame_start=start, **time
@@ -780,7 +780,7 @@ def copy_view(made: Scene, other: Any) -> None:
         other.collection.objects.link(obj)
 
 
-ENGINES = (*(cycles,) * 6, workbench, workbench) + (() if IS_5 else (eevee,))
+ENGINES = (*(cycles,) * 6, workbench, workbench) + (() if bpy.app.version >= (4, 2) else (eevee,))
 ALWAYS = (output, render_settings, basics)
 PARTS: tuple[Callable[[Scene], None], ...] = (
     *(region, motion_blur, stereo, simplify, colours, view_layers, freestyle, frame_mapping),

@@ -8,12 +8,16 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import os
 import sys
 import tempfile
 from collections import Counter
+from contextlib import ExitStack
 from pathlib import Path
 
-from tests.random_scenes.comparison import Result, Verdict, compare
+from tests.forked_blender import forking_in_path, stand_ins_for_embedded, using_embedded
+from tests.forked_nodes import STARTER, starter
+from tests.random_scenes.comparison import BATCH, Result, Verdict, compare
 from tests.random_scenes.rendering import VERSIONS, running_farm
 
 
@@ -23,12 +27,20 @@ def main() -> int:
     parser.add_argument("--seeds", type=int, default=20, help="number of seeds")
     parser.add_argument("--first", type=int, default=1, help="the first seed")
     parser.add_argument("--seed", type=int, nargs="+", help="only these seeds")
-    parser.add_argument("--blender", choices=VERSIONS, default=VERSIONS[0])
+    parser.add_argument(
+        "--blender", choices=VERSIONS, default=VERSIONS[0], help="5: this Python's wheel"
+    )
     parser.add_argument("--folder", type=Path, help="a new folder; default: a temporary one")
+    parser.add_argument("--forked", action="store_true", help="fork Blenders and nodes: faster")
     arguments = parser.parse_args()
     seeds = arguments.seed or range(arguments.first, arguments.first + arguments.seeds)
     folder = arguments.folder or Path(tempfile.mkdtemp(prefix="flamenco-p2p-random-"))
-    return asyncio.run(_compare(arguments.blender, list(seeds), folder.absolute()))
+    with ExitStack() as stack:
+        if arguments.forked:
+            stack.enter_context(forking_in_path())
+            stack.enter_context(using_embedded(stack.enter_context(stand_ins_for_embedded())))
+            os.environ[STARTER] = stack.enter_context(starter())
+        return asyncio.run(_compare(arguments.blender, list(seeds), folder.absolute()))
 
 
 async def _compare(version: str, seeds: list[int], folder: Path) -> int:
@@ -38,6 +50,8 @@ async def _compare(version: str, seeds: list[int], folder: Path) -> int:
             counts[result.verdict] += 1
             if result.verdict is not Verdict.EQUAL:
                 _print_result(result, version)
+            if not counts.total() % BATCH:
+                _print(f"{counts.total()} of {len(seeds)} scenes are compared.")
     _print(f"Blender {version}: {', '.join(f'{n} {one.value}' for one, n in counts.items())}")
     if counts.keys() - {Verdict.EQUAL}:
         _print(f"Their files are in {folder}.")

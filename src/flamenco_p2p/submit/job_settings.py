@@ -68,6 +68,7 @@ class SceneAnswer(msgspec.Struct, frozen=True):
     errors: dict[str, str]
     wrong_overrides: dict[str, str]
     scene: SceneSummary
+    refusal: tuple[str, str] | None = None  # a problem with the scene's output, and its remedy
 
 
 def is_path_of_other_system(path: str) -> bool:
@@ -225,6 +226,8 @@ class OpenScene:
                 remedy="Compare it with the scene in Blender."
                 + " Properties of add-ons are not known here." * ("has no attribute" in why),
             )
+        if answer.refusal:
+            raise Refused(answer.refusal[0], remedy=answer.refusal[1])
         if answer.errors:
             listed = " ".join(f'"{key}": {why}' for key, why in answer.errors.items())
             raise Refused(

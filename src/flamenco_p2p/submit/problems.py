@@ -9,6 +9,7 @@ from msgspec import structs
 
 from flamenco_p2p.farm.job_reports import CAMERA_TO_CHOOSE
 from flamenco_p2p.farm.text import join_names
+from flamenco_p2p.files import path_templates
 from flamenco_p2p.rules.jobs.job_summary import BAKES_FIRST
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.wire.submissions import Problem
@@ -245,6 +246,11 @@ def unwritable(folder: str, why: str) -> Problem:
     sentence = f"Nothing can be saved in “{folder}”: {why}."
     remedy = "Choose another output folder, or make this one writable."
     return _problem("output", folder, "job", sentence, remedy, blocks=True)
+
+
+def bad_template(path: str, used_by: str, why: str) -> Problem:
+    sentence = f"Blender cannot use the path “{path}” of a {used_by}: {why}."
+    return _problem("template", path, used_by, sentence, path_templates.REMEDY, blocks=True)
 
 
 def distant_passes(path: str) -> Problem:

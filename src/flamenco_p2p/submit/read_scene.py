@@ -36,23 +36,31 @@ from typing import Any
 _MAX_NAMES = 30
 _HELD_OVERRIDES = Path(__file__).parents[1] / "worker/blender/scripts/held_overrides.py"
 _EARLIER_FRAMES = _HELD_OVERRIDES.with_name("earlier_frames.py")
-_SCRIPTS = "flamenco_p2p.worker.blender.scripts"
+_COMPOSITOR = "worker.blender.scripts.compositor"
 
 
-def _script(name: str) -> Any:
-    """Return a script of the worker. The add-on's modules can import it from now on."""
-    if (module := f"{_SCRIPTS}.{name}") not in sys.modules:  # Blender does not have the program
-        sys.modules[module] = types.ModuleType(module)
-        vars(sys.modules[module]).update(runpy.run_path(str(_HELD_OVERRIDES.with_stem(name))))
-    return sys.modules[module]
+def _module(name: str) -> Any:
+    """Return a module of the program, which Blender lacks; the add-on's can then import it."""
+    if (whole := f"flamenco_p2p.{name}") not in sys.modules:
+        path = Path(__file__).parents[1].joinpath(*name.split(".")).with_suffix(".py")
+        sys.modules[whole] = types.ModuleType(whole)
+        vars(sys.modules[whole]).update(runpy.run_path(str(path)))
+    return sys.modules[whole]
 
 
 def scene_output(bpy: Any, keys: set[str], frames: list[int], *, is_still: bool) -> dict[str, Any]:
-    """Return those settings among `keys` with which a job writes to where Blender itself would."""
-    _script("compositor")
+    """Return those settings among `keys` with which a job writes to where Blender itself would.
+
+    Or only "refusal", with a problem and its remedy.
+    """
+    _module(_COMPOSITOR)
+    _module("files.path_templates")
     module = importlib.import_module("scene_output")
     with_nodes = module.NODE_FOLDERS in keys
-    output = module.output_of(bpy, bpy.context.scene, with_nodes=with_nodes, frames=frames)
+    try:
+        output = module.output_of(bpy, bpy.context.scene, with_nodes=with_nodes, frames=frames)
+    except module.BadOutputPath as error:
+        return {"refusal": error.args}
     if is_still and output.video:  # among the video's frames, it would be deleted with them
         output = replace(output, pattern=f"{Path(output.video).with_suffix('')}_######", video="")
     return {key: value for key, value in output.settings.items() if key in keys}
@@ -146,7 +154,7 @@ def answer_and_forget(request: dict[str, Any], folder: str, answer_path: str) ->
 def write_answer(bpy: Any, request: dict[str, Any], answer_path: str) -> None:
     if "contents" in request:
         variants = runpy.run_path(str(Path(__file__).with_name("variants.py")))
-        answer = variants["read_contents"](bpy, _script("compositor").composed_layers)
+        answer = variants["read_contents"](bpy, _module(_COMPOSITOR).composed_layers)
     else:
         answer = _evaluate(bpy, request)
     unfinished = Path(f"{answer_path}.new")
@@ -173,6 +181,7 @@ def _evaluate(bpy: Any, request: dict[str, Any]) -> dict[str, Any]:
         given |= scene_output(
             bpy, keys, request.get("ends", []), is_still=request.get("job_type") == "render-image"
         )
+    refusal = given.pop("refusal", None)
     # Asked here, too, since loading that script takes time.
     spreads = given.get("whole_shot_first", bpy.context.scene.get("flamenco_p2p_whole_shot_first"))
     if spreads:
@@ -183,6 +192,7 @@ def _evaluate(bpy: Any, request: dict[str, Any]) -> dict[str, Any]:
     return {
         "values": values,
         "errors": errors,
+        "refusal": refusal,
         "wrong_overrides": wrong_overrides,
         "scene": {
             "name": scene.name,

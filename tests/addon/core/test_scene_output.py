@@ -67,7 +67,8 @@ def node(path: object, name: str = "depth_####.exr") -> NodeOutput:
 
 def test_the_output_folder_grows_until_it_contains_the_files_of_nodes(tmp_path: Path) -> None:
     frames = SceneOutput(f"{tmp_path}/a/render", f"{tmp_path}/a/render/####", ".png")
-    nodes = [node(tmp_path / "a/render/near"), node(tmp_path / "b/{scene_name}"), node(tmp_path)]
+    changing = NodeOutput("//b/{scene_name}", str(tmp_path / "b"), (), "/{scene_name}")
+    nodes = [node(tmp_path / "a/render/near"), changing, node(tmp_path)]
     found = with_node_outputs(frames, nodes)
     assert found.folder == str(tmp_path)
     assert [*found.node_folders.values()] == ["a/render/near", "b/{scene_name}", "."]
@@ -113,11 +114,18 @@ def test_only_a_script_that_may_save_widens_the_folder(tmp_path, code, is_run, f
         path=SimpleNamespace(abspath=str),
     )
     render = SimpleNamespace(
-        frame_path=lambda frame: f"{tmp_path}/out/{frame:04}.png", file_extension=".png",
+        filepath='//out/',
+        frame_path=lambda frame=1: f"{tmp_path}/out/{frame:04}.png", file_extension=".png",
         use_file_extension=True, use_overwrite=True, is_movie_format=False, use_multiview=False,
         use_sequencer=False,
     )  # fmt: skip
-    scene = SimpleNamespace(render=render, use_nodes=False)
+    scene = SimpleNamespace(
+        render=render,
+        use_nodes=False,
+        name="",
+        timeline_markers=[],
+        id_data=SimpleNamespace(library=None),
+    )
     assert output_of(bpy, scene, with_nodes=True).folder == str(tmp_path / folder)
 
 

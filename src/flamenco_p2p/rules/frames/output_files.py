@@ -33,7 +33,7 @@ def output_files(settings: Mapping[str, Any], frames: Collection[int]) -> Output
     patterns = [(int(at), f"{root}/{name}") for at, _, name in lines]
     extension = "" if settings.get("no_extension") else settings.get("image_file_extension", "")
     usual, found = settings["render_output_path"] + extension, OutputFiles({}, [], [])
-    for frame in frames:
+    for frame in () if saves_only_passes(str(settings.get("output_rules", ""))) else frames:
         first = max((at for at, _ in patterns if at <= frame), default=0)
         for pattern in [path for at, path in patterns if at == first] or [usual]:
             found.frames[frame_path(pattern, frame)] = frame
@@ -43,6 +43,11 @@ def output_files(settings: Mapping[str, Any], frames: Collection[int]) -> Output
         else:
             found.videos.append(f"{root}/{name}")
     return found
+
+
+def saves_only_passes(output_rules: str) -> bool:
+    """Return whether a job leaves the checkbox of Blender's Output panel off."""
+    return "only_passes=1" in output_rules.split("&")
 
 
 def is_video(path: str) -> bool:

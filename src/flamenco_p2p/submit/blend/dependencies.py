@@ -19,6 +19,7 @@ from blender_asset_tracer.blendfile.exceptions import BlendFileError, NoDNA1Bloc
 
 from flamenco_p2p.farm.devices import FILE_FEATURES, NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.files.blend_file import missing_content
+from flamenco_p2p.files.path_templates import PathTemplates
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
 from flamenco_p2p.rules.files.file_names import TILE_MARKS
 from flamenco_p2p.rules.graphs import reachable
@@ -108,12 +109,15 @@ class DependencyTracer:
         `overridden`, `shown`: see `ScanRequest`.
         """
         self._add_file(self.blendfile, "job")
-        for path in paths.project_settings_files(paths.project_of(self.blendfile)):
+        for path in paths.project_settings_files(
+            paths.project_of(self.blendfile, paths.MARKERS[:1])
+        ):
             self.add(path, "project")
         for folder in self.whole_folders:
             self._add_folder(folder, paths.files_below(folder))
             self.searches.add(Search.of("below", folder))
         with Blend(Path(self.blendfile)) as blend:
+            self.templates = PathTemplates(divmod(blend.version, 100), self.blendfile)
             scenes = self._rendered(blend)
             if self._scene is not None and len(scenes) == 1:
                 self.scene_name = os.fsdecode(blend.data_blocks[scenes[0]].name[2:])
@@ -178,8 +182,27 @@ class DependencyTracer:
         self._linked_scene = scene.name if scene.is_linked else b""
         self._reads_texture_cache |= scene_checks.only_reads_texture_cache(blend, scene)
         self.problems += scene_checks.scene_problems(blend, address)
-        self.node_folders.update(scene_checks.node_folders(blend, scene))
+        for folder, *names in scene_checks.node_paths(blend, scene):
+            self.node_folders.add(self.templates.resolve(folder))
+            for path in (folder, *names):
+                self._check_template(path, "File Output node", of_render=True)
+        self._check_template(scene_checks.video_name(scene), "video", of_render=True)
         self.device = join_device_needs(self.device, scene_checks.device_need(blend, address))
+
+    def _check_template(self, path: str, used_by: str, *, of_render: bool) -> None:
+        why = self.templates.mistake(path, of_render=of_render)
+        if why and (problem := problems.bad_template(path, used_by, why)) not in self.problems:
+            self.problems.append(problem)
+
+    def _plain_text(self, found: FileReference, owner: str, used_by: str, *, shown: bool) -> str:
+        """Return a path without its variable parts. `owner`: the file that has it."""
+        if found.kind is ReferenceKind.BUILT:
+            return paths.split_built_path(found.text)[0]
+        if not found.is_template:
+            return found.text
+        if shown and found.needed:
+            self._check_template(found.text, f"bake of the {used_by}", of_render=False)
+        return "".join(self.templates.split(self.templates.resolve(found.text, owner)))
 
     def _rendered(self, blend: Blend) -> list[int]:
         """Return the address of the scene to render, or those of all scenes if that is unknown."""
@@ -208,9 +231,7 @@ class DependencyTracer:
             relative_to = blendfile if library is None else self._library_path(blend, library)
             for found in self._read(blend, data_block):
                 if isinstance(found, FileReference):
-                    text = found.text
-                    if found.kind is ReferenceKind.BUILT:
-                        text = paths.split_built_path(text)[0]
+                    text = self._plain_text(found, relative_to, data_block.label, shown=shown)
                     reference = ResolvedReference(
                         found, paths.absolute(text, relative_to), relative_to
                     )

@@ -33,6 +33,7 @@ from flamenco_p2p.submit.blend.simulation_zones import ZONE, needs_zone
 _BAKED, _ON_DISK, _EXTERNAL, _BESIDE_MAIN_FILE = 1, 64, 512, 2048  # flags of a PointCache
 _PACKED_BAKE: Final = 1
 _OWN_FOLDER: Final = 2  # flag of a bake
+_BAKE_TEMPLATES_VERSION: Final = 503
 _EMITTER, _STILL = 0, 0
 _MUTED_WORLD, _ACTIVE_BODY = 1, 0
 
@@ -155,7 +156,8 @@ def _node_bakes(blend: Blend, modifier: BlendFileBlock) -> Iterator[Finding]:
         simulates = _simulates(blend, modifier, bake[b"id"])
         if text is not None:
             slot = blend.slot_of_text(text)
-            yield FileReference(text_of(text), ReferenceKind.FOLDER, slot, sure=simulates)
+            folder = FileReference(text_of(text), ReferenceKind.FOLDER, slot, sure=simulates)
+            yield folder._replace(is_template=blend.version >= _BAKE_TEMPLATES_VERSION)
         elif simulates:
             yield SceneWarning.UNBAKED
 

@@ -65,11 +65,11 @@ def files_below(folder: str, matching: str = "") -> Iterator[str]:
                 yield path
 
 
-def project_of(blendfile: str) -> str:
+def project_of(blendfile: str, markers: tuple[str, ...] = MARKERS) -> str:
     """Return the project folder of a .blend: its nearest parent with a marker, or its own one."""
     folder = Path(blendfile).parent
     for each in (folder, *folder.parents):
-        if any((each / marker).exists() for marker in MARKERS):
+        if any((each / marker).exists() for marker in markers):
             return each.as_posix()
     return folder.as_posix()
 

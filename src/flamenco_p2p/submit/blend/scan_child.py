@@ -150,6 +150,8 @@ class PathRewriting:
             relative = blender_relative_path(place, relative_to)
             if reference.kind is ReferenceKind.BUILT:
                 relative += "/" + rest
+            if reference.is_template:
+                relative = self._tracer.templates.escape(relative)
             yield from self._edits_for_text(reference.slot, relative, target)
 
     def _edits_for_links(self, path: str) -> Iterator[ByteEdit]:

@@ -35,6 +35,7 @@ _STRIP_SHOWS_EDIT: Final = 1 << 30  # the strip shows the scene's own sequence e
 _TEXTURE_CACHE_VERSION: Final = 502
 _USE_TEXTURE_CACHE, _GENERATE_TEXTURE_CACHE = 1 << 22, 1 << 23
 _USE_BORDER: Final = 512
+_VIDEO, _MULTILAYER = 24, 28  # file formats
 _SEQUENCE: Final = 2  # source of an image
 
 
@@ -201,7 +202,10 @@ def _earlier_results(blend: Blend, scene: DataBlock) -> Iterator[str]:
     saved = {_without_number(blend, scene.head.get((b"r", b"pic"), b""))}
     for node in compositor.nodes(blend, scene, b"CompositorNodeOutputFile"):
         if (files := blend.block_at(node[b"storage"])) is not None:
-            saved.update(_names_of_files(blend, node, files))
+            folder, name, *ends = _path_parts(blend, node, files)
+            saved.add(_without_number(blend, folder + name))  # with all layers
+            start = folder.rstrip(b"/\\") + b"/" + name
+            saved.update(_without_number(blend, start + end) for end in ends or [b""])
     for node in compositor.nodes(blend, scene, b"CompositorNodeImage"):
         image = blend.data_blocks.get(node[b"id"])
         if image is None or image.is_linked or image.head[b"source"] != _SEQUENCE:
@@ -211,30 +215,35 @@ def _earlier_results(blend: Blend, scene: DataBlock) -> Iterator[str]:
             yield path.decode(errors="replace")
 
 
-def node_folders(blend: Blend, scene: DataBlock) -> Iterator[str]:
-    """Yield the paths of a scene's File Output nodes, also in its groups and strips."""
+def video_name(scene: DataBlock) -> str:
+    """Return the name in the output path of a scene that saves a video; all its jobs use it."""
+    is_video = not scene.is_linked and scene.head[(b"r", b"im_format", b"imtype")] == _VIDEO
+    path = os.fsdecode(scene.head[(b"r", b"pic")]) if is_video else ""
+    return path.replace("\\", "/").rpartition("/")[2]
+
+
+def node_paths(blend: Blend, scene: DataBlock) -> Iterator[list[str]]:
+    """Yield the folder and the parts of names of each File Output node, also those of strips."""
     owners = [scene]
     for owner in (one for one in owners if not one.is_linked):  # grows meanwhile
         used = (blend.data_blocks.get(one[b"scene"]) for one in _rendered_strips(blend, owner))
         owners += [one for one in used if one and one not in owners]
         for node in compositor.nodes(blend, owner, b"CompositorNodeOutputFile"):
-            files = blend.block_at(node[b"storage"])
-            yield "" if files is None else files[b"base_path"].decode(errors="replace")
+            if (files := blend.block_at(node[b"storage"])) is not None:
+                yield [one.decode(errors="replace") for one in _path_parts(blend, node, files)]
 
 
-def _names_of_files(blend: Blend, node: BlendFileBlock, files: BlendFileBlock) -> Iterator[str]:
-    """Yield the paths to which a File Output node saves, without frame number."""
-    folder = files[b"base_path"]
-    name = _text_at(blend, files.get(b"file_name", 0))
-    yield _without_number(blend, folder + name)  # with all layers
-    folder = folder.rstrip(b"/\\") + b"/" + name
+def _path_parts(blend: Blend, node: BlendFileBlock, files: BlendFileBlock) -> Iterator[bytes]:
+    """Yield a File Output node's folder, the start of its names, and the end of each."""
+    yield from (files[b"base_path"], _text_at(blend, files.get(b"file_name", 0)))
+    if files[(b"format", b"imtype")] == _MULTILAYER:
+        return  # the others name its layers
     if (items := blend.block_at(files.get(b"items", 0))) is not None:  # since Blender 5
-        for item in dynamic_array(items):
-            yield _without_number(blend, folder + _text_at(blend, item[b"name"]))
+        yield from (_text_at(blend, item[b"name"]) for item in dynamic_array(items))
     for socket in list_items(blend, node, b"inputs"):
         slot = blend.block_at(socket[b"storage"])
         if slot is not None and blend.structure(slot) == b"NodeImageMultiFileSocket":
-            yield _without_number(blend, folder + slot[b"path"])
+            yield slot[b"path"]
 
 
 def _text_at(blend: Blend, address: int) -> bytes:

@@ -433,6 +433,10 @@ _PATTERNS: Final = (
         r"^Output path not used: (.+)",
         "The result has the job's name for it, although a script sets the output path: {0}",
     ),
+    _warning(
+        r"Invalid path template in File Output node",
+        "A File Output node saves nothing: this Blender does not know a variable in its path.",
+    ),
     _warning(r"^(The files of the node .+ are not delivered: .+)", "{0}"),
     _warning(
         r"^The file name is stamped as a note",

@@ -19,6 +19,7 @@ from flamenco_p2p.farm.files import RANGES_FOLDER, TaskFolders
 from flamenco_p2p.rules.frames.batches import BATCH_LIMIT_S
 from flamenco_p2p.rules.frames.blender_arguments import render_commands, split_at_script_arguments
 from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
+from flamenco_p2p.rules.frames.output_files import saves_only_passes
 from flamenco_p2p.rules.frames.overrides import is_override_script
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
 from flamenco_p2p.system import resources
@@ -148,7 +149,10 @@ async def _render(
     frames = frame_files.count_frames(args)
     await _remark_on_own_colours(context, is_at_risk=bool(frames) and not variables)
     device = device_choice if frames or parameters.optional_text("device") == "best" else ()
-    file = _file_arguments(device, blendfile, shown_file, context, renders=bool(frames))
+    saves = not (set(_OUTPUT).isdisjoint(args) or saves_only_passes(rules))
+    file = _file_arguments(
+        device, blendfile, shown_file, context, renders=bool(frames), saves=saves
+    )
     begin = [*own_args, *profile]
     outputs = _output_arguments(context.folders, node_folders, rules)
     opens = [*begin, *outputs, *before, *file]
@@ -228,13 +232,15 @@ def _file_arguments(
     context: CommandContext,
     *,
     renders: bool,
+    saves: bool,
 ) -> list[str]:
     checkout = "" if context.folders is None else context.folders.checkout
     if not blendfile or not (shown_file or device_choice or checkout):
         return [blendfile] if blendfile else []
     file = [*script_call_arguments(_SCENE_SCRIPT, "prepare_blender", checkout), blendfile]
     if shown_file or renders:
-        file += script_call_arguments(_SCENE_SCRIPT, "prepare_scenes", shown_file, checkout)
+        values = shown_file, checkout, "named" * saves
+        file += script_call_arguments(_SCENE_SCRIPT, "prepare_scenes", *values)
     if device_choice:
         file += script_call_arguments(devices.SCRIPT, "use_best_device", *device_choice)
     return file

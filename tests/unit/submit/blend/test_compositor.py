@@ -43,7 +43,7 @@ def test_the_first_effect_reads_the_first_view_layer(answers):
 
 def test_only_effects_that_are_rendered_save_and_need_files(file, tmp_path):
     with Blend(file) as blend:
-        folders = {*scene_checks.node_folders(blend, scenes_of(blend)["saving"])}
+        folders = {one[0] for one in scene_checks.node_paths(blend, scenes_of(blend)["saving"])}
     assert folders == {"//first/", "//last/"}
     problems = asyncio.run(scan_blend(file, tmp_path, scene="saving")).blocking_problems
     said = " ".join(one.sentence for one in problems)

@@ -309,3 +309,11 @@ def test_a_texture_that_cannot_be_loaded_is_a_warning(line: str, says: str) -> N
     assert issue is not None
     assert issue.effect is Effect.WARNING
     assert says in issue.sentence
+
+
+@pytest.mark.parametrize("start", ["Error:", "00:12.243  reports          | ERROR"])
+def test_a_node_that_saves_nothing_for_its_template_gets_a_warning(start: str) -> None:
+    line = f"{start} Invalid path template in File Output node. Skipping writing file."
+    issue = BlenderOutput().parse_line(line).issue
+    assert issue is not None
+    assert (issue.effect, "saves nothing" in issue.sentence) == (Effect.WARNING, True)

@@ -275,6 +275,7 @@ class _Session:
             run = left[:1] if is_alone else _calls.first_run(scene, left)
             run, began_s = holds.first_run(run) if holds else run, time.perf_counter()
             hair = self._hair_as_in_an_animation(scene) if subframe is None else nullcontext()
+            _calls.use_camera_of(scene, run[0] - scene.frame_step * (subframe is None))
             with hair, holds.watching_render() if holds else nullcontext():
                 saved = _calls.render_run(scene, run, render_frames, batch)
             # After a frame that has failed, the others of a task are still rendered.

@@ -274,7 +274,7 @@ def _paths(scene: Any, frame: int) -> list[Path]:
     own = _views(scene, Path(render.frame_path(frame=frame)), render.image_settings)
     if _extension(render.image_settings) == ".exr" and render.image_settings.use_preview:
         own += [path.with_suffix(".jpg") for path in own]
-    return paths + own
+    return paths + own if getattr(render, "save_output", True) else paths
 
 
 def _outputs_of(node: Any) -> list[tuple[str, Any]]:

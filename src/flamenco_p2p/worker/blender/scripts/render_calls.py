@@ -77,6 +77,15 @@ def render_frames(scene: Any, first: int, last: int) -> None:
         restore()
 
 
+def use_camera_of(scene: Any, frame: int) -> None:
+    """Before 5.2, File Output nodes name their files after the camera of the frame before."""
+    cuts = [one for one in scene.timeline_markers if one.camera and not one.camera.hide_render]
+    if cuts and frame >= scene.frame_start and (5, 0) <= bpy.app.version < (5, 2):
+        first = min(cuts, key=lambda one: one.frame)
+        passed = (one for one in cuts if one.frame <= frame)
+        scene.camera = max(passed, key=lambda one: one.frame, default=first).camera
+
+
 @contextmanager
 def _handling(handlers: list[Any], function: Any, *, first: bool = False) -> Iterator[None]:
     handlers.insert(0 if first else len(handlers), function)

@@ -42,6 +42,7 @@ _settings.__file__ = str(Path(__file__).with_name("scene_settings.py"))
 SourceFileLoader("script", _settings.__file__).exec_module(_settings)
 _escape: Callable[[str], str] = _settings.escape_braces
 _compositor = runpy.run_path(str(Path(__file__).with_name("compositor.py")))
+_paths = runpy.run_path(str(Path(__file__).parents[3] / "files/path_templates.py"))
 
 
 _chosen_paths: dict[str, str] = {}  # by scene: the last output path that a script has set
@@ -105,7 +106,8 @@ class _Places:
         """Return whether frames follow a script's path. A folder that was asked for wins."""
         if "root" in self.rules or of_job.startswith("//"):  # the scene's own output
             return True
-        if self.outputs and path.startswith(("//", "{blend_dir}", _OUTPUTS)):
+        path = resolve(path)
+        if self.outputs and path.startswith(("//", _OUTPUTS)):
             return True  # it gets a place in the job's folder
         folders = _slashes(os.path.dirname(of_job)), _escape(self.outputs), _escape(self.checkout)
         return any(one and _below(path, one) is not None for one in folders)
@@ -115,8 +117,7 @@ class _Places:
         root = _escape(self.outputs)
         if not root or _below(_slashes(path), root) is not None:
             return path
-        path = re.sub(r"^\{blend_dir\}/?", "//", _slashes(path))
-        folder, name = posixpath.split(path)
+        folder, name = posixpath.split(_slashes(resolve(path)))
         below = self._folder(folder)[len(root) :].rstrip("/")
         return root + str(valid_path(f"{below}/{name}"))
 
@@ -148,8 +149,7 @@ class _Places:
         whole = f"{opened}/{folder[2:]}" if folder.startswith("//") else folder
         if self.checkout and _below(whole, _escape(self.checkout)) is not None:
             # The scripts of a baked copy lead to the folder of its original.
-            original = bpy.path.abspath(bpy.context.scene.get("baked_from", bpy.data.filepath))
-            here = _escape(_slashes(os.path.dirname(original)))
+            here = _escape(_slashes(os.path.dirname(_original())))
             folder = "//" + posixpath.relpath(f"/{whole}", f"/{here}")
         is_relative = folder.startswith("//")
         # All names stay, so that no two folders become one.
@@ -371,6 +371,22 @@ class _Renders:
                 _say(f"One file for all frames: {path.name}")
 
 
+def _original() -> str:
+    """Return the artist's file, also if a baked copy of it is open."""
+    path: str = bpy.path.abspath(bpy.context.scene.get("baked_from", bpy.data.filepath))
+    return os.path.abspath(path)
+
+
+def resolve(path: str, owner: Any = None, **names: str) -> str:
+    """Return a path without the variables of file and project, which may stand for folders."""
+    if "{" not in path:
+        return path
+    library = owner and owner.id_data.library
+    templates = _paths["PathTemplates"](bpy.app.version, _original())
+    names = {key: _paths["safe_name"](name) for key, name in names.items()}
+    return str(templates.resolve(path, library and bpy.path.abspath(library.filepath), **names))
+
+
 def _artists_path(scene: Any) -> str | None:
     return _seen_paths.get(scene.name, _named_paths.get(scene.name))
 
@@ -471,7 +487,8 @@ class Nodes:
                 if getattr(node, key) != self._changes.get((node, key), (None, None))[1]:
                     self._set(node, key, self._new_path(node, frame_folder, place_of))
                 for owner, key in _parts_of_names(node):
-                    if (valid := valid_path(text := _forward_slashes(getattr(owner, key)))) != text:
+                    text = _forward_slashes(getattr(owner, key))
+                    if (valid := valid_path(resolve(text, node))) != text:
                         self._set(owner, key, valid)
             except (AttributeError, TypeError) as error:  # in a Blender that is newer than this
                 sys.stdout.write(
@@ -512,10 +529,10 @@ class Nodes:
         own: str = getattr(node, _path_property(node))
         if self._root and self._is_in_root(own):
             return own
-        folder, name = own, ""
+        folder, name = resolve(own, node), ""
         if not hasattr(node, "directory") and node.format.file_format == "OPEN_EXR_MULTILAYER":
-            name = _forward_slashes(own).rpartition("/")[2]
-            folder = own.removesuffix(name)
+            name = _forward_slashes(folder).rpartition("/")[2]
+            folder = folder.removesuffix(name)
         if place := self._root and self._places.get(own):
             folder = self._root + valid_path("/" if place == "." else f"/{place}/")
         elif self._root and own in self._saved:

@@ -333,6 +333,8 @@ def save_video(
     render.use_border = render.use_multiview = render.use_stamp = False
     render.use_stamp_filename = False  # the metadata would name this machine's copy
     render.use_overwrite, render.use_file_extension = True, False
+    if hasattr(render, "save_output"):  # since 5.2
+        render.save_output = True
     path = encode(copy, scene, request, [*first.size])
     size = [render.resolution_x, render.resolution_y]
     differences = (  # from Blender's own video
@@ -449,7 +451,9 @@ def video_path(scene: Any, video: Any, request: dict[str, Any]) -> str:
     settings.file_format = video.image_settings.file_format
     if video.ffmpeg.format:
         named.render.ffmpeg.format = video.ffmpeg.format
-    name = scene.render.filepath.replace("\\", "/").rpartition("/")[2]
+    resolve = runpy.run_path(str(Path(__file__).with_name("render_outputs.py")))["resolve"]
+    name = resolve(scene.render.filepath, scene, scene_name=scene.name)  # a copy has another name
+    name = name.replace("\\", "/").rpartition("/")[2]
     if sys.platform == "win32":
         names = runpy.run_path(str(Path(__file__).parents[3] / "rules/files/windows_names.py"))
         name = names["template_with_stand_ins"](name)

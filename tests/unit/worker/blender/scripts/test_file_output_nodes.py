@@ -57,7 +57,7 @@ def test_a_running_node_of_0_1_0_gets_its_passes_with_the_new_files(
     make(program, project, "make_passes")
     settings = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))
     in_wheel = settings["tool"]["hatch"]["build"]["targets"]["wheel"]["force-include"]
-    for folder in ("worker/blender/scripts", "rules/files"):
+    for folder in ("worker/blender/scripts", "rules/files", "files"):
         shutil.copytree(SCRIPTS.parents[2] / folder, tmp_path / "flamenco_p2p" / folder)
     source = "downloads/for_0_1_0/passes_in_blender.py"
     shutil.copy(ROOT / source, tmp_path / in_wheel[source])
