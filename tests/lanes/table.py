@@ -57,7 +57,12 @@ LANES = {
     ),
 }  # fmt: skip
 
-ON_EACH_WHEEL = ("tests/addon/blender/test_in_blender.py",)
+ON_EACH_WHEEL = (
+    "tests/addon/blender/test_in_blender.py",
+    "tests/unit/files/test_path_templates.py",
+    "tests/unit/worker/blender/scripts/test_file_output_nodes.py",
+    "tests/integration/test_random_scenes.py",
+)
 """Repeated with each of today's wheels, besides the tests with the mark `bpy`."""
 
 IN_THE_PROGRAM = (
