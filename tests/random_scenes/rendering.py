@@ -154,11 +154,13 @@ async def running_farm(folder: Path) -> AsyncIterator[Farm]:
 def files_below(folder: Path) -> dict[str, bytes]:
     """Return the content of each file, by its path below a folder.
 
-    Empty frames are left out: Blender leaves *Placeholders* where it then saves nothing.
+    Empty frames are left out: Blender leaves *Placeholders* where it then saves nothing. So is the
+    texture cache of Cycles, which stays on each machine.
     """
     files = [
         one for one in on_disk.files_below(folder) if one.stat().st_size or one.suffix == ".txt"
     ]
+    files = [one for one in files if one.parent.name != "blender_tx"]
     return {os.fspath(path.relative_to(folder)): _content(path) for path in files}
 
 

@@ -50,6 +50,7 @@ def test_the_archive_has_one_folder_and_is_always_the_same() -> None:
         "core/following", "core/output_files", "core/windows_names", "core/variants",
         "ui/new_job", "ui/range_merging", "ui/earlier_frames", "ui/held_overrides", "ui/variants",
         "core/compositor", "core/path_templates", "ui/compositor",
+        "core/blender_variables", "ui/blender_variables",
     )  # fmt: skip
     assert names - {f"{FOLDER}/{name}.py" for name in shared} == {
         f"{FOLDER}/{path.relative_to(SOURCE).as_posix()}"
