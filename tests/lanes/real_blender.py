@@ -105,6 +105,8 @@ def _write_start_script(script: Path, root: Path) -> None:
     unfinished.write_text(
         "#!/bin/sh\n"
         f"export BLENDER_SYSTEM_PYTHON={usr} BLENDER_SYSTEM_RESOURCES={usr}/share/blender\n"
+        # Two versions of Mesa would resize one mapped file of their cache, and crash each other.
+        f"export MESA_SHADER_CACHE_DIR={usr}/cache\n"
         f'exec {usr}/bin/blender "$@"\n'
     )
     unfinished.chmod(0o755)
