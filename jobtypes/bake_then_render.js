@@ -46,6 +46,36 @@ if changed:  # the bake needs them, too
     scene = bpy.context.scene
 `;
 
+// Nor does it change the texts of which nodes build paths, and some Blenders not even those that import nodes have themselves.
+const TEXTS_OF_NODES = `
+def texts_of_nodes():
+    trees = [one for one in bpy.data.node_groups if one.type == "GEOMETRY"]
+    if not any(node.bl_idname.startswith("GeometryNodeImport") for tree in trees for node in tree.nodes):
+        return
+    for node in (node for tree in trees if not tree.library for node in tree.nodes):
+        if node.bl_idname == "FunctionNodeInputString":
+            yield node, "string", getattr, setattr
+        yield from ((one, "default_value", getattr, setattr) for one in node.inputs if one.type == "STRING" and not is_only_text(one))
+    for modifier in (one for obj in bpy.data.objects if not obj.library for one in obj.modifiers if one.type == "NODES" and one.node_group):
+        for item in modifier.node_group.interface.items_tree:
+            if getattr(item, "in_out", "") == "INPUT" and item.socket_type == "NodeSocketString":
+                if hasattr(modifier, "properties"):  # since Blender 5.2
+                    yield getattr(modifier.properties.inputs, item.identifier), "value", getattr, setattr
+                else:
+                    yield modifier, item.identifier, type(modifier).get, type(modifier).__setitem__
+
+def is_only_text(socket):
+    return socket.node.bl_idname == "GeometryNodeStringToCurves" or socket.name in ("Delimiter", "Find", "Key")
+
+of_nodes = [(owner, key, read, write, read(owner, key)) for owner, key, read, write in texts_of_nodes()]
+`;
+const REMAP_NODES = `
+for owner, key, read, write, text in of_nodes:
+    if re.fullmatch("//([^ /].*)?", text or "") and read(owner, key) == text:
+        write(owner, key, scene["baked_from"].replace(os.sep, "/").rpartition("/")[0] + text[1:])
+        owner.id_data.update_tag()
+`;
+
 // For paths that are not in the file's own texts, such as in add-ons and custom properties.
 const LOOK_BESIDE_ORIGINAL = `
 def look_beside_original():
@@ -56,8 +86,7 @@ def look_beside_original():
         found = plain(path, **options)
         if any(options.values()) or not isinstance(path, str) or os.path.exists(found):
             return found
-        other = plain(path, start=folder)
-        return other if os.path.exists(other) else found
+        return plain(path, start=folder)
     bpy.path.abspath, abspath.plain = abspath, plain
 look_beside_original()
 `;
@@ -70,9 +99,10 @@ scene = bpy.context.scene
 scene["baked_with"] = repr(list(bpy.app.driver_namespace.get("farm overrides", ())))
 os.makedirs(os.path.dirname(copy), exist_ok=True)
 bpy.context.preferences.filepaths.save_version = 0
+${TEXTS_OF_NODES}
 bpy.ops.wm.save_as_mainfile(filepath=copy, relative_remap=True, compress=False)
 scene["baked_from"] = bpy.path.relpath(source) if source[0] == copy[0] else source
-${REMAP_SCRIPTS}${LOOK_BESIDE_ORIGINAL}
+${REMAP_NODES}${REMAP_SCRIPTS}${LOOK_BESIDE_ORIGINAL}
 def run(operator, context, **values):
     with bpy.context.temp_override(**context):
         if "FINISHED" not in operator(**values):

@@ -105,6 +105,8 @@ except BaseException as error:
     if not isinstance(error, SystemExit) or error.code:
         fail(error)
 vars(main).clear()  # closes the files that the script has left open
+if hasattr(watched, "reads"):
+    watched.reads.look_at_data()
 for path in getattr(watched, "removed", ()):
     say("A script has removed: %s" % path)
 for path in sorted(set(one[0] for one in copied_files() - before).union(getattr(watched, "written", ()))):

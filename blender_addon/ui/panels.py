@@ -254,6 +254,7 @@ class FLAMENCO_P2P_PT_options(OutputProperties, bpy.types.Panel):
         column.prop(chosen, "paused")
         if uses_gpu(scene):
             column.prop(chosen, "allow_cpu")
+        column.prop(chosen, "also_copy")
         if text := saved_file.text():
             job_settings.value_row(column, "Files").label(text=text)
         layout.operator("flamenco_p2p.submit_files", text="Render Other Files", icon="FILE_BLEND")

@@ -177,7 +177,9 @@ def _allowed():
 
 
 def whole_folders():
-    return tuple(bpy.context.scene.flamenco_p2p.whole_folders.splitlines())
+    chosen = bpy.context.scene.flamenco_p2p
+    more = [os.path.normpath(bpy.path.abspath(chosen.also_copy))] if chosen.also_copy else []
+    return (*chosen.whole_folders.splitlines(), *more)
 
 
 def moved_files():
@@ -212,7 +214,8 @@ class FLAMENCO_P2P_OT_copy_folder(bpy.types.Operator):
     path: StringProperty()
 
     def execute(self, context):
-        context.scene.flamenco_p2p.whole_folders = "\n".join((*whole_folders(), self.path))
+        chosen = context.scene.flamenco_p2p
+        chosen.whole_folders = "\n".join((*chosen.whole_folders.splitlines(), self.path))
         saved_file.changed = True
         return {"FINISHED"}
 

@@ -171,6 +171,12 @@ class FlamencoP2PScene(bpy.types.PropertyGroup):
     )
     comment: StringProperty(name="Comment", description="Comment shown with the job")
     whole_folders: StringProperty()  # one per line
+    also_copy: StringProperty(
+        name="Also Copy",
+        description="A folder to copy with everything in it, for files that scripts look for",
+        subtype="DIR_PATH",
+        options={"PATH_SUPPORTS_BLEND_RELATIVE"} if bpy.app.version >= (4, 5) else set(),
+    )
     worker_tag: StringProperty()
     worker_tag_menu: EnumProperty(
         name="Machines",

@@ -27,7 +27,7 @@ from ..core.submission import JobRequest, placeholders_text, request_for_missing
 from . import combinations, job_settings
 from .checks import check_camera, unsaved_images_warning
 from .job_settings import OUTPUT_ROOT, scene_output
-from .saved_file import current_profile
+from .saved_file import current_profile, whole_folders
 from .scene_properties import chosen_conditions, output_for_scripts
 from .session import has_unsaved_changes, session
 from .timer import redraw_now
@@ -85,7 +85,7 @@ def request_for(scene, *, name="", job_type="", settings=None, test=False, sourc
         allow_cpu=chosen.allow_cpu,
         holds=chosen.holds,
         profile=current_profile(),
-        whole_folders=tuple(chosen.whole_folders.splitlines()),
+        whole_folders=whole_folders(),
         output=scene_output(source, known, chosen_values),
         blender=artists_blender(bpy.app.binary_path),
         comment=chosen.comment,

@@ -77,15 +77,6 @@ def test_a_check_finds_that_the_scenes_output_cannot_be_written(farm: Farm) -> N
         assert "Nothing can be saved in" in checked.output
 
 
-def test_a_script_that_reads_an_absolute_path_gets_a_warning(farm: Farm) -> None:
-    (table := farm.folder / "forecast.csv").write_text("Mon,32")
-    code = f"CSV = {table.as_posix()!r}"
-    more = f"text = bpy.data.texts.new('read.py'); text.write({code!r}); text.use_module = True"
-    file = scene(farm.folder / "weather", "//out/", more=more)
-    farm.run("submit", str(file), "--paused")
-    assert "forecast.csv” by its absolute path" in " ".join(farm.run("jobs", "last").stdout.split())
-
-
 def made(farm: Farm, *names: str) -> tuple[str, ...]:
     for name in names:
         (farm.folder / name).mkdir()

@@ -30,12 +30,25 @@ class TaskTimes(Struct, frozen=True, omit_defaults=True):
     saving: _Seconds = 0.0
 
 
+class Read(Struct, frozen=True, array_like=True):
+    """A file that a script has looked for, or with a `pattern` as for `glob`, a folder.
+
+    `path`: has slashes; // is the folder of the .blend. `size`: the file's bytes, or how many names
+    have matched; -1: nothing was there, or it is unknown.
+    """
+
+    path: str
+    pattern: str = ""
+    size: int = -1
+
+
 class Completion(Struct, frozen=True, omit_defaults=True):
     """`peak_bytes`: 0 if unknown; `times`: None if unknown; `remarks`: what the result lacks.
 
     `holds`: without its spans; from the level `HOLDS` on. `skipped`: how many of its frames existed
     already, as after an interruption; from the level `SKIPPED_FRAMES` on. `undivided`: its
     slices have made nothing, as their image cannot be divided; from `UNDIVIDED_IMAGES` on.
+    `reads`: what its scripts have looked for besides the copied files; from `SCRIPT_READS` on.
     """
 
     peak_bytes: int = 0
@@ -44,6 +57,7 @@ class Completion(Struct, frozen=True, omit_defaults=True):
     holds: HoldReport | None = None
     skipped: int = 0
     undivided: bool = False
+    reads: tuple[Read, ...] = ()
 
 
 def tells_of_errors(remarks: str) -> bool:

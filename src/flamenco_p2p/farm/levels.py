@@ -52,3 +52,4 @@ ONE_TEST_ENTRY = UNDIVIDED_IMAGES  # all branches write the same journal entry a
 
 RESTARTED_HOLDS: Final = 15
 """Frames that begin anew with fewer samples can be copies."""
+SCRIPT_READS = RESTARTED_HOLDS  # a completed attempt records which files its scripts have read

@@ -258,6 +258,10 @@ FETCH_MACHINE_TIME = Route[None, job_reports.JobMachineTime](
     "GET", "/api/p2p/v1/jobs/{job_id}/machine-time", "jobs.reports.fetch_machine_time",
     "Get the machine time of a job, and of the previous job with the same .blend.",
     Role.LOOK, Routing.FRESH_REPLICA, errors=(404,))
+FETCH_JOB_READS = Route[None, job_reports.JobReads](
+    "GET", "/api/p2p/v1/jobs/{job_id}/reads", "jobs.reports.fetch_job_reads",
+    "List the files that a job's scripts have looked for.",
+    Role.LOOK, Routing.FRESH_REPLICA, errors=(404,))
 EXPLAIN_WAITING_TASK = Route[None, job_reports.WhyWaiting](
     "GET", "/api/p2p/v1/tasks/{task_id}/why", "jobs.reports.explain_waiting_task",
     "Explain why a task waits.",

@@ -418,6 +418,9 @@ SELECT tasks.job_id, tasks.task_no, tasks.epoch, tasks.away, results.path, resul
 CREATE INDEX jobs_by_set ON jobs (json_extract(in_set, '$.id')) WHERE json_valid(in_set);
 CREATE INDEX jobs_of_sets_by_age ON jobs (updated_ms) WHERE in_set <> '';
 """,
-    15: "",
+    15: """
+CREATE INDEX attempts_with_reads ON attempts (job_id, json_extract(completion, '$.reads'))
+    WHERE instr(completion, '"reads":');
+""",
 }
 """What a level adds besides columns. A level that only allows new decisions has an empty script."""

@@ -1,6 +1,7 @@
 """Compare a job's record with the present files and jobs. In doubt, a job is out of date.
 
-No .blend is opened: while the recorded ones are unchanged, they refer to the same paths.
+No .blend is opened: while the recorded ones are unchanged, they refer to the same paths. What
+scripts have read besides, workers have observed.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.completion import Read
 from flamenco_p2p.farm.text import is_or_has, join_names
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
@@ -37,7 +39,7 @@ from flamenco_p2p.rules.frames.output_files import output_files
 from flamenco_p2p.store.local import FileVersion
 from flamenco_p2p.submit import variants
 from flamenco_p2p.submit.blend.paths import files_below
-from flamenco_p2p.submit.blend.searches import new_files, path_key
+from flamenco_p2p.submit.blend.searches import changed_reads, new_files, path_key
 from flamenco_p2p.submit.context import awaited_ids
 from flamenco_p2p.submit.file_upload import changed_ms, is_settled, present_version
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
@@ -198,7 +200,11 @@ class Comparison:
                 continue  # as when a frame of its earlier version was open in Blender
             if newer and await self._ended_s(newer) > source.scanned_ms / 1000:
                 causes.append(f"{cause} into a new folder" if newer.has_own_folder else cause)
-        causes += await self.sources.in_thread(lambda: self._file_causes(source, awaited, later))
+        reads = []
+        with suppress_status(404):  # the job is deleted, or the farm's program is older
+            reads = (await self.farm.call(routes.FETCH_JOB_READS, source.job_id)).reads
+        compare = partial(self._file_causes, source, awaited, later, reads)
+        causes += await self.sources.in_thread(compare)
         return [*dict.fromkeys(causes)]
 
     async def _awaited_results(self, source: JobSource, read: JobSource) -> _AwaitedResults:
@@ -344,7 +350,11 @@ class Comparison:
         ]
 
     def _file_causes(
-        self, source: JobSource, awaited: Sequence[_AwaitedResults], later: JobSource | None
+        self,
+        source: JobSource,
+        awaited: Sequence[_AwaitedResults],
+        later: JobSource | None,
+        reads: Sequence[Read],
     ) -> list[str]:
         """Blocks."""
         changes = {os.fsdecode(one[0].path): self._change(source, *one) for one in source.files}
@@ -358,6 +368,12 @@ class Comparison:
             if not is_result:
                 is_awaited = any(path_key(path) in one.made for one in awaited)
                 changes[path] = "changed" if is_awaited else "is new"
+        known = {*map(path_key, changes)}
+        changes |= {
+            path: change
+            for path, change in changed_reads(reads, source.wanted.blendfile, source.scanned_ms)
+            if path_key(path) not in known and not any(is_inside(path, one) for one in folders)
+        }
         causes = []
         for path, change in sorted(one for one in changes.items() if one[1]):
             if path_key(path) in own:  # such as a frame that is open in the scene's Image Editor

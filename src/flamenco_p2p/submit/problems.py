@@ -116,15 +116,6 @@ def fixed_path(path: str, used_by: str) -> Problem:
     return _problem("fixed", path, used_by, sentence, remedy)
 
 
-def absolute_in_script(path: str, used_by: str) -> Problem:
-    sentence = (
-        f"The {used_by} names “{path}” by its absolute path, where other machines may have "
-        "another file, or none."
-    )
-    remedy = "Make the path relative to the .blend, as with bpy.path.abspath('//data.csv')."
-    return _problem("fixed", path, used_by, sentence, remedy)
-
-
 def unreadable(path: str, used_by: str, why: str) -> Problem:
     sentence = f"“{path}” cannot be read: {why}. The {used_by} uses it."
     return _problem("unreadable", path, used_by, sentence, _RESTORE, blocks=True)

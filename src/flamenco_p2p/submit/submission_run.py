@@ -54,6 +54,7 @@ from flamenco_p2p.submit.job_scan import (
     scan_for_job,
 )
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
+from flamenco_p2p.submit.origins_file import origins_file
 from flamenco_p2p.submit.scene_output import add_scene_output
 from flamenco_p2p.wire import submissions as wire
 from flamenco_p2p.wire.jobs import MAX_WARNINGS, parse_submitted_job
@@ -288,6 +289,10 @@ class SubmissionRun:
         self._set_state("looking")
         await self._scan(path, job, None)
         context, scan = self._context, self._scan_result
+        has_python = any(one.place.lower().endswith(".py") for one in scan.files)
+        if scan.builds_paths or has_python or job.get("type") == SCRIPT_JOB_TYPE:
+            origins = partial(origins_file, scan, path, self._output, self._folder)
+            scan.files.append(await asyncio.to_thread(origins))
         changed = await asyncio.to_thread(add_scene_output, scan, job["settings"])
         self._set_state("storing")
         try:

@@ -10,6 +10,7 @@ from msgspec import UNSET, Struct, UnsetType, structs
 from flamenco_p2p.farm import job_reports
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm_workers
+from flamenco_p2p.farm.completion import Read
 from flamenco_p2p.farm.holds import HoldSummary
 from flamenco_p2p.farm.ids import TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.job_reports import ErrorGroup, JobEstimate, MachineTime, Reason, Repair
@@ -223,6 +224,12 @@ class TaskAttempt(Struct, frozen=True, kw_only=True):
     epoch: int
     message: str
     memory_bytes: int | UnsetType = UNSET
+
+
+class JobReads(Struct, frozen=True, kw_only=True):
+    """What the scripts of a job's completed tasks have looked for, besides its copied files."""
+
+    reads: list[Read]
 
 
 class TaskAttempts(Struct, frozen=True, kw_only=True):

@@ -15,7 +15,7 @@ from msgspec import UNSET, Meta, Raw, Struct, UnsetType, structs
 from flamenco_p2p.farm import ids
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm_workers
-from flamenco_p2p.farm.completion import Completion, TaskTimes
+from flamenco_p2p.farm.completion import Completion, Read, TaskTimes
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.files import ReturnCause
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
@@ -123,7 +123,8 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     that were rendered together with this one. `cause`: why the task is returned, for programs.
     `preparation`: of the task's last frame. `gain`: how many times as fast a compared frame was
     with Persistent Data; 0 if its pixels differ. `skipped`: how many frames existed already.
-    `undivided`: its slices have made nothing, as their image cannot be divided.
+    `undivided`: its slices have made nothing, as their image cannot be divided. `reads`: what its
+    scripts have looked for, also in its batch.
     """
 
     task_status: TaskStatus | UnsetType = UNSET
@@ -147,6 +148,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     holds: HoldReport | UnsetType = UNSET
     skipped: _Count = 0
     undivided: bool = False
+    reads: Annotated[tuple[Read, ...], Meta(max_length=MAX_AT_ONCE)] = ()
 
     @property
     def return_cause(self) -> ReturnCause | None:

@@ -114,6 +114,15 @@ def test_an_addon_that_the_scene_uses_is_copied_if_the_artist_agrees():
     assert "warnings" not in job
 
 
+def test_a_folder_that_a_remark_names_can_be_chosen_in_the_options():
+    (folder := saved_scene().parent / "labels").mkdir()
+    (folder / "de.txt").write_text("-")
+    choose("simple-blender-render")
+    bpy.context.scene.flamenco_p2p.also_copy = "//labels/"
+    job = module("session").session().client._json("GET", f"/api/p2p/v1/jobs/{submit().id}")
+    assert job["storage"]["files"]["files"] == 2
+
+
 def test_a_large_folder_into_which_nodes_build_paths_is_copied_if_the_artist_agrees():
     group = bpy.data.node_groups.new("reads", "GeometryNodeTree")
     group.nodes.new("FunctionNodeInputString").string = "//many/"

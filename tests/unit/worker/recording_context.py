@@ -30,6 +30,7 @@ class RecordingContext:
     from_scratch: bool = False
     is_repeated: bool = False
     is_undivided: bool = False
+    reads: tuple = ()
     oom_score_adjust: int | None = None
     frame_finished: None = None
     hold_order: HoldOrder | None = None

@@ -131,6 +131,10 @@ async def fetch_machine_time(farm: Farm, job_id: JobId) -> wire.JobMachineTime:
     return wire.render_machine_time(*await farm.manager.job_reports.machine_time(job_id))
 
 
+async def fetch_job_reads(farm: Farm, job_id: JobId) -> wire.JobReads:
+    return wire.JobReads(reads=await farm.manager.job_reports.script_reads(job_id))
+
+
 async def fetch_task_attempts(farm: Farm, task_id: TaskKey) -> wire.TaskAttempts:
     attempts = await farm.manager.job_reports.attempts(task_id)
     return wire.render_attempts(

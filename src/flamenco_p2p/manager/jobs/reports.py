@@ -12,6 +12,7 @@ from msgspec import UNSET, structs
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_reports as reports
 from flamenco_p2p.farm.cluster import Contact
+from flamenco_p2p.farm.completion import Read
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import DismissFailure
@@ -254,6 +255,10 @@ class JobReports(ManagerPart):
         """Return all attempts at a task, oldest first."""
         await find_task(self._reads, key)
         return await self._history.attempts(key)
+
+    async def script_reads(self, job_id: JobId) -> list[Read]:
+        await self._job(job_id)
+        return sorted(await self._history.script_reads(job_id), key=structs.astuple)
 
     async def task_groups(self, job_id: JobId) -> list[reports.JobGroup]:
         await self._job(job_id)

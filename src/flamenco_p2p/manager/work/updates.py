@@ -230,7 +230,9 @@ def completion_of(report: wire.TaskUpdate | wire.BatchResult) -> Completion:
     )
     holds = structs.replace(report.holds, spans=()) if report.holds else None
     if isinstance(report, wire.TaskUpdate):
-        completion = structs.replace(completion, skipped=report.skipped, undivided=report.undivided)
+        completion = structs.replace(
+            completion, skipped=report.skipped, undivided=report.undivided, reads=report.reads
+        )
     return structs.replace(completion, holds=holds)
 
 

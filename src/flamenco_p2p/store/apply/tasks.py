@@ -25,6 +25,7 @@ from flamenco_p2p.farm.levels import (
     OUTDATED_BATCHES,
     OUTDATED_RESULTS,
     RESUMED_BEFORE_STOPS,
+    SCRIPT_READS,
     SEVERAL_TASKS,
     SKIPPED_FRAMES,
     STRAY_ATTEMPTS,
@@ -218,6 +219,8 @@ def _complete_attempt(
     completion = (report.completion or None) if work.fair_failures else None
     if completion and completion.skipped and work.level < SKIPPED_FRAMES:
         completion = structs.replace(completion, skipped=0)  # as older members read it
+    if completion and completion.reads and work.level < SCRIPT_READS:
+        completion = structs.replace(completion, reads=())
     if completion and completion.undivided:
         _note_if_undivided(work, task.job)
         completion = structs.replace(completion, undivided=False)  # older members store none

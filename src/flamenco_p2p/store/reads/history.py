@@ -16,7 +16,7 @@ from msgspec import structs
 
 from flamenco_p2p.farm import job_reports as reports
 from flamenco_p2p.farm.activity import MOVED_ON_REQUEST
-from flamenco_p2p.farm.completion import TaskTimes
+from flamenco_p2p.farm.completion import Read, TaskTimes
 from flamenco_p2p.farm.deadlines import PROBE_TASKS
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
@@ -83,6 +83,11 @@ class TaskHistory(Reads):
         """Return what finished tasks say is missing in their results, each with its worker."""
         rows = db.execute(HISTORY["remarks"], (job,))
         return [(by, said) for by, *row in rows if (said := stored_completion(*row).remarks)]
+
+    @query
+    def script_reads(self, db: sqlite3.Connection, job: JobId) -> set[Read]:
+        rows = db.execute(HISTORY["reads"], (job,))
+        return {one for (text,) in rows for one in msgspec.json.decode(text, type=list[Read])}
 
     @query
     def copies(self, db: sqlite3.Connection, job: Job) -> tuple[int, float]:

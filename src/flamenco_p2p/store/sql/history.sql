@@ -16,6 +16,9 @@ SELECT attempts.worker_id, coalesce(completion, ''), coalesce(message, activity)
    AND attempts.epoch = tasks.epoch AND outcome = 'completed'
  WHERE tasks.job_id = ? AND state = 3 AND (coalesce(completion, '') = '' OR instr(completion, '"remarks"'))
  ORDER BY tasks.task_no
+-- name: reads
+SELECT DISTINCT json_extract(completion, '$.reads') FROM attempts
+ WHERE job_id = ? AND instr(completion, '"reads":')
 -- name: copies
 SELECT total(json_extract(completion, '$.holds.copied')), total(json_extract(completion, '$.holds.saved_s'))
   FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)

@@ -10,8 +10,9 @@ import os
 import tempfile
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cache, partial
-from itertools import islice, starmap
+from itertools import islice, product, starmap
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -40,12 +41,14 @@ from flamenco_p2p.submit.blend.file_references import file_references
 from flamenco_p2p.submit.blend.linked_files import Link, links_in
 from flamenco_p2p.submit.blend.render_visibility import viewed_frames, visible_in_render
 from flamenco_p2p.submit.blend.scan_messages import NeededFile, Search
+from flamenco_p2p.submit.blend.script_paths import guessed_files
 from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire.submissions import Problem
 
 _WITH_OWN_NAMES: Final = (ReferenceKind.FOLDER, ReferenceKind.BESIDE, ReferenceKind.BUILT)
 # Blender converts or creates data of other kinds when it opens an old library.
 _STABLE: Final = (b"GR", b"OB", b"MA", b"WO", b"ME", b"NT", b"IM", b"LA", b"CA")
+_RUNS: Final = 16  # flag of a text: when the file is opened
 _WARNINGS: Final[Mapping[SceneWarning, Callable[[str], Problem]]] = {
     SceneWarning.UNSAVED: problems.unsaved,
     SceneWarning.UNBAKED: partial(problems.unbaked, ""),
@@ -67,6 +70,7 @@ class DependencyTracer:
     the artist wants to be copied with everything in them. `awaited`: results of other jobs.
     `scene`: the one to render; "": the one with which the file opens; None: none. `device`: what it
     needs to be rendered as it is set up. `scene_name`: of the scene to render, if there is one.
+    `builds_paths`: scripts or nodes may look for other files.
     """
 
     def __init__(
@@ -86,7 +90,7 @@ class DependencyTracer:
         self.found_by_name: list[tuple[str, str]] = []
         self.node_folders: set[str] = set()
         self.problems: list[Problem] = []
-        self.absolute_in_scripts: dict[str, Problem] = {}  # by path; only wrong for copies
+        self.builds_paths = False
         self.device = NO_DEVICE_NEED
         self.scene_name = ""
         self._scene = scene
@@ -94,6 +98,7 @@ class DependencyTracer:
         self.searches = self._finder.searches
         self._traced_data_blocks: dict[str, dict[bytes, bool]] = defaultdict(dict)
         self._pending: set[str] = set()
+        self._modules: list[str] = []  # whose texts have yet to be read
         self._not_in_library: dict[str, list[str]] = {}
         self._packed: dict[str, Path] = {}  # copies of libraries that other .blend files contain
         self._missing = file_finder.MissingFiles(self.used_by, blendfile.rpartition("/")[0])
@@ -139,6 +144,7 @@ class DependencyTracer:
                 self.problems.append(problem)
         for path, is_sure in overridden:
             self._add_overridden(path, is_sure=is_sure)
+        self._trace_modules()
         self.problems += self._missing.problems.values()
         self.problems += starmap(problems.not_in_library, sorted(self._not_in_library.items()))
         if self._reads_texture_cache:
@@ -194,6 +200,12 @@ class DependencyTracer:
         if why and (problem := problems.bad_template(path, used_by, why)) not in self.problems:
             self.problems.append(problem)
 
+    def _resolved(
+        self, named: FileReference, relative_to: str, used_by: str, *, shown: bool
+    ) -> ResolvedReference:
+        text = self._plain_text(named, relative_to, used_by, shown=shown)
+        return ResolvedReference(named, paths.absolute(text, relative_to), relative_to)
+
     def _plain_text(self, found: FileReference, owner: str, used_by: str, *, shown: bool) -> str:
         """Return a path without its variable parts. `owner`: the file that has it."""
         if found.kind is ReferenceKind.BUILT:
@@ -228,18 +240,18 @@ class DependencyTracer:
                 continue
             if data_block.kind == b"LI":
                 continue
+            self.builds_paths |= data_block.kind == b"TX" and bool(
+                data_block.head[b"flags"] & _RUNS
+            )
             relative_to = blendfile if library is None else self._library_path(blend, library)
             for found in self._read(blend, data_block):
                 if isinstance(found, FileReference):
-                    text = self._plain_text(found, relative_to, data_block.label, shown=shown)
-                    reference = ResolvedReference(
-                        found, paths.absolute(text, relative_to), relative_to
-                    )
+                    reference = self._resolved(found, relative_to, data_block.label, shown=shown)
+                    self.builds_paths |= found.kind is ReferenceKind.BUILT
                     if shown:
                         self.device = join_device_needs(self.device, _need_of_file(found.text))
                         self.awaited.check_frames(found, reference.target, same_frames)
                     self._resolve(blendfile, reference, data_block.label, shown=shown)
-                    self._check_if_of_script(reference, data_block)
                 elif (
                     shown and (warning := (blendfile, data_block.name, found)) not in self._warnings
                 ):
@@ -247,12 +259,6 @@ class DependencyTracer:
                     self.problems.append(_WARNINGS[found](data_block.label))
         self._missing.name_users(blend, visible)
         self._queue_libraries(blend, linked)
-
-    def _check_if_of_script(self, reference: ResolvedReference, user: DataBlock) -> None:
-        text, path = reference.named.text, reference.target
-        is_absolute = paths.is_absolute(text) and not text.startswith("//")
-        if user.kind == b"TX" and is_absolute and path in self.files:
-            self.absolute_in_scripts.setdefault(path, problems.absolute_in_script(path, user.label))
 
     def _read(self, blend: Blend, data_block: DataBlock) -> Iterator[Finding]:
         path = blend.path.as_posix()
@@ -339,6 +345,7 @@ class DependencyTracer:
             folder, _, name = path.rpartition("/")
             used_by = f"file “{name}”"
             found = self.links[path] = []
+            self._modules += [path] if name.lower().endswith(".py") else []
             try:
                 links = list(links_in(path))
             except OSError:  # reported when it is copied
@@ -386,17 +393,21 @@ class DependencyTracer:
         """Add what a setting of the job names; return whether it exists, or will."""
         is_awaited = self.awaited.add_setting(path)
         exists = self.add(path)
-        if path in self.files and path.lower().endswith(".py"):
-            self._add_files_of_script(path)
+        if path.lower().endswith(".py"):
+            self._follow_links(path, shown=True)
+            self._trace_modules()
         return exists or is_awaited
 
-    def _add_files_of_script(self, script: str) -> None:
-        """Add the modules and files that a script names, beside itself and beside the .blend."""
-        self._follow_links(script, shown=True)
-        folder = self.blendfile.rpartition("/")[0]
-        for link in links_in(script):
-            if (path := paths.linked_path(link.text, folder)) and self._add_file(path, "script"):
-                self.found_by_name.append((folder, path))
+    def _trace_modules(self) -> None:
+        """Add the files that Python files name, beside themselves and beside the .blend."""
+        while self._modules:
+            module, guessed = self._modules.pop(), []
+            with suppress(OSError):  # reported when it is copied
+                guessed = [*dict.fromkeys(guessed_files(Path(module).read_bytes()))]
+            user = f"script “{Path(module).name}”"
+            for named, start in product(guessed, (self.blendfile, module)):
+                reference = self._resolved(named, start, user, shown=True)
+                self._resolve(self.blendfile, reference, user, shown=True)
 
     def add(self, path: str, used_by: str = "job") -> bool:
         """Add a file or folder; return whether it was added."""

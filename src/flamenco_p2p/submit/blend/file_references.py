@@ -26,8 +26,8 @@ from flamenco_p2p.submit.blend.data_blocks import (
     text_in,
     text_of,
 )
-from flamenco_p2p.submit.blend.linked_files import imported_files
 from flamenco_p2p.submit.blend.render_visibility import unrendered_pieces
+from flamenco_p2p.submit.blend.script_paths import guessed_files
 from flamenco_p2p.submit.blend.simulation_zones import ZONE, needs_zone
 
 _BAKED, _ON_DISK, _EXTERNAL, _BESIDE_MAIN_FILE = 1, 64, 512, 2048  # flags of a PointCache
@@ -40,13 +40,6 @@ _MUTED_WORLD, _ACTIVE_BODY = 1, 0
 _SEPARATORS: Final = "/\\"
 _STRIP_IMAGE, _STRIP_MOVIE = 0, 3
 _STRIP_HAS_VIEWS, _VIEW_FILES, _RENDERS_VIEWS = 1 << 29, 0, 1 << 21
-_LITERAL: Final = re.compile(rb"""([\"'])((?:(?!\1)[^\\\n])+)\1""")
-# Files at the path of frames are earlier results, as are those at the scene's own output path.
-_OUTPUT_PATH: Final = re.compile(rb"""\brender\.filepath\s*=\s*[rf]?(["'])//[^"']*\1""")
-_FRAMES: Final = "render"  # the folder to which jobs save their frames, if none is chosen
-_FOLDER_NAME: Final = re.compile(r"\w[\w -]*(?:/[\w -]+)*")
-_FILE_NAME: Final = re.compile(r"(?:[A-Za-z]:/)?[^:*?<>|]*\.[A-Za-z]\w{0,7}")
-_WILDCARDS: Final = re.compile(r"\w[\w /-]*(?:/\*|\*[\w /*-]*\.[A-Za-z]\w{0,7})")  # as for glob
 _IMAGE_SOURCES: Final = {
     1: ReferenceKind.FILE, 2: ReferenceKind.FRAMES, 3: ReferenceKind.FILE, 6: ReferenceKind.TILES,
 }  # fmt: skip
@@ -264,17 +257,7 @@ def _script(blend: Blend, text: BlendFileBlock) -> Iterator[Finding]:
     """Read a text, which may be a script that opens or imports files beside the .blend."""
     blocks = (blend.block_at(line[b"line"]) for line in list_items(blend, text, b"lines"))
     lines = [one.as_bytes_string() for one in blocks if one is not None]
-    for path in dict.fromkeys(imported_files(b"\n".join(lines))):
-        yield FileReference(path, sure=False)
-    for line in lines:
-        for match in _LITERAL.finditer(_OUTPUT_PATH.sub(b"", line)):
-            path = match[2].decode(errors="surrogateescape")
-            if (path.startswith("//") and path.strip("/")) or _WILDCARDS.fullmatch(path):
-                yield FileReference(path, ReferenceKind.BUILT, sure=False)
-            elif _FILE_NAME.fullmatch(path):
-                yield FileReference(path, sure=False)
-            elif _FOLDER_NAME.fullmatch(path) and path != _FRAMES:
-                yield FileReference(f"{path}/", ReferenceKind.BUILT, sure=False)
+    yield from guessed_files(b"\n".join(lines))
 
 
 def _socket(blend: Blend, socket: BlendFileBlock) -> Iterator[Finding]:

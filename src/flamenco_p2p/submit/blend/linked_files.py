@@ -14,6 +14,8 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import IO, Final, NamedTuple
 
+from flamenco_p2p.submit.blend.script_paths import imported_files
+
 _ASSET: Final = re.compile(
     rb'@@@(?P<long>[^\n]+?)@@@|@(?P<short>[^@\n]+)@|templateAssetPath = "(?P<clips>[^"\n]+)"'
 )
@@ -25,10 +27,6 @@ _TEXTURE: Final = re.compile(
     rb"(?P<path>[^\r\n]*[^\s])",
     re.M,
 )
-_IMPORT: Final = re.compile(
-    r"(?:^|[;:])[ \t]*(?:from +(\.*)([\w.]*) +)?import +(\([^)]*|[^\n;]+)", re.M
-)
-_QUOTED_FILE: Final = re.compile(rb"""["'](?://)?(\w[^"'\\\n:]*\.[A-Za-z]\w{0,7})["']""")
 _CRATE: Final = b"PXR-USDC"
 _WITH_EXTENSION: Final = re.compile(r"[^\n]*\.[A-Za-z][A-Za-z0-9]{1,5}")
 
@@ -65,19 +63,8 @@ def _text(pattern: re.Pattern[bytes], *, sure: bool) -> Callable[[IO[bytes]], It
     return read
 
 
-def imported_files(code: bytes) -> Iterator[str]:
-    """Yield the paths that the modules would have which Python code imports, from its folder."""
-    text = re.sub(r"#.*|\\\r?\n", "", code.decode("utf-8-sig", "replace"))
-    for dots, package, names in _IMPORT.findall(text):
-        for name in re.findall(r"([\w.]+|\*)(?:\s+as\s+\w+)?", names):
-            path = "../" * (len(dots) - 1)
-            for part in re.findall(r"\w+", f"{package}.{name}"):
-                yield from (f"{path}{part}.py", f"{path}{part}/__init__.py")
-                path += f"{part}/"
-
-
 def _python(file: IO[bytes]) -> Iterator[Link]:
-    """Yield the modules of a module, and the files that it names."""
+    """Yield the modules of a module, also those of its own package."""
     code, folders = file.read(), Path(file.name).parent.parts[::-1]
     for path in imported_files(code):
         yield Link(path)
@@ -85,7 +72,6 @@ def _python(file: IO[bytes]) -> Iterator[Link]:
             yield Link("../" * (folders.index(package) + 1) + path)
         elif Path(file.name).with_name("__init__.py").exists():
             yield Link(f"../{path}")
-    yield from (Link(name.decode(errors="surrogateescape")) for name in _QUOTED_FILE.findall(code))
 
 
 def _usd(file: IO[bytes]) -> Iterator[Link]:

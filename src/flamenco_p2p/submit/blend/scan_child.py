@@ -68,7 +68,7 @@ def scan(request: messages.ScanRequest) -> Iterator[messages.ScanMessage]:
         )
     if request.shared is None:
         outside = folder_problems(tracer, [rewriting.root], problems.outside_project)
-        found_problems = [*tracer.problems, *outside, *tracer.absolute_in_scripts.values()]
+        found_problems = [*tracer.problems, *outside]
     else:
         found_problems = [one for one in tracer.problems if one.kind not in TRANSFER_PROBLEMS]
         if shared := [_text(folder) for folder in request.shared]:
@@ -88,6 +88,7 @@ def scan(request: messages.ScanRequest) -> Iterator[messages.ScanMessage]:
         problems=found_problems,
         device=tracer.device,
         scene=tracer.scene_name,
+        builds_paths=tracer.builds_paths,
         saves_passes=bool(tracer.node_folders),
         awaited=tuple(tracer.awaited.files(rewriting.layout)),
         other_frames=frozenset(tracer.awaited.other_frames),

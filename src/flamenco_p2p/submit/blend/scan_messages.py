@@ -93,6 +93,7 @@ class ScanResult(Struct, tag="done"):
     libraries: tuple[str, ...] = ()  # the files that it links, also through others
     searches: frozenset[Search] = frozenset()
     saves_passes: bool = False  # it has File Output nodes
+    builds_paths: bool = False  # scripts or nodes may look for other files
 
     @property
     def size_bytes(self) -> int:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 import re
 import unicodedata
@@ -10,7 +11,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.submit.blend.paths import files_below
+from flamenco_p2p.farm.completion import Read
+from flamenco_p2p.submit.blend.paths import absolute, files_below
 from flamenco_p2p.submit.blend.scan_messages import Search
 
 _CASE: Final = re.IGNORECASE if os.name == "nt" else 0
@@ -26,6 +28,26 @@ def new_files(known: Iterable[bytes], searches: Iterable[Search]) -> Iterator[tu
     old = {_spelling(os.fsdecode(one)) for one in known}
     for search in searches:
         yield from ((one, search) for one in _found_by(search) if _spelling(one) not in old)
+
+
+def changed_reads(
+    reads: Iterable[Read], blendfile: str, since_ms: int
+) -> Iterator[tuple[str, str]]:
+    """Yield the files that scripts would find otherwise now, each with its change. Blocks."""
+    for read in reads:
+        path = absolute(read.path, Path(blendfile).as_posix())
+        found = [path]
+        if read.pattern:
+            found = glob.glob(f"{glob.escape(path)}/{read.pattern}", recursive=True)  # noqa: PTH207
+        statuses = {one: os.stat(one) for one in found if os.path.isfile(one)}  # noqa: PTH113, PTH116
+        for one, status in statuses.items():
+            is_other = not read.pattern and read.size not in (-1, status.st_size)
+            if is_other or max(status.st_mtime, status.st_ctime) * 1000 > since_ms:
+                yield one.replace(os.sep, "/"), "is new" if read == Read(read.path) else "changed"
+        if read.pattern and len(found) < read.size:
+            yield path, "has fewer files"
+        elif not (read.pattern or statuses) and read.size >= 0 and read.path.startswith("//"):
+            yield path, "is gone"  # at an absolute path, only the worker may have had it
 
 
 def read_names(files: Iterable[bytes], searches: Iterable[Search]) -> dict[str, str]:

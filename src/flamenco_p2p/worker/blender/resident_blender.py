@@ -16,6 +16,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.system.resources import IdleCores
 from flamenco_p2p.worker import capacity, process
+from flamenco_p2p.worker.blender.reads import ObservedReads
 from flamenco_p2p.worker.capacity import FrameCost, FrameMemory, free_memory_share
 
 # Blender is closed after these times, as people may need the memory.
@@ -57,6 +58,7 @@ class ResidentBlender:
         self.room_for_more = 0  # how many more Blenders like it fit into the memory
         self.idle_cores = math.inf
         self.warnings_of_file: list[str] = []  # from when it was opened
+        self.reads = ObservedReads()  # also those of a Blender that runs in its place
         self._idle: OpenBlender | None = None
         self.rendering: OpenBlender | None = None
         self._memory = FrameMemory()

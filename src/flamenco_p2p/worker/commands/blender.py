@@ -161,6 +161,9 @@ async def _render(
     context.stopwatch.is_complete &= not is_quiet
     required = 0 if is_quiet or is_range else frames
     run = BlenderRun(context, variables, required, patterns, blendfile, shown_file)
+    await asyncio.to_thread(
+        run.prepare, makes_results=bool(frames) or parameters.flag("ownCheckout")
+    )
     request = split_frame_request([*own_args, *before], args) if blendfile else None
     is_batch = context.frame_finished is not None
     if request is None:

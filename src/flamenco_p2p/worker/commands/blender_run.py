@@ -24,10 +24,13 @@ from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.images import name_artists_file
 from flamenco_p2p.rules.errors import LIKELY_MEMORY
+from flamenco_p2p.rules.files.origins import ORIGINS_PLACE, Origins
+from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender import frame_files, output_parser
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput, Effect, first_sample_s
 from flamenco_p2p.worker.blender.resident_blender import Setup
+from flamenco_p2p.worker.blender.result_paths import ResultPaths
 from flamenco_p2p.worker.commands.context import (
     CommandContext,
     CommandFailed,
@@ -88,6 +91,16 @@ class BlenderRun:
         self._earlier_frame: int | None = None  # the one that is being evaluated, if known
         self._times_preparation = False
         self._progress_logged_s = steady_s()
+        self._reads = self._context.resident_blender.reads
+        self._origins: Origins | None = None
+        self._result_paths: ResultPaths | None = None
+
+    def prepare(self, *, makes_results: bool) -> None:
+        """`makes_results`: its files are for people, not for later tasks. Blocks."""
+        if (folders := self._context.folders) is not None:
+            self._origins = read_json(Path(folders.checkout, ORIGINS_PLACE), Origins)
+            if self._origins is not None and makes_results:
+                self._result_paths = ResultPaths(folders, self._origins, self._blendfile)
 
     async def alone(self, argv: Sequence[str]) -> None:
         """Run a Blender that ends after its frames. Raises `CommandFailed`."""
@@ -163,6 +176,7 @@ class BlenderRun:
             raise CommandFailed(why)
         if self._context.frame_finished is not None:
             await self._name_artists_file()
+            await self._report_reads(paths)
             self._context.frame_finished(paths)
         self._remarked.clear()
         await self._context.log(f"{self._program} goes on with the next frame of its batch.")
@@ -177,12 +191,14 @@ class BlenderRun:
         before = set(await asyncio.to_thread(frame_files.matching_files, self._patterns))
         try:
             yield
-        except (CommandFailed, OpenBlenderFailed):
+        except (CommandFailed, OpenBlenderFailed) as error:
             output = self._output
             new = set(await asyncio.to_thread(frame_files.matching_files, self._patterns)) - before
             doubtful = sorted({*output.doubtful, *new} - set(output.saved))
             for line in await asyncio.to_thread(frame_files.move_doubtful_frames_aside, doubtful):
                 await self._context.log(line)
+            self._reads.add_error(str(error))
+            error.args = (" ".join((*await self._remarks_on_reads(), str(error))),)
             raise
 
     async def _request(self, setup: Setup, request: Mapping[str, Any]) -> tuple[bool, int]:
@@ -211,6 +227,7 @@ class BlenderRun:
         return was_started, status
 
     def _begin_start(self) -> None:
+        self._reads.clear()
         self._context.stopwatch.begin_opening("starting")
 
     async def _skip_opening(self) -> None:
@@ -222,11 +239,12 @@ class BlenderRun:
             await self._remark(sentence)
 
     async def _handle_plain_line(self, line: str) -> None:
-        self._time_opening(line)
-        await self._parse_line(line)
+        if not self._reads.add(line):
+            self._time_opening(line)
+            await self._parse_line(line)
 
     async def _handle_line(self, line: str) -> None:
-        if self._time_preparation(line):
+        if self._reads.add(line) or self._time_preparation(line):
             return
         if line.startswith(_FINISHED):
             await self._finish_frame(json.loads(line.removeprefix(_FINISHED)))
@@ -308,6 +326,7 @@ class BlenderRun:
 
     async def _handle_issue(self, issue: output_parser.BlenderIssue) -> None:
         context = self._context
+        self._reads.add_error(issue.sentence)
         if issue.effect is Effect.ENDS_RUN or issue.feature in context.device_need.features:
             raise CommandFailed(issue.sentence)
         if issue.effect is not Effect.WARNING:
@@ -367,6 +386,24 @@ class BlenderRun:
         if problem := await asyncio.to_thread(self._check_files):
             raise CommandFailed(problem)
         await self._name_artists_file()
+        await self._report_reads()
+
+    async def _report_reads(self, of_frame: Sequence[str] = ()) -> None:
+        if self._reads.sizes:  # most scenes have none
+            folders = self._context.folders
+            self._context.reads = await asyncio.to_thread(self._reads.for_farm, folders)
+        sentences = await self._remarks_on_reads()
+        if self._result_paths is not None:
+            sentences += await asyncio.to_thread(
+                self._result_paths.rewrite_new, self._reads.delivered, of_frame
+            )
+        for sentence in sentences:
+            await self._context.remark(sentence)
+
+    async def _remarks_on_reads(self) -> list[str]:
+        if (folders := self._context.folders) is None or self._origins is None:
+            return self._reads.of_nodes
+        return await asyncio.to_thread(self._reads.remarks, folders, self._origins)
 
     async def _name_artists_file(self) -> None:
         opened, shown, folders = self._blendfile, self._shown_file, self._context.folders

@@ -15,6 +15,7 @@ from typing import Any, Final, TypeVar
 
 from msgspec import Struct, structs
 
+from flamenco_p2p.farm.completion import Read
 from flamenco_p2p.farm.devices import OVERRIDABLE, DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import TaskFolders
@@ -25,6 +26,7 @@ from flamenco_p2p.files.blend_file import read_blender_version
 from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER
 from flamenco_p2p.worker import capacity, process
+from flamenco_p2p.worker.blender import reads
 from flamenco_p2p.worker.blender.output_parser import lacking_text, lacks_something
 from flamenco_p2p.worker.capacity import FrameCost
 from flamenco_p2p.worker.programs import (
@@ -75,6 +77,8 @@ class CommandContext:
     """Whether all existing frames of this task are outdated."""
     is_undivided = False
     """Set by commands: the task has slices of an image that Blender renders in one piece."""
+    reads: Sequence[Read] = ()
+    """Set by commands: what scripts have looked for."""
     frame_finished: Callable[[Sequence[str]], None] | None = None
     """In a batch: takes the files of each frame, below the output folder; else None."""
 
@@ -242,7 +246,8 @@ async def run_logged(
             if on_output is not None:
                 await on_output(line)
         finally:
-            await context.log(f"pid={pid} > {line}")
+            if not line.startswith(reads.MARK):
+                await context.log(f"pid={pid} > {line}")
 
     await log_command_line(argv, context)
     started = await start_arguments(argv, context)

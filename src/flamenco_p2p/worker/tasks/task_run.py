@@ -108,6 +108,7 @@ class Purpose:
             batch=batch,
             skipped=commands.skipped_frames,
             undivided=commands.is_undivided,
+            reads=commands.reads,
             preparation=run.stopwatch.preparation,
         )
 

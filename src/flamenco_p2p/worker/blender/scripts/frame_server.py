@@ -153,7 +153,10 @@ class _Session:
         if self._image is not None and "image" not in request:
             self._image.close()
         files = _files_on_disk() if request["files_may_change"] else {}
-        if self._is_used and (self._files != files or not self._can_continue(request["frames"][0])):
+        is_stale = self._files != files or _settings.script_files().reads.have_changed(
+            request["output"]
+        )
+        if self._is_used and (is_stale or not self._can_continue(request["frames"][0])):
             _open_again(request["arguments"])
             self._is_used = False
         scene = bpy.context.scene

@@ -10,6 +10,7 @@ import sys
 import time
 import types
 from contextlib import suppress
+from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from typing import Any
 
@@ -47,6 +48,7 @@ def prepare_blender(checkout: str = "") -> None:
     if getattr(system, "use_gpu_subdivision", False):
         system.use_gpu_subdivision = False
     script_files().before_opening(checkout)
+    script_files().reads.before_opening(checkout)
 
 
 def prepare_scenes(shown_file: str, checkout: str, output: str = "") -> None:
@@ -57,6 +59,7 @@ def prepare_scenes(shown_file: str, checkout: str, output: str = "") -> None:
     files; "": they are shared. `output`: not empty if the job names a path for its frames.
     """
     script_files().after_opening(bpy.data.filepath)
+    script_files().reads.look_at_data()
     bpy.app.driver_namespace["farm overrides"] = {}  # see `held_overrides`
     if checkout and hasattr(bpy.context.preferences.filepaths, "texture_cache_directory"):
         _use_own_texture_cache(checkout)
@@ -172,7 +175,11 @@ def script_files() -> Any:
     """Return the one `ScriptFiles`, although each of Blender's arguments loads this script anew."""
     shared = vars(sys.modules.setdefault(_SHARED, types.ModuleType(_SHARED)))
     if "files" not in shared:
+        reads = types.ModuleType("script")  # unlike `runpy`, a loader keeps the compiled code
+        reads.__file__ = str(Path(__file__).with_name("script_reads.py"))
+        SourceFileLoader("script", reads.__file__).exec_module(reads)
         shared["files"] = ScriptFiles()
+        shared["files"].reads = reads.ScriptReads()
         shared["files"].watch_blender()
     return shared["files"]
 
@@ -191,6 +198,7 @@ class ScriptFiles:
         self.of_opening: set[Path] = set()  # written while the .blend was opened
         self.programs: set[str] = set()  # the names of started ones
         self.written: set[Path] = set()  # also read by jobtypes/run_script.js
+        self.reads: Any = None  # see `script_reads`
         self._known: dict[Path, tuple[int, int]] = {}
         self._other_modules: set[str] = set()
         sys.addaudithook(self._on_audit_event)
@@ -225,28 +233,40 @@ class ScriptFiles:
             def save(*values: Any, **named: Any) -> Any:
                 path = values[0] if values else named.get("filepath") or image.filepath_raw
                 with suppress(OSError, TypeError, ValueError):
-                    self._add(_absolute(bpy.path.abspath(path)))
+                    self._add(path := _absolute(bpy.path.abspath(path)))
+                    self.reads.add_written(path)
                 return found(*values, **named)
 
             return save
 
-        def operate(*values: Any) -> Any:
-            named = (one.get("filepath") for one in values if self.is_on and isinstance(one, dict))
-            paths = (_absolute(bpy.path.abspath(one)) for one in named if isinstance(one, str))
-            before = {path: _state(path) for path in paths}
-            if self.is_on and _SAVES.search(str(values[0])):
-                own = [_absolute(bpy.data.filepath)] if "mainfile" in values[0] else []
-                for path in before or own:
-                    with suppress(OSError):  # the operator reports it
-                        self._add(path)
-            result = call(*values)
-            self.written.update(path for path in before if _state(path) != before[path])
-            return result
-
         bpy.types.Image.__getattribute__ = attribute
-        call: Any = vars(bpy.ops).get("_op_call")
-        if call is not None:
-            bpy.ops._op_call = operate
+        operators = vars(bpy.ops)
+        if call := operators.get("_op_call"):
+            operators["_op_call"] = lambda *values: self.operate(values[0], call, values, {})
+        elif create := operators.get("_op_create_function"):  # since 5.1
+            operators["_op_create_function"] = lambda *name: _Operator(self, create(*name))
+
+    def operate(self, name: str, call: Any, values: Any, named: dict[str, Any]) -> Any:
+        """Call an operator, and note the files that it saves or reads."""
+        paths = []
+        with suppress(LookupError, TypeError, ValueError):  # the operator reports wrong values
+            given = next((one for one in values[::-1] if isinstance(one, dict) and one), named)
+            folder = given.get("directory") or os.path.dirname(given["filepath"])  # noqa: PTH120
+            names = [f"{folder}/{one['name']}" for one in given.get("files", ())]
+            paths = [_absolute(bpy.path.abspath(one)) for one in names or [given["filepath"]]]
+        before = {path: _state(path) for path in paths if self.is_on}
+        if not _SAVES.search(name):
+            for path in paths:  # one that is appended from leads into a .blend
+                self.reads.look(re.sub(r"(?<=\.blend)[/\\].*", "", str(path)), sys._getframe(2))
+        elif self.is_on:
+            for path in paths or ([_absolute(bpy.data.filepath)] if "mainfile" in name else []):
+                with suppress(OSError):  # the operator reports it
+                    self._add(path)
+        result = call(*values, **named)
+        for path in (one for one in before if _state(one) != before[one]):
+            self.written.add(path)
+            self.reads.add_written(path)
+        return result
 
     def begin(self) -> None:
         """Forget all that was written so far."""
@@ -256,6 +276,8 @@ class ScriptFiles:
 
     def take(self) -> list[Path]:
         """Return the files that were written since the last call."""
+        if self.reads:
+            self.reads.look_at_data()
         before, self._known = self._known, self._scan()
         opened, self.written = self.written, set()
         found = {path for path, state in self._known.items() if before.get(path) != state} - opened
@@ -329,6 +351,19 @@ class ScriptFiles:
             with suppress(OSError):
                 copy.unlink()
             self.is_on = True
+
+
+class _Operator:
+    """Stands for one of Blender's operators, whose type cannot be changed."""
+
+    def __init__(self, files: ScriptFiles, operator: Any) -> None:
+        self._files, self._operator = files, operator
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._operator, name)
+
+    def __call__(self, *values: Any, **named: Any) -> Any:
+        return self._files.operate(self._operator.idname_py(), self._operator, values, named)
 
 
 def _replace_read_only(path: Path, new: Path) -> None:

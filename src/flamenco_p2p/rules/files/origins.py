@@ -1,0 +1,72 @@
+"""Where a job's copied files came from, and which of their neighbours were not copied.
+
+A job with scripts has this among its files, so the machine that renders can tell a file that was
+left out from one that the artist lacks, too. The artist's paths are absolute, with slashes.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from fnmatch import fnmatchcase
+from functools import cached_property
+from typing import Final
+
+from msgspec import Struct
+
+from flamenco_p2p.rules.files.transfer_mode import is_inside
+
+ORIGINS_PLACE: Final = ".origins.json"
+
+_NO_DATA: Final = re.compile(r"/\.|/__pycache__|\.blend\d+$")
+
+
+class Origins(Struct, frozen=True, kw_only=True, dict=True):
+    """`paths`: by place in the checkout, of its folders and of files that have another name there.
+
+    `left_out`: the names of all but the copied files, for each folder that was listed.
+    `output`: the folder to which results are delivered; "": unknown.
+    """
+
+    paths: dict[str, str]
+    left_out: dict[str, list[str]]
+    output: str = ""
+
+    @cached_property
+    def places(self) -> dict[str, str]:
+        return {path: place for place, path in self.paths.items()}
+
+    @cached_property
+    def _left_out(self) -> dict[str, str]:
+        """By their lower case: a script that was written on Windows may use any."""
+        paths = (f"{folder}/{name}" for folder, names in self.left_out.items() for name in names)
+        return {path.lower(): path for path in paths}
+
+    def artists_path(self, place: str) -> str:
+        """Return what a place stands for, also if nothing is there."""
+        known = place
+        while known and known not in self.paths:
+            known = posixpath.dirname(known)
+        rest = place[len(known) :].lstrip("/")
+        return posixpath.normpath(posixpath.join(self.paths.get(known, "/"), rest))
+
+    def not_copied(self, path: str, pattern: str = "") -> list[str] | None:
+        """Return the artist's files at a path, or that match in a folder; None: that is unknown."""
+        if not pattern and path.lower() in self._left_out:
+            return [path]
+        if pattern and path in self.left_out:
+            below = (one for one in self._left_out.values() if one.startswith(f"{path}/"))
+            return [
+                one
+                for one in below
+                if _matches(one[len(path) + 1 :], pattern) and not _NO_DATA.search(one, len(path))
+                if not is_inside(self.output, one)
+            ]
+        while (folder := posixpath.dirname(path)) not in self.left_out and folder != path:
+            path = folder
+        return [] if folder in self.left_out and path.lower() not in self._left_out else None
+
+
+def _matches(path: str, pattern: str) -> bool:
+    has_depth = "**" in pattern or path.count("/") == pattern.count("/")
+    return has_depth and fnmatchcase(path.lower(), pattern.lower().replace("**/", "*"))

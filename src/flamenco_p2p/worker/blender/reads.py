@@ -1,0 +1,155 @@
+"""What scripts and nodes have looked for in a Blender, as `scripts/script_reads` tells."""
+
+from __future__ import annotations
+
+import glob
+import json
+import os
+import re
+from collections.abc import Collection
+from contextlib import suppress
+from pathlib import Path, PurePath
+from posixpath import split
+from typing import Final
+
+from msgspec import structs
+
+from flamenco_p2p.farm.completion import MAYBE_INCOMPLETE, Read
+from flamenco_p2p.farm.files import TaskFolders
+from flamenco_p2p.rules.files.origins import Origins
+
+MARK: Final = "Observed by flamenco-p2p: "
+MAX_READS: Final = 20  # each completed task stores them in the farm's tables
+
+_IN_AN_ERROR: Final = re.compile(r"""['"]((?:/|[A-Za-z]:)[^'"]+)['"]|open file:? ([^'"].+)""")
+_WITHOUT_FOLDER: Final = re.compile(r"PLY Importer: (.+): Invalid PLY header")
+_REMEDY: Final = "--with-folder “{0}”, or Options > Also Copy in Blender's panel."
+
+
+class ObservedReads:
+    """All since Blender has opened its file: a script may read once for many frames."""
+
+    def __init__(self) -> None:
+        self.clear()
+
+    def clear(self) -> None:
+        self.delivered: dict[str, str] = {}  # the places of results, by where scripts saved them
+        self._folder = ""  # of the submitted .blend
+        self.sizes: dict[tuple[str, str], int] = {}  # by this machine's path and pattern
+        self._in_errors: set[tuple[str, str]] = set()
+        self._of_nodes = ""
+
+    def add(self, line: str) -> bool:
+        """Take a line of Blender's; return whether it says nothing else."""
+        before, mark, facts = line.partition(MARK)  # Blender's own line may have been unfinished
+        with suppress(ValueError):  # a script may print anything
+            match json.loads(facts) if mark else None:
+                case ["opening"]:
+                    self.clear()
+                case ["opened", str(folder)]:
+                    self._folder = self._folder or folder  # a script may open other files
+                case ["read", str(path), str(pattern), int(size)]:
+                    self.sizes[path, pattern] = size
+                case ["written", str(path)]:
+                    self.sizes.pop((path, ""), None)
+                case ["delivered", str(source), str(target)]:
+                    self.delivered[os.path.normpath(source)] = os.path.normpath(target)
+                case ["node", str(user), str(message)]:
+                    self._of_nodes = self._of_nodes or f"Nodes of “{user}” lack a file: {message}"
+                    self.add_error(message)
+                case _:
+                    pass
+        return bool(mark) and not before
+
+    def add_error(self, message: str) -> None:
+        """Take the paths that a message of Blender's names: its loaders report in no other way."""
+        self._in_errors.update(("".join(one), "") for one in _IN_AN_ERROR.findall(message))
+        if name := _WITHOUT_FOLDER.search(message):
+            self._in_errors.add(("//", f"**/{glob.escape(name[1])}.ply"))
+
+    def for_farm(self, folders: TaskFolders | None) -> tuple[Read, ...]:
+        """Return them as the artist's machine can find them."""
+        found = []
+        for (path, pattern), size in self.sizes.items():
+            if folders and _is_of_node(path, folders) and not _is_copy(path, folders):
+                continue
+            shown = path[:2] + path[2:].replace(os.sep, "/")  # a server is not relative
+            if folders is None or _is_copy(path, folders):
+                with suppress(ValueError):  # it is on another drive
+                    shown = f"//{PurePath(os.path.relpath(path, self._folder)).as_posix()}"
+            size = -1 if folders and _is_copy(path, folders) else size  # not the artist's number
+            found.append(Read(shown.encode(errors="replace").decode(), pattern, size))
+        return _condensed(found)
+
+    @property
+    def of_nodes(self) -> list[str]:
+        return [f"{self._of_nodes}. {MAYBE_INCOMPLETE}"] if self._of_nodes else []
+
+    def remarks(self, folders: TaskFolders, origins: Origins) -> list[str]:
+        """Return what the results lack because of them. Blocks."""
+        left_out, unknown, absolute = list[str](), list[str](), list[str]()
+        for path, pattern in (*self.sizes, *sorted(self._in_errors)):
+            path = os.path.normpath(f"{self._folder}/{path[2:]}" if path[:2] == "//" else path)
+            is_observed, own = (path, pattern) in self.sizes, PurePath(path).as_posix()
+            if _is_copy(path, folders):
+                place = PurePath(os.path.relpath(path, folders.checkout)).as_posix()
+                found = origins.not_copied(own := origins.artists_path(place), pattern)
+                # A folder with copies is here, as are the results of scripts and of awaited jobs.
+                left_out += [
+                    one for one in found or () if not Path(path + one[len(own) :]).exists()
+                ]
+                unknown += [f"{own}/{pattern}".rstrip("/")] if found is None and is_observed else ()
+            elif is_observed and not _is_of_node(path, folders):
+                folder, name = (own, "") if pattern else split(own)
+                place = origins.places.get(folder, "\0")
+                if origins.not_copied(own, pattern) or Path(folders.checkout, place, name).exists():
+                    absolute.append(own)
+        sentences = [
+            _sentence(left_out, "Scripts or nodes look for {0}, which the job did not copy. "
+                      f"Submit it again with {_REMEDY.format('{1}')}"),
+            _sentence(unknown, "A script looks for {0}, which the job may not have copied. "
+                      f"If frames need it, submit the job again with {_REMEDY.format('{1}')}"),
+            _sentence(absolute, "A script reads {0} by its absolute path, where other machines may "
+                      "have another file, or none. Make the path relative to the .blend, as with "
+                      "bpy.path.abspath('//data.csv')."),
+            *(() if left_out else self.of_nodes),
+        ]  # fmt: skip
+        return [one for one in sentences if one]
+
+
+def _sentence(paths: Collection[str], text: str) -> str:
+    """Name only the first path: all tasks then say the same, however far their Blender is."""
+    return next(
+        (text.format(f"“{one}”", re.split(r"/[^/]*[*?]|/[^/]*$", one)[0]) for one in paths), ""
+    )
+
+
+def _is_copy(path: str, folders: TaskFolders) -> bool:
+    """With `..`, a path may lead out of the checkout, which lacks the top of long paths."""
+    return PurePath(path).is_relative_to(PurePath(folders.checkout).parent.parent)
+
+
+def _is_of_node(path: str, folders: TaskFolders) -> bool:
+    return PurePath(path).is_relative_to(PurePath(folders.outputs).parent.parent)
+
+
+def _condensed(reads: Collection[Read]) -> tuple[Read, ...]:
+    """Replace too many reads by wider patterns: numbers first, then names, then deep folders."""
+    deepest = max((one.path.count("/") for one in reads), default=0)
+    steps = [(0, ""), (0, "*"), *((depth, "**/*") for depth in range(deepest, 0, -1))]
+    for depth, pattern in steps:
+        if len(reads) > MAX_READS:
+            reads = {_wider(one, pattern) if one.path.count("/") >= depth else one for one in reads}
+    return tuple(sorted(reads, key=structs.astuple))[:MAX_READS]
+
+
+def _wider(read: Read, pattern: str) -> Read:
+    """`pattern`: "" for one that stands for all numbers in the name."""
+    folder, _, name = read.path.rpartition("/")
+    folder += "/." * (folder == "/")
+    if not read.pattern:
+        numbered = re.sub(r"\d+", "*", glob.escape(name))
+        return Read(folder, pattern or numbered) if pattern or numbered != name else read
+    if pattern == "**/*":
+        return Read(read.path if name in (".", "..") or not folder else folder, pattern)
+    return Read(read.path, pattern) if pattern and "/" not in read.pattern else read
