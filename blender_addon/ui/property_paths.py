@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 import bpy
 
-from flamenco_p2p.worker.blender.scripts.held_overrides import moved_input
+from flamenco_p2p.worker.blender.scripts.held_overrides import with_moved_inputs
 
 from ..core.errors import FarmError
 from ..core.formatting import join_names
@@ -52,6 +52,7 @@ def find(path, scene, seen=None):
 
     `seen` keeps the data-blocks that names have led to. Then they lead there after a renaming, too.
     """
+    path = with_moved_inputs(path)
     walked = re.match(r"(bpy\.data\.|(bpy\.context\.)?scene\.)?", path)[0]
     owner, name, value = None, "", bpy.data if is_in_data(path) else scene
     try:
@@ -62,8 +63,6 @@ def find(path, scene, seen=None):
             elif isinstance(name, str) and isinstance(owner, bpy.types.bpy_prop_collection):
                 present, value = _item(owner, name, walked, {} if seen is None else seen)
                 text = text if present == name else _key(present)
-            elif moved := moved_input(owner, name):
-                return find(".".join((walked, *moved)) + path[step.end() :], scene, seen)
             else:
                 value = owner[name]
             walked += text

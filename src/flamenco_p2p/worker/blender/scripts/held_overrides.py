@@ -37,6 +37,7 @@ _QUALITY = re.compile(
 _SET_ONCE = re.compile(
     r"dimensions|\w+_whitepoint|matrix_\w+|frame_(current|float|subframe)|cache_directory"
 )
+_INPUT_KEY = re.compile(r"""(\.modifiers\[.+?\])\[["'](\w+_\d+)(?:_(attribute_name))?["']\]""")
 _USUAL_BLOCKS = ("materials", "images", "collections", "objects")
 _UNNAMED = "of the job"  # older managers name no override
 _COMPONENTS = {name: at for names in ("xyzw", "rgb") for at, name in enumerate(names)}
@@ -160,8 +161,8 @@ class Overrides:
         for node in ast.parse(script).body:
             if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
                 self._override = str(node.value.value)
-            interception = _Interception()
-            code = compile(ast.unparse(interception.visit(node)), "override", "exec")
+            interception, moved = _Interception(), ast.parse(with_moved_inputs(ast.unparse(node)))
+            code = compile(ast.unparse(interception.visit(moved)), "override", "exec")
             if self._override not in without:
                 self._statements.append((self._override, code, interception.is_quality))
         self._wanted: dict[Any, _Wanted] = {}
@@ -291,21 +292,19 @@ def _handler(method: Any, event: str, *, is_last: bool) -> Any:
     return handle
 
 
-def moved_input(owner: Any, key: Any) -> tuple[str, ...]:
-    """Return the names that have replaced `owner[key]` for an input of geometry nodes since 5.2."""
-    if not isinstance(owner, bpy.types.NodesModifier) or not hasattr(owner, "properties"):
-        return ()
-    socket, attribute, _ = str(key).partition("_attribute_name")
-    return "properties", "inputs", socket, attribute.removeprefix("_") or "value"
+def with_moved_inputs(text: str) -> str:
+    """Return a path or code for this Blender: 5.2 has moved the inputs of geometry nodes."""
+    if "properties" not in bpy.types.NodesModifier.bl_rna.properties:
+        return text
+    return _INPUT_KEY.sub(
+        lambda key: f"{key[1]}.properties.inputs.{key[2]}.{key[3] or 'value'}", text
+    )
 
 
 def _find_property(start: Any, *steps: tuple[bool, Any]) -> _Property:
     owners = [start]
-    for at, (is_key, name) in enumerate(steps, 1):
-        if is_key and (names := moved_input(owners[-1], name)):
-            return _find_property(owners[-1], *((False, one) for one in names), *steps[at:])
-        if at < len(steps):
-            owners.append(owners[-1][name] if is_key else getattr(owners[-1], name))
+    for is_key, name in steps[:-1]:
+        owners.append(owners[-1][name] if is_key else getattr(owners[-1], name))
     is_key, name = steps[-1]
     if isinstance(owners[-1], bpy.types.bpy_struct):
         return _Property(owners[-1], name, is_key)
@@ -327,9 +326,9 @@ def _converted(target: _Property, value: Any) -> list[tuple[_Property, Any]]:
     """Return a value in the type of its property; of a vector, each item by itself."""
     present = target.read()
     if isinstance(present, str):
-        if type(value) is int and target.name == "value":  # of a menu of geometry nodes, before 5.2
+        if target.name == "value":  # before 5.2, a menu of geometry nodes took a number
             items = getattr(_definition(target), "enum_items", ())
-            value = next((one.identifier for one in items if one.value == value), value)
+            value = next((one.identifier for one in items if str(one.value) == str(value)), value)
         return [(target, str(value) if type(value) in (int, float) else value)]
     if present is None or isinstance(present, bpy.types.bpy_struct):
         if isinstance(value, str) and value != "None":
