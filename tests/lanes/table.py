@@ -58,6 +58,9 @@ LANES = {
 }  # fmt: skip
 
 ON_EACH_WHEEL = (
+    "tests/unit/worker/blender/scripts/test_embedded_blender.py::test_arguments_are_executed_in_order",
+    "tests/unit/worker/blender/scripts/test_render_devices.py::test_a_scene_set_to_gpu_gets_the_best_cards[embedded]",
+    "tests/unit/worker/blender/test_held_overrides.py::test_frames_look_as_if_the_artist_had_changed_the_file[embedded-noded]",
     "tests/addon/blender/test_in_blender.py",
     "tests/unit/files/test_path_templates.py",
     "tests/unit/worker/blender/scripts/test_file_output_nodes.py",

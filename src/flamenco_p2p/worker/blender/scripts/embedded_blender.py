@@ -155,8 +155,7 @@ class CommandLine:
         self.scene.render.filepath = path
 
     def set_format(self) -> None:
-        script = Path(__file__).with_name("scene_settings.py")
-        if not runpy.run_path(str(script))["set_format"](self.next_argument("format")):
+        if not _script("scene_settings.py")["set_format"](self.next_argument("format")):
             raise SystemExit(1)
 
     def set_use_extension(self) -> None:
@@ -296,6 +295,9 @@ class CommandLine:
             for run in contiguous_runs(missing, step):
                 # Do not change the scene's range, as frames may depend on it.
                 with suppress(RuntimeError):  # Blender has printed the reason, and goes on
+                    if self.bpy.app.version < (5, 0):  # its operator takes no frames
+                        _script("render_calls.py")["render_frames"](scene, run[0], run[-1])
+                        continue
                     ending = self.bpy.ops.render.render(
                         animation=True, frame_start=run[0], frame_end=run[-1]
                     )
@@ -303,6 +305,10 @@ class CommandLine:
                         raise CommandLineError("the render was cancelled")
         finally:
             scene.frame_step = step_before
+
+
+def _script(name: str) -> dict[str, Any]:
+    return runpy.run_path(str(Path(__file__).with_name(name)))
 
 
 def skips_existing(scene: Any, frame: int) -> bool:
