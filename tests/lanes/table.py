@@ -42,7 +42,8 @@ LANES = {
     "render": Lane(
         ("tests/unit/worker/blender", "tests/unit/worker/commands",
          "tests/unit/worker/tasks/test_task_run.py", "tests/unit/worker/test_programs.py",
-         "tests/unit/submit/test_job_settings.py", "tests/unit/submit/blend/test_device_need.py"),
+         "tests/unit/submit/test_job_settings.py", "tests/unit/submit/blend/test_device_need.py",
+         "tests/unit/submit/blend/test_simulation_zones.py"),
         _RENDERING,
     ),
     "network": Lane(

@@ -137,9 +137,10 @@ def test_default_fur_is_held_and_needs_no_earlier_frames(
         ("scene.cycles.use_animated_seed = True", HoldFinding.NEEDS_FIXED_SEED),
         (file_outputs("PNG") + "node.keyframe_insert('mute')", HoldFinding.NONE),
         (CYCLE, HoldFinding.NONE),
+        ("scene.cycles['denoiser'] = 8", HoldFinding.NONE),
         (unnoticed_motion(since=8), HoldFinding.DIFFERS),
     ],
-    ids=["format", "seed", "muted", "cycle", "difference"],
+    ids=["format", "seed", "muted", "cycle", "denoiser", "difference"],
 )
 def test_other_frames_are_rendered(
     forked_installed: BlenderProgram, tmp_path: Path, change: str, finding: HoldFinding

@@ -33,6 +33,7 @@ _EVENTS_OUTSIDE_RENDERS = (
     *("depsgraph_update", "redo", "save", "translation", "undo", "version", "xr"),
 )
 _STILL_IMAGES = ("FILE", "GENERATED", "TILED")
+_NEWEST_DENOISER = 4  # OpenImageDenoise; DLSS remembers earlier frames
 _SEED = "cycles.seed"
 # These choose the files of a frame, and `held_frames` sees them only as in the open frame.
 _FILE_SETTINGS = (
@@ -200,6 +201,8 @@ class HoldProof:
         if render.engine == "CYCLES":
             _require(not setting(cycles, "time_limit"), "the time limit")
             _require(not setting(cycles, "use_guiding"), "path guiding")
+            # By its number: to tell its name, Cycles would start the drivers of graphics cards.
+            _require(scene.cycles.get("denoiser", 0) <= _NEWEST_DENOISER, "the denoiser")
             _require(not setting(cycles, "use_pixel_jitter"), "pixel jitter")
             if setting(cycles, "use_animated_seed"):
                 self._seeds.append(_Channel(float))
