@@ -1,12 +1,8 @@
 """A simulation zone is reported as not baked, unless a switch leaves it out."""
 
-import pytest
-
 from flamenco_p2p.submit.blend.data_blocks import Blend, SceneWarning
 from flamenco_p2p.submit.blend.file_references import READERS
 from tests.projects.blenders import run_script
-
-pytestmark = pytest.mark.blender
 
 
 def is_reported(path):

@@ -4,8 +4,6 @@ import pytest
 
 from tests.holds.__main__ import holds, try_scenes, wrongly_held
 
-pytestmark = pytest.mark.blender
-
 
 @pytest.fixture(scope="module")
 def results(forked, tmp_path_factory):
@@ -23,6 +21,7 @@ def test_all_holds_of_plain_scenes_are_found(results):
     assert [one for one in results if one["is_plain"] and one["held"] != one["equal"]] == []
 
 
+@pytest.mark.blender
 def test_drawings_are_held_until_their_noise_or_onion_skins_change(forked_installed, tmp_path):
     parts = ["boiling_lines", "onion_skins"]
     lines, skins = try_scenes(forked_installed.argv, tmp_path, parts=parts)

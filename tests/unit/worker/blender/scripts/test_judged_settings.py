@@ -17,7 +17,6 @@ from tests.forked_blender import OPTIONS
 from tests.unit.worker.blender.held_scenes import stepped
 from tests.unit.worker.blender.test_held_frames import render, save
 
-pytestmark = pytest.mark.blender
 TOOLS = Path(holds.__file__).parent
 
 
