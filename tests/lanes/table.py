@@ -66,6 +66,11 @@ ON_EACH_WHEEL = (
     "tests/unit/files/test_path_templates.py",
     "tests/unit/worker/blender/scripts/test_file_output_nodes.py",
     "tests/integration/test_random_scenes.py",
+    "tests/unit/worker/blender/scripts/test_hold_proof.py",
+    "tests/unit/worker/blender/scripts/test_judged_settings.py",
+    "tests/unit/worker/blender/test_held_frames.py::test_copies_are_the_files_of_a_render",
+    "tests/unit/submit/blend/test_simulation_zones.py",
+    "tests/integration/test_one_image.py::test_ranges_that_overlap_or_lack_end_as_blenders_own_files",
 )
 """Repeated with each of today's wheels, besides the tests with the mark `bpy`."""
 

@@ -42,7 +42,8 @@ def print_render_stats(bpy: types.ModuleType) -> None:
         if not isinstance(text, str):
             return
         if text.startswith("Time: "):
-            print_lines(f" {text}")
+            if bpy.app.version >= (5, 0):  # older ones print it, and each line counts as a frame
+                print_lines(f" {text}")
         elif time.monotonic() - printed_s >= _STATISTICS_EVERY_S:
             printed_s = time.monotonic()
             print_lines(f"Fra:{bpy.context.scene.frame_current} {text}")
