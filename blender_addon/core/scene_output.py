@@ -109,8 +109,8 @@ def output_of(bpy: Any, scene: Any, *, with_nodes: bool, frames: Sequence[int] =
     render, templates = scene.render, PathTemplates(bpy.app.version, bpy.data.filepath)
     nodes = [_node_output(bpy, templates, *one) for one in _file_output_nodes(scene)]
     near = [one.path for one in nodes if os.path.isabs(one.path)]
-    # Without such nodes Blender would refuse to render, so the job saves its frames.
-    if near and not getattr(render, "save_output", True):
+    # Without such nodes, or with strips, Blender would refuse to render; the job saves its frames.
+    if near and not (getattr(render, "save_output", True) or renders_sequencer(scene)):
         project, unused = os.path.dirname(bpy.data.filepath), os.path.join(near[0], "unsaved_####")
         output = SceneOutput(near[0], unused, project=project, only_passes=True)
     else:
@@ -276,6 +276,16 @@ def _existing(folder: str) -> str:
     while not os.path.exists(folder) and folder != os.path.dirname(folder):
         folder = os.path.dirname(folder)
     return folder
+
+
+def renders_sequencer(scene: Any) -> bool:
+    editing = scene.sequence_editor if scene.render.use_sequencer else None
+    if editing is None:
+        return False
+    strips = editing.strips if hasattr(editing, "strips") else editing.sequences
+    channels = getattr(editing, "channels", ())  # since Blender 3.3
+    muted = {number for number, channel in enumerate(channels) if channel.mute}
+    return any(one.type != "SOUND" and not one.mute and one.channel not in muted for one in strips)
 
 
 def _file_output_nodes(first: Any) -> Iterator[tuple[Any, Any]]:

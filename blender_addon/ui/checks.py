@@ -16,6 +16,7 @@ from flamenco_p2p.worker.blender.scripts.earlier_frames import order_settings
 
 from ..core.formatting import join_names
 from ..core.growing_image import IMAGE_JOB_TYPE
+from ..core.scene_output import renders_sequencer
 from .session import session
 
 SLICE_S = 0.002
@@ -53,7 +54,7 @@ def _check_file(_scene):
 def check_camera(scene):
     if scene.flamenco_p2p.job_type == SCRIPT_JOB_TYPE:
         return
-    shown = [] if _renders_sequencer(scene) else composed_scenes(scene)
+    shown = [] if renders_sequencer(scene) else composed_scenes(scene)
     for other in shown:
         if other != scene and _lacks_camera(other):
             yield Finding(f"The scene “{other.name}” has no camera", blocks=True)
@@ -71,16 +72,6 @@ def check_camera(scene):
 
 def _lacks_camera(scene):
     return scene.camera is None and not any(marker.camera for marker in scene.timeline_markers)
-
-
-def _renders_sequencer(scene):
-    editing = scene.sequence_editor if scene.render.use_sequencer else None
-    if editing is None:
-        return False
-    strips = editing.strips if hasattr(editing, "strips") else editing.sequences
-    channels = getattr(editing, "channels", ())  # since Blender 3.3
-    muted = {number for number, channel in enumerate(channels) if channel.mute}
-    return any(one.type != "SOUND" and not one.mute and one.channel not in muted for one in strips)
 
 
 def _check_engine(scene):

@@ -126,10 +126,14 @@ render.ffmpeg.format, render.ffmpeg.codec = "MKV", "FFV1"
 
 
 @pytest.mark.bpy("5.0")
-def test_a_video_is_named_after_its_scene(farm):
-    file = save(farm, VIDEO + 'scene.name, render.filepath = "Night {1}", "//{scene_name}_"')
-    farm.run("submit", str(file), "--output", "scene", "--wait")
-    assert [one.name for one in file.parent.glob("*.mkv")] == ["Night {1}_0001-0002.mkv"]
+def test_a_video_with_sound_is_named_after_its_scene_and_its_saved_camera(farm):
+    code = """
+scene.name, render.filepath = "Night {1}", "//{scene_name}_{camera_name}_"
+bpy.ops.object.speaker_add()
+scene.frame_set(2)
+"""
+    names, _ = compare(farm, save(farm, VIDEO + CUT + code))
+    assert names == ["shots/Night {1}_eye_0001-0004.mkv"]
 
 
 @pytest.mark.parametrize(
@@ -179,6 +183,7 @@ def test_a_bake_is_found_through_its_template(farm):
     assert (farm.folder / "film/bakes/shot_007").is_dir()
 
 
+STRIP = 'strips(scene).new_effect(name="c", type="COLOR", channel=1, frame_start=1, length=2)\n'
 OFF = "render.save_output = False\n"
 PASSES = 'add_file_output(*add_compositor(scene), "//passes/", "p_")\n'
 
@@ -199,10 +204,11 @@ def test_without_the_output_panel_the_scenes_output_has_only_passes_also_in_hold
         (PASSES, (), "*.mp4"),
         (VIDEO, (), "*.mkv"),
         ("", ("--output", "scene"), "out/0002.png"),
+        (PASSES + STRIP, ("--output", "scene"), "out/0002.png"),
         ("", ("--type", "render-image"), "000001.png"),
         ("", ("--type", "single-image-render"), "merged.png"),
     ],
-    ids=["draft", "preview", "video", "nothing else", "still", "tiles"],
+    ids=["draft", "preview", "video", "nothing else", "strips", "still", "tiles"],
 )
 def test_other_jobs_save_their_frames_without_the_output_panel(farm, code, options, made):
     file = save(farm, OFF + code)

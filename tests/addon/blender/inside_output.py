@@ -57,6 +57,17 @@ def test_passes_lie_where_render_animation_saves_them_and_others_are_named():
     assert values.shown_value(scene, values.DISTANT_PASSES) == "/elsewhere/"
 
 
+def test_an_unknown_variable_leaves_the_panel_working_and_is_refused_with_a_remedy():
+    folder = render_to("//{shot}/")
+    scene, values = bpy.context.scene, module("job_settings")
+    values.update_shown(scene, values.current_job_type(scene), {})
+    assert "{shot}" in values.shown_value(scene, values.OUTPUT)
+    if bpy.app.version < (4, 5):  # braces are text
+        assert output_of(submit()) == str(folder / "{shot}/####")
+    else:
+        assert "'{shot}'. Correct the path in Blender." in refused()
+
+
 def test_a_video_lies_where_render_animation_saves_it():
     folder = render_to("//film/shot_")
     images = bpy.context.scene.render.image_settings

@@ -83,7 +83,7 @@ def run_video_request(request_path: str) -> None:
     for speaker in live:
         speaker.muted = True
         speaker.update_tag()
-    current, output = scene.frame_current, scene.render.filepath
+    current, output, camera = scene.frame_current, scene.render.filepath, scene.camera
     request["gain"] = lower_volume(scene) if sound and request["video"] else 1
     if sound and not save_sound(scene, sound, request["runs"]):
         sound = ""
@@ -92,7 +92,8 @@ def run_video_request(request_path: str) -> None:
         for speaker in bpy.data.speakers:
             speaker.muted = speaker not in live  # else it is in the saved sound already
         remove_handlers(keeps_movement=bool(live))
-        scene.render.filepath = output  # Blender names a video before scripts see any frame
+        # Blender names a video before scripts and markers see any frame.
+        scene.render.filepath, scene.camera = output, camera
         start = request["runs"][0][0] if live else 1
         views = frames_of_views(scene, frames) if request["video"] == "scene" else {"": frames}
         for view, files in views.items():
