@@ -32,6 +32,7 @@ ON_PURPOSE = {
     r".*=(FFMPEG|VIDEO|AVI_\w+)$": "the farm renders frames, and makes the video of them",
     r"render\.use_stamp_(render_time|memory|date|hostname)=": "when and where it was rendered",
     r"render\.use_single_layer=": "Blender's command line ignores it",
+    r"render\.save_output=": "a job that names its output saves its frames",
 }
 MOST_CRASHES = 5
 
