@@ -59,6 +59,9 @@ LANES = {
 }  # fmt: skip
 
 ON_EACH_WHEEL = (
+    "tests/unit/worker/blender/scripts/test_script_reads.py",
+    "tests/integration/test_script_reads.py::test_a_file_that_nodes_do_not_find_is_named",
+    "tests/integration/test_script_reads.py::test_nodes_of_a_baked_file_import_what_they_did_before",
     "tests/unit/worker/blender/scripts/test_embedded_blender.py::test_arguments_are_executed_in_order",
     "tests/unit/worker/blender/scripts/test_render_devices.py::test_a_scene_set_to_gpu_gets_the_best_cards[embedded]",
     "tests/unit/worker/blender/test_held_overrides.py::test_frames_look_as_if_the_artist_had_changed_the_file[embedded-noded]",

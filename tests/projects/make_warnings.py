@@ -142,7 +142,10 @@ def bake_override(scene: Any, path: Path) -> None:
     with bpy.data.libraries.load(str(path), link=True) as (_, data_to):
         data_to.collections = ["asset"]
     linked = data_to.collections[0]
+    scene.collection.children.link(linked)  # else Blender 5.3 overrides nothing
     override = linked.override_hierarchy_create(scene, scene.view_layers[0], do_fully_editable=True)
+    if linked in scene.collection.children.values():
+        scene.collection.children.unlink(linked)
     override.all_objects[0].modifiers["cloth"].point_cache.frame_end = 2
     bpy.ops.ptcache.bake_all(bake=True)
 

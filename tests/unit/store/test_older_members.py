@@ -13,7 +13,7 @@ import pytest
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.completion import Completion, TaskTimes
+from flamenco_p2p.farm.completion import Completion, Read, TaskTimes
 from flamenco_p2p.farm.devices import CPU_ALLOWED, DeviceNeed, RenderDevices
 from flamenco_p2p.farm.ids import TagId, TaskKey
 from flamenco_p2p.farm.jobs import BlenderNeed
@@ -214,5 +214,18 @@ def test_a_completion_is_stored_and_sent_once_all_members_know_it(
         ]
         versions = [version for table, version, _ in sent if table == "attempts"]
         assert versions == [3 if level == 9 else 1]  # released programs know no version 2
+    finally:
+        farm.close()
+
+
+@pytest.mark.parametrize("level", [14, 15])
+def test_reads_of_scripts_are_stored_once_all_members_know_them(level: int, tmp_path: Path) -> None:
+    farm = FarmOnPaper(tmp_path / "farm.db", level)
+    try:
+        job, anna, read = farm.job(), farm.worker(), Read("//sizes.csv", size=3)
+        attempt = farm.assign(job, 1, anna).attempt
+        farm.decide(farm.completion(job, 1, anna, attempt, completion=Completion(reads=(read,))))
+        stored = run_query(farm, lambda reads: TaskHistory(reads).script_reads(job))
+        assert stored == ({read} if level == 15 else set())
     finally:
         farm.close()
