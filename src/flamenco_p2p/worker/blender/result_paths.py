@@ -7,6 +7,7 @@ checkout cannot be mistaken, as that folder is named after a digest. Everything 
 from __future__ import annotations
 
 import glob
+import json
 import mmap
 import ntpath
 import os
@@ -93,6 +94,11 @@ class ResultPaths:
             return True
         with open_blend(file) as (source, compression):
             content = bytearray(source.read())
+        for root in () if is_blend else (checkout, outputs):  # JSON may escape a user's name
+            escaped, plain = (
+                json.dumps(str(root), ensure_ascii=one)[1:-1] for one in (True, False)
+            )
+            content = content.replace(escaped.encode(), os.fsencode(plain))
         is_right, is_changed = True, False
         for start, end, new in reversed(self._edits(file, content, is_blend=is_blend)):
             if is_blend:
