@@ -68,7 +68,6 @@ ON_EACH_WHEEL = (
     "tests/addon/blender/test_in_blender.py",
     "tests/unit/files/test_path_templates.py",
     "tests/unit/worker/blender/scripts/test_file_output_nodes.py",
-    "tests/integration/test_random_scenes.py",
     "tests/unit/worker/blender/scripts/test_hold_proof.py",
     "tests/unit/worker/blender/scripts/test_judged_settings.py",
     "tests/unit/worker/blender/test_held_frames.py::test_copies_are_the_files_of_a_render",
