@@ -4,9 +4,9 @@ Later sources replace earlier ones: defaults, `flamenco-p2p.toml` in the data fo
 variables `FLAMENCO_P2P_*`, command-line flags. The settings of the whole farm are in
 `rules/settings/farm_settings`.
 
-A setting is a field of `Config`, a line of `TEMPLATE`, for a number its `BOUNDS`, and a row in the
-manual; a flag is optional (`cli/program`). Settings for rendering follow `oom_score_adjust`:
-`docs/workers.md`, and `worker/service` passes it in `WorkerOptions` to `worker/tasks/task_runner`.
+A setting is a field of `Config`, a line of `TEMPLATE`, for a number its `BOUNDS`; the manual shows
+the template. A flag is optional (`cli/program`). Settings for rendering follow `oom_score_adjust`:
+`worker/service` passes it in `WorkerOptions` to `worker/tasks/task_runner`.
 
 An invalid value never prevents the start: the node uses the default and shows a warning. But if the
 value might forbid something, such as rendering, the node does not do it until the value is

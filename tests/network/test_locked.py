@@ -18,7 +18,7 @@ from tests.network.lab.namespaces import inside
 from tests.network.lab.studio import Studio
 from tests.network.test_ssdp import GROUP, SEARCH, StudioFactory, flamenco_worker
 
-TRUST = (Path(bundled_folder("docs")) / "trust.md").read_text("utf-8")
+TRUST = (Path(bundled_folder("docs")) / "network.md").read_text("utf-8")
 OPEN = {int(port) for port in re.findall(r"UDP (\d+)", TRUST.partition("## What stays open")[2])}
 FARM_NAME = "Moonlight"
 

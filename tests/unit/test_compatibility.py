@@ -1,4 +1,4 @@
-"""The differences from Flamenco in docs/compatibility.md are all tested.
+"""The differences from Flamenco in `compatibility.md` are all tested.
 
 `compatibility.txt` lists below each difference the tests that show how this program behaves.
 """
@@ -8,10 +8,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from flamenco_p2p.bundled_files import bundled_folder
-
 TESTS = Path(__file__).parents[1]
-DOCUMENT = Path(bundled_folder("docs")) / "compatibility.md"
+DOCUMENT = Path(__file__).with_name("compatibility.md")
 SHOWN_BY = Path(__file__).with_name("compatibility.txt")
 ROW = re.compile(r"^\| (?!---|Flamenco \|)(.+?) \| ", re.MULTILINE)
 TEST = re.compile(r"\bdef test_(\w+)\(")

@@ -1,4 +1,7 @@
-"""Lets this machine's node start Blender for `submit` before the command is even imported."""
+"""Lets this machine's node start Blender for `submit` before the command is even imported.
+
+A trick like this stays if it saves half a second for a single frame, or 2 % of a realistic job.
+"""
 
 from __future__ import annotations
 

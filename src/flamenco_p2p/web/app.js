@@ -76,12 +76,16 @@ class FarmApp extends Component {
 
 /** The chapter for each view, and for each section of the settings. @type {Record<string, string>} */
 const HELP = {
-  jobs: 'page#find-jobs', machines: 'page#machines', start: 'blender', settings: 'settings', 'settings/access': 'trust', 'settings/files': 'settings#shared-storage', 'settings/costs': 'page#costs',
-  'settings/tags': 'workers#tags', 'settings/job-types': 'job-types', 'settings/messages': 'journal#notifications-about-jobs', 'settings/journal': 'journal',
+  jobs: 'page#find-jobs', machines: 'workers', start: 'first-steps', settings: 'settings', 'settings/access': 'trust', 'settings/files': 'files', 'settings/queue': 'queue',
+  'settings/on-demand': 'on-demand', 'settings/programs': 'programs', 'settings/costs': 'page#costs',
+  'settings/tags': 'queue#choose-the-machines-of-a-job', 'settings/job-types': 'job-types', 'settings/messages': 'journal#notifications-about-jobs', 'settings/journal': 'journal#the-journal',
 };
 
 /** Return the address of the help for a view. @param {import('./lib/browser/route.js').Route} shown */
-const helpFor = ({ view, id }) => `/docs/${view === 'jobs' && id ? 'page#a-job' : (HELP[`${view}/${id}`] ?? HELP[view] ?? 'page')}`;
+const helpFor = ({ view, id }) => {
+  const chapter = view === 'jobs' && id ? 'jobs' : (HELP[`${view}/${id}`] ?? HELP[view]);
+  return chapter ? `/docs/${chapter}` : '/docs';
+};
 
 /** Return the tab's title: the open job with its progress, or the view. */
 function tabTitle() {

@@ -64,6 +64,15 @@ document.addEventListener('toggle', addForm, true);
 const linked = location.hash && document.getElementById(decodeURIComponent(location.hash.slice(1)));
 if (linked instanceof HTMLDetailsElement) linked.open = true;
 
+/** Follow the address of a section that is elsewhere now. */
+function followMoved() {
+  const moved = document.getElementById(location.hash.slice(1));
+  if (moved instanceof HTMLAnchorElement && moved.matches('.moved')) location.replace(moved.href);
+}
+
+window.addEventListener('hashchange', followMoved);
+followMoved();
+
 /* Searches the help while people type; without this script, the form opens a page with the results. */
 
 const PAUSE_MS = 120;

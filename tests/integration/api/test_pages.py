@@ -272,7 +272,7 @@ def test_every_document_in_the_readme_is_served_with_working_links(farm: Farm) -
         if path.startswith("/docs"):
             targets = [target for target in links(answer.body).targets if "://" not in target]
             todo |= {target.partition("#")[0] or path for target in targets}
-    pages = {path for path in found if path.startswith("/docs/") and not path.endswith(".md")}
+    pages = {path for path in found if path.startswith("/docs/") and "." not in path}
     assert len(pages) == len(named) + 1  # itself
     assert {f"{page}.md" for page in pages} < found  # as Markdown, for programs
     assert ">Architecture</h1>" in farm.ask("GET", "/docs/architecture").body.decode()
@@ -283,7 +283,7 @@ def test_the_help_finds_a_section_by_its_words(farm: Farm) -> None:
     first = re.search(r'<ul class="results"><li><a href="([^"]+)">([^<]+)', found)
     assert first is not None
     assert first.groups() == (
-        "/docs/farm#trusted-networks-and-other-farms", "Trusted networks and other farms",
+        "/docs/farm#use-the-farm-on-another-network", "Use the farm on another network",
     )  # fmt: skip
     assert "<mark>" in found
     nothing = farm.ask("GET", "/docs?q=%3Cxyzzy%3E").says(200).body.decode()
@@ -296,16 +296,17 @@ def test_each_view_of_the_page_links_to_a_section_that_exists(farm: Farm) -> Non
     assert chapters is not None
     links = re.findall(r": '([^']+)'", chapters[1])
     assert len(links) > 5
-    for link in (*links, "page#a-job"):
+    for link in (*links, "jobs"):
         name, _, anchor = link.partition("#")
         page = farm.ask("GET", f"/docs/{name}").says(200).body.decode()
         assert f'id="{anchor}"' in page or not anchor
 
 
 def test_pictures_in_documents_are_served(farm: Farm) -> None:
-    page = farm.ask("GET", "/docs/readme").says(200).body.decode()
-    pictures = re.findall(r'<img src="(/docs/[^"]+)"', page)
-    assert len(pictures) == 2
+    names = ("readme", "blender", "jobs", "variants", "workers", "trust")
+    pages = "".join(farm.ask("GET", f"/docs/{name}").says(200).body.decode() for name in names)
+    pictures = set(re.findall(r'<img src="(/docs/[^"]+)"', pages))
+    assert len(pictures) == len([*(ROOT / "src/flamenco_p2p/docs/pictures").iterdir()])
     for path in pictures:
         answer = farm.ask("GET", path).says(200)
         assert answer.headers["Content-Type"] == "image/png"

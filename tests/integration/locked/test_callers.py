@@ -46,7 +46,7 @@ from tests.integration.locked.wire_tap import wire_tap
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
-TRUST = (Path(bundled_folder("docs")) / "trust.md").read_text("utf-8")
+TRUST = (Path(bundled_folder("docs")) / "network.md").read_text("utf-8")
 OPEN = re.findall(r"`(/[^`]*)`", TRUST.partition("## What stays open")[2])
 SERVED: list[web.AbstractRoute] = []
 ANNOUNCED: list[Announcement] = []

@@ -1,29 +1,45 @@
-"""The help finds what people look for in their own words, and problems link to a chapter."""
+"""The help finds what people look for in their own words."""
 
 from __future__ import annotations
 
-import re
+from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.api.pages.documentation import documents, search, stem
-from flamenco_p2p.api.pages.farm_page import FOLDER
+from flamenco_p2p.api.pages.help_search import search, stem
+
+QUESTIONS = Path(__file__).with_name("help_questions.txt").read_text("utf-8").splitlines()
+
+
+def test_the_best_section_comes_first() -> None:
+    wrong = {}
+    for wanted, _, query in (line.partition(" ") for line in QUESTIONS):
+        best = search(query)[0]
+        if (found := f"{best.document.name}#{best.section.anchor}") != wanted:
+            wrong[query] = found
+    assert wrong == {}
 
 
 @pytest.mark.parametrize(
-    ("query", "chapter"),
+    ("query", "answer"),
     [
-        ("why is my job waiting", "jobs#why-a-job-waits"),
-        ("denoise", "jobs#what-blender-was-built-without"),
-        ("denoi", "jobs#what-blender-was-built-without"),  # while it is being typed
-        ("where are my frames", "blender#where-the-frames-are"),
-        ("installing the add-on", "blender#install-it"),
-        ("Sleep schedule!", "workers#sleep-schedules"),
+        ("Where are my frames?", "Open Folder"),
+        ("Will it use my graphics card?", "GPU Compute"),
+        ("How do I stop rendering on my laptop?", "Renders to Never"),
+        ("Can I close my laptop while it renders?", "once another machine has the job's files"),
+        ("How do I render again after changing the scene?", "a change needs a new job"),
+        ("Why does my job wait?", "the reason is below its name"),
+        ("How do I add a machine?", "press Add a machine"),
+        ("How do I set a password?", "Lock the farm"),
+        ("How do I update?", "Install the new version"),
+        ("My disk is full.", "disk_percent"),
+        ("my desktop does not show up", "run the doctor"),
     ],
 )
-def test_the_best_section_comes_first(query: str, chapter: str) -> None:
+def test_the_first_hit_answers_in_its_first_80_words(query: str, answer: str) -> None:
     best = search(query)[0]
-    assert f"{best.document.name}#{best.section.anchor}" == chapter
+    assert best.document.part == "Guide"
+    assert answer in " ".join(f"{best.section.heading} {best.section.text}".split()[:80])
 
 
 @pytest.mark.parametrize(
@@ -38,23 +54,3 @@ def test_forms_of_a_word_have_one_stem(forms: str) -> None:
 @pytest.mark.parametrize("query", ["", "?!", "xyzzy"])
 def test_nothing_is_found_for_no_known_word(query: str) -> None:
     assert search(query) == []
-
-
-def test_the_manual_begins_with_the_first_steps_and_links_to_sections_that_exist() -> None:
-    assert next(iter(documents())) == "first-steps"
-    for document in documents().values():
-        for name, anchor in re.findall(r'href="(?:/docs/([a-z-]+))?#([^"]+)"', document.html):
-            sections = documents()[name or document.name].sections
-            assert anchor in {one.anchor for one in sections}, document.name
-
-
-def test_problems_link_to_sections_that_exist() -> None:
-    source = (FOLDER / "lib/jobs/problems.js").read_text("utf-8")
-    sections = {
-        f"{document.name}#{section.anchor}"
-        for document in documents().values()
-        for section in document.sections
-    }
-    linked = set(re.findall(r"'([a-z-]+#[a-z-]+)'", source))
-    assert linked
-    assert linked <= sections

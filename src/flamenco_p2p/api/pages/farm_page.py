@@ -61,13 +61,16 @@ _TEMPLATE: Final = """\
 <nav aria-label="Views"><a href="/">Farm</a><a href="/jobs">Jobs</a>\
 <a href="/machines">Machines</a><a href="/settings">Settings</a>\
 <a href="/docs" aria-current="{is_help}">Help</a></nav>
-<form role="search" action="/docs"><input type="search" name="q" value="{query}" \
-placeholder="Search the help" aria-label="Search the help"></form>
+{small_search}
 </header>
+{large_search}
 <div class="text-columns">{sidebar}<main id="main" tabindex="-1">{body}</main></div>
 </body>
 </html>
 """
+_SEARCH: Final = """\
+<form role="search" action="/docs"><input type="search" name="q" value="{query}" \
+placeholder="{hint}" aria-label="Search the help"></form>"""
 _STYLES: Final = ("tokens", "base", "text-page")
 _TEXT_PAGE_POLICY: Final = (
     "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self'; "
@@ -158,9 +161,12 @@ def add_routes(app: web.Application) -> None:
 
 
 async def text_page(
-    request: web.Request, title: str, body: str, *, sidebar: str = "", query: str = ""
+    request: web.Request, title: str, body: str, *, sidebar: str = "", query: str | None = None
 ) -> web.Response:
-    """`body` and `sidebar` are HTML; only the help has a sidebar. `query`: the searched text."""
+    """`body` and `sidebar` are HTML. With a `query`, also an empty one, the search comes first."""
+    is_search = query is not None
+    hint = "Ask a question, such as: where are my frames?" if is_search else "Search the help"
+    search = _SEARCH.format(query=escape(query or ""), hint=hint)
     name = shown_farm_name(request)
     files = f"{FILES_PATH}/{(await asyncio.to_thread(read_page)).version}"
     styles = "\n".join(
@@ -168,7 +174,8 @@ async def text_page(
     )
     text = _TEMPLATE.format(
         title=escape(title), farm=escape(name), files=files, styles=styles, sidebar=sidebar,
-        body=body, query=escape(query), is_help="page" if sidebar else "false",
+        body=body, is_help="page" if sidebar or is_search else "false",
+        small_search="" if is_search else search, large_search=search if is_search else "",
     )  # fmt: skip
     headers = {
         hdrs.CACHE_CONTROL: "no-cache",

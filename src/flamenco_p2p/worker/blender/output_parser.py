@@ -85,7 +85,7 @@ _DAMAGED_OR_NEWER: Final = (
 
 
 class Effect(Enum):
-    """What an issue means for the task; see docs/jobs.md, "What Blender reports"."""
+    """What an issue means for the task; see docs/rendering.md, "What Blender reports"."""
 
     ENDS_RUN = auto()  # it cannot succeed any longer
     FAILS_TASK = auto()  # whatever the exit status; frames saved from now on may be wrong

@@ -9,7 +9,7 @@ import pytest
 from msgspec import structs
 from msgspec.structs import replace
 
-from flamenco_p2p.api.pages.documentation import MANUAL
+from flamenco_p2p.api.pages.documents import MANUAL
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
 from flamenco_p2p.farm.ids import JobId, TagId, TaskKey, WorkerId

@@ -64,7 +64,7 @@ def test_every_default_is_a_valid_value(key: str) -> None:
 
 @pytest.mark.parametrize("key", SETTINGS)
 def test_every_setting_is_documented(key: str) -> None:
-    text = (Path(package).parent / "docs/settings.md").read_text(encoding="utf-8")
+    text = (Path(package).parent / "docs/generated/settings.md").read_text(encoding="utf-8")
     star = " \\*" if SETTINGS[key].is_extension else ""
     assert re.search(rf"^\| .*`{re.escape(key)}`{star}[ ,]", text, re.MULTILINE)
 

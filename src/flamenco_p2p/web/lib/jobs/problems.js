@@ -35,16 +35,16 @@ export function failureText(job) {
 
 /** The first one whose words are in the message counts. @type {[RegExp, string][]} */
 const CHAPTERS = [
-  [/denois|built without/i, 'jobs#what-blender-was-built-without'],
-  [/graphics card|\bgpu\b|driver/i, 'jobs#graphics-cards'],
-  [/disk is full|no space|read-only/i, 'files#disk-space'],
-  [/not there|missing|cannot read|may not read/i, 'files#problems'],
-  [/memory/i, 'workers#settings-of-one-machine'],
-  [/camera|script|driver|texture/i, 'jobs#what-blender-reports'],
+  [/denois|built without/i, 'rendering#what-blender-was-built-without'],
+  [/graphics card|\bgpu\b|driver/i, 'blender#will-it-use-my-graphics-card'],
+  [/disk is full|no space|read-only/i, 'files#my-disk-is-full'],
+  [/not there|missing|cannot read|may not read/i, 'blender#missing-textures-and-other-warnings'],
+  [/memory/i, 'jobs#when-memory-runs-out'],
+  [/camera|script|driver|texture/i, 'rendering#what-blender-reports'],
 ];
 
 /** @param {string} message */
-export const helpAbout = (message) => `/docs/${CHAPTERS.find(([words]) => words.test(message))?.[1] ?? 'jobs#failures'}`;
+export const helpAbout = (message) => `/docs/${CHAPTERS.find(([words]) => words.test(message))?.[1] ?? 'jobs#when-frames-fail'}`;
 
 /* What was noticed while a job was rendered. */
 
