@@ -169,10 +169,10 @@ def _is_retimed(strip: BlendFileBlock) -> bool:
 
 def _strips(blend: Blend, scene: DataBlock) -> Iterator[TextSlot]:
     for strip in blend.pieces_of(scene, b"Sequence"):
-        data = blend.block_at(strip[b"strip"])
+        data = blend.follow(strip, b"strip")
         if data is None or strip[b"type"] != _IMAGE or _is_retimed(strip):
             continue
-        elements = blend.block_at(data[b"stripdata"])
+        elements = blend.follow(data, b"stripdata")
         items = () if elements is None else array_items(elements)
         numbers = (split_number(text_in(one, b"name")).number for one in items)
         start = strip[b"start"] - strip[b"anim_startofs"]

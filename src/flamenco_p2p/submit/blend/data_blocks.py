@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import sys
 from array import array
+from bisect import bisect
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import StrEnum
 from pathlib import Path
@@ -121,6 +122,8 @@ class Blend:
         self._swapped = self._file.header.is_little_endian != (sys.byteorder == "little")
         self.open_scene = 0
         self.data_blocks = self._read_data_blocks()
+        self._owners = sorted(self.data_blocks.values(), key=_offset)
+        self._pieces: dict[int, dict[int, BlendFileBlock]] = {}  # by their owner's offset
         self._with_pointers = self._structures_with_pointers()
         self._links: dict[int, list[tuple[BlendFileBlock, set[int]]]] = {}
 
@@ -171,7 +174,7 @@ class Blend:
         used = (self.data_blocks[address] for address in self.dependencies_of(owner))
         for one in (owner, *(one for one in used if one.kind == b"AC")):
             for curve in self.pieces_of(one, b"FCurve"):
-                if (path := self.block_at(curve[b"rna_path"])) is not None:
+                if (path := self.follow(curve, b"rna_path")) is not None:
                     yield text_of(path)
 
     def links(self, data_block: DataBlock) -> Sequence[tuple[BlendFileBlock, set[int]]]:
@@ -215,12 +218,21 @@ class Blend:
         field = b"lib" if data_block.is_linked else (b"id", b"lib")
         return self.data_blocks.get(data_block.head.get(field, 0))
 
-    def block_at(self, address: int) -> BlendFileBlock | None:
-        return self._file.block_from_addr.get(address)
+    def follow(self, piece: BlendFileBlock, field: FieldPath) -> BlendFileBlock | None:
+        """Return where a pointer leads: to a piece of the same data-block, or to a data-block.
+
+        Since Blender 5.2, pieces of different data-blocks can have the same address.
+        """
+        address = piece.get(field, 0)
+        owner = self._owners[bisect(self._owners, piece.file_offset, key=_offset) - 1]
+        if (start := _offset(owner)) not in self._pieces:
+            self._pieces[start] = {one.addr_old: one for one in owner.pieces}
+        other = self.data_blocks.get(address)
+        return self._pieces[start].get(address, other and other.head)
 
     def packed_file(self, head: BlendFileBlock) -> bytes:
-        packed = self.block_at(head.get(b"packedfile", 0))
-        data = None if packed is None else self.block_at(packed.get(b"data", 0))
+        packed = self.follow(head, b"packedfile")
+        data = None if packed is None else self.follow(packed, b"data")
         return b"" if packed is None or data is None else data.raw_data()[: packed[b"size"]]
 
     def structure(self, piece: BlendFileBlock) -> bytes:
@@ -242,14 +254,18 @@ class Blend:
         return TextSlot(piece.file_offset, piece.size, head + 4, f"{order}i")
 
 
+def _offset(data_block: DataBlock) -> int:
+    return int(data_block.head.file_offset)
+
+
 def list_items(blend: Blend, owner: BlendFileBlock, *field: bytes) -> Iterator[BlendFileBlock]:
     """Yield the items of one of Blender's linked lists. `field`: its name in `owner`, or path."""
     seen: set[int] = set()
-    piece = blend.block_at(owner[(*field, b"first")])
+    piece = blend.follow(owner, (*field, b"first"))
     while piece is not None and piece.addr_old not in seen:  # a damaged list may be circular
         seen.add(piece.addr_old)
         yield piece
-        piece = blend.block_at(piece[b"next"])
+        piece = blend.follow(piece, b"next")
 
 
 def array_items(piece: BlendFileBlock) -> Iterable[BlendFileBlock]:

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
 from blender_asset_tracer.blendfile import BlendFileBlock
+from blender_asset_tracer.blendfile.dna import FieldPath
 
 from flamenco_p2p.submit.blend.data_blocks import (
     Blend,
@@ -79,7 +80,7 @@ def _unbaked(field: bytes, warning: SceneWarning = SceneWarning.UNBAKED) -> Read
     """Read a simulation with its cache in this field."""
 
     def read(blend: Blend, block: BlendFileBlock) -> Iterator[Finding]:
-        cache = blend.block_at(block.get(field, 0))
+        cache = blend.follow(block, field)
         if cache is None or (flag := cache[b"flag"]) & _EXTERNAL:
             return
         if not flag & _BAKED:
@@ -91,7 +92,7 @@ def _unbaked(field: bytes, warning: SceneWarning = SceneWarning.UNBAKED) -> Read
 
 
 def _rigid_bodies(blend: Blend, world: BlendFileBlock) -> Iterator[Finding]:
-    shared = blend.block_at(world.get(b"shared", 0))
+    shared = blend.follow(world, b"shared")
     if shared is not None and not world[b"flag"] & _MUTED_WORLD and _moves_bodies(blend, world):
         yield from _unbaked(b"pointcache", SceneWarning.UNBAKED_BODIES)(blend, shared)
 
@@ -111,7 +112,7 @@ def _moves_bodies(blend: Blend, world: BlendFileBlock) -> bool:
 
 
 def _particles(blend: Blend, system: BlendFileBlock) -> Iterator[Finding]:
-    part = blend.block_at(system.get(b"part", 0))
+    part = blend.follow(system, b"part")
     if part is None or blend.structure(part) != b"ParticleSettings":
         return  # linked, and so is the cache
     if part[b"type"] == _EMITTER and part[b"phystype"] != _STILL:
@@ -130,10 +131,10 @@ def _ocean(blend: Blend, ocean: BlendFileBlock) -> Iterator[Finding]:
 
 
 def _node_bakes(blend: Blend, modifier: BlendFileBlock) -> Iterator[Finding]:
-    default_folder = modifier.get(b"simulation_bake_directory", 0)
-    bakes = blend.block_at(modifier.get(b"bakes", 0))
+    default_folder = blend.follow(modifier, b"simulation_bake_directory")
+    bakes = blend.follow(modifier, b"bakes")
     if bakes is None:  # before Blender 4.1 there was only this folder
-        if (text := blend.block_at(default_folder)) is not None:
+        if (text := default_folder) is not None:
             yield FileReference(
                 text_of(text), ReferenceKind.FOLDER, blend.slot_of_text(text), sure=False
             )
@@ -145,7 +146,7 @@ def _node_bakes(blend: Blend, modifier: BlendFileBlock) -> Iterator[Finding]:
                 yield SceneWarning.UNBAKED
             continue
         has_own_folder = bake[b"flag"] & _OWN_FOLDER
-        text = blend.block_at(bake[b"directory"] if has_own_folder else default_folder)
+        text = blend.follow(bake, b"directory") if has_own_folder else default_folder
         simulates = _simulates(blend, modifier, bake[b"id"])
         if text is not None:
             slot = blend.slot_of_text(text)
@@ -226,10 +227,10 @@ def _camera(blend: Blend, camera: BlendFileBlock) -> Iterator[Finding]:
 
 
 def _strip(blend: Blend, sequence: BlendFileBlock) -> Iterator[Finding]:
-    strip = blend.block_at(sequence[b"strip"])
+    strip = blend.follow(sequence, b"strip")
     if strip is None or sequence[b"type"] not in (_STRIP_IMAGE, _STRIP_MOVIE):
         return  # the sound data-block has the path of a sound
-    elements = blend.block_at(strip[b"stripdata"])
+    elements = blend.follow(strip, b"stripdata")
     if elements is None or not (folder := text_in(strip, b"dir")):
         return
     items = array_items(elements)
@@ -255,7 +256,7 @@ def _views(blend: Blend) -> Iterator[BlendFileBlock]:
 
 def _script(blend: Blend, text: BlendFileBlock) -> Iterator[Finding]:
     """Read a text, which may be a script that opens or imports files beside the .blend."""
-    blocks = (blend.block_at(line[b"line"]) for line in list_items(blend, text, b"lines"))
+    blocks = (blend.follow(line, b"line") for line in list_items(blend, text, b"lines"))
     lines = [one.as_bytes_string() for one in blocks if one is not None]
     yield from guessed_files(b"\n".join(lines))
 
@@ -270,11 +271,11 @@ def _property(blend: Blend, value: BlendFileBlock) -> Iterator[Finding]:
     """Read an input of a geometry nodes modifier, which may be a path."""
     name = text_in(value, b"name")
     if value[b"type"] == 0 and (name == "value" or name.startswith(("Socket_", "Input_"))):
-        yield from _possible_path(blend, value[(b"data", b"pointer")])
+        yield from _possible_path(blend, value, (b"data", b"pointer"))
 
 
-def _possible_path(blend: Blend, address: int) -> Iterator[Finding]:
-    text = blend.block_at(address)
+def _possible_path(blend: Blend, owner: BlendFileBlock, field: FieldPath) -> Iterator[Finding]:
+    text = blend.follow(owner, field)
     if text is not None and _looks_like_a_path(path := text_of(text)):
         yield FileReference(path, ReferenceKind.BUILT, blend.slot_of_text(text), sure=False)
 
@@ -293,7 +294,7 @@ READERS: Final[Mapping[bytes, Reader]] = {
     b"Camera": _camera,
     b"NodeShaderScript": _optional_file,
     b"NodeShaderTexIES": _optional_file,
-    b"NodeInputString": lambda blend, node: _possible_path(blend, node[b"string"]),
+    b"NodeInputString": lambda blend, node: _possible_path(blend, node, b"string"),
     b"Sequence": _strip,
     b"Text": _script,
     b"PointCache": _point_cache,

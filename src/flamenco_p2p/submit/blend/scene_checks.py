@@ -140,7 +140,7 @@ def _cycles_settings(blend: Blend, owner: BlendFileBlock) -> Mapping[bytes, int]
     is_scene = blend.structure(owner) == b"Scene"
     for field in (b"system_properties", b"properties" if is_scene else b"id_properties"):
         # The former exists since Blender 5.
-        group = blend.block_at(owner.get((b"id", field) if is_scene else field, 0))
+        group = blend.follow(owner, (b"id", field) if is_scene else field)
         items = () if group is None else list_items(blend, group, b"data", b"group")
         if (cycles := next((one for one in items if one[b"name"] == b"cycles"), None)) is not None:
             return {
@@ -188,7 +188,7 @@ def _layer_problems(blend: Blend, scene: DataBlock, cameras: Sequence[str]) -> I
 
 def _rendered_strips(blend: Blend, scene: DataBlock) -> Iterator[BlendFileBlock]:
     """Yield the strips that a scene renders instead of its 3D view."""
-    editing = blend.block_at(scene.head[b"ed"])
+    editing = blend.follow(scene.head, b"ed")
     if editing is None or not scene.head[(b"r", b"scemode")] & visibility.USE_SEQUENCER:
         return
     muted = set(visibility.muted_strips(blend, editing, muted=False))
@@ -201,7 +201,7 @@ def _earlier_results(blend: Blend, scene: DataBlock) -> Iterator[str]:
     """Yield the paths from which a scene's compositor reads what it saved for earlier frames."""
     saved = {_without_number(blend, scene.head.get((b"r", b"pic"), b""))}
     for node in compositor.nodes(blend, scene, b"CompositorNodeOutputFile"):
-        if (files := blend.block_at(node[b"storage"])) is not None:
+        if (files := blend.follow(node, b"storage")) is not None:
             folder, name, *ends = _path_parts(blend, node, files)
             saved.add(_without_number(blend, folder + name))  # with all layers
             start = folder.rstrip(b"/\\") + b"/" + name
@@ -229,25 +229,25 @@ def node_paths(blend: Blend, scene: DataBlock) -> Iterator[list[str]]:
         used = (blend.data_blocks.get(one[b"scene"]) for one in _rendered_strips(blend, owner))
         owners += [one for one in used if one and one not in owners]
         for node in compositor.nodes(blend, owner, b"CompositorNodeOutputFile"):
-            if (files := blend.block_at(node[b"storage"])) is not None:
+            if (files := blend.follow(node, b"storage")) is not None:
                 yield [one.decode(errors="replace") for one in _path_parts(blend, node, files)]
 
 
 def _path_parts(blend: Blend, node: BlendFileBlock, files: BlendFileBlock) -> Iterator[bytes]:
     """Yield a File Output node's folder, the start of its names, and the end of each."""
-    yield from (files[b"base_path"], _text_at(blend, files.get(b"file_name", 0)))
+    yield from (files[b"base_path"], _text_at(blend, files, b"file_name"))
     if files[(b"format", b"imtype")] == _MULTILAYER:
         return  # the others name its layers
-    if (items := blend.block_at(files.get(b"items", 0))) is not None:  # since Blender 5
-        yield from (_text_at(blend, item[b"name"]) for item in dynamic_array(items))
+    if (items := blend.follow(files, b"items")) is not None:  # since Blender 5
+        yield from (_text_at(blend, item, b"name") for item in dynamic_array(items))
     for socket in list_items(blend, node, b"inputs"):
-        slot = blend.block_at(socket[b"storage"])
+        slot = blend.follow(socket, b"storage")
         if slot is not None and blend.structure(slot) == b"NodeImageMultiFileSocket":
             yield slot[b"path"]
 
 
-def _text_at(blend: Blend, address: int) -> bytes:
-    text = blend.block_at(address)
+def _text_at(blend: Blend, owner: BlendFileBlock, field: bytes) -> bytes:
+    text = blend.follow(owner, field)
     return b"" if text is None else text.raw_data().partition(b"\0")[0]
 
 

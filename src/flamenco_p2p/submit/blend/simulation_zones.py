@@ -36,22 +36,19 @@ def _inputs(blend: Blend, modifier: BlendFileBlock) -> dict[bytes, int | None]:
     """Return the inputs of a modifier that are the same in all frames, and for all points."""
     objects = (one for one in blend.data_blocks.values() if one.kind == b"OB")
     owner = next(one for one in objects if any(piece is modifier for piece in one.pieces))
-    pieces = {one.addr_old: one for one in owner.pieces}  # other objects use the same addresses
 
     def group(owner: BlendFileBlock | None) -> dict[bytes, BlendFileBlock]:
-        found, address = {}, owner[(b"data", b"group", b"first")] if owner else 0
-        while (one := pieces.pop(address, None)) is not None:
-            found[one[b"name"]], address = one, one[b"next"]
-        return found
+        items = list_items(blend, owner, b"data", b"group") if owner else ()
+        return {one[b"name"]: one for one in items}
 
     def numbers(owner: BlendFileBlock | None) -> dict[bytes, int]:
         return {name: one[(b"data", b"val")] for name, one in group(owner).items()}
 
-    if new := group(pieces.get(modifier[(b"modifier", b"system_properties")])):  # since 5.2
+    if new := group(blend.follow(modifier, (b"modifier", b"system_properties"))):  # since 5.2
         inputs = {name: numbers(one) for name, one in group(new.get(b"inputs")).items()}
         values = {k: v.get(b"value") for k, v in inputs.items() if v.get(b"type") == _VALUE}
     else:
-        old = numbers(pieces.get(modifier[(b"settings", b"properties")]))
+        old = numbers(blend.follow(modifier, (b"settings", b"properties")))
         values = {k: v for k, v in old.items() if not old.get(k + b"_use_attribute")}
     paths = " ".join(one for one in blend.animated_paths(owner) if one.startswith("modifiers["))
     return values | dict.fromkeys(re.findall(rb"\w+", paths.encode(errors="replace")))
