@@ -424,6 +424,27 @@ def test_a_stereo_film_has_a_video_for_each_eye(farm: Farm) -> None:
     assert {one.name for one in file.parent.glob("*.mkv")} == {"0008-0010_L.mkv", "0008-0010_R.mkv"}
 
 
+@pytest.mark.parametrize(
+    "choice",
+    ["render.image_settings.views_format = 'STEREO_3D'", "render.views[0].use = False"],
+    ids=["both eyes", "one eye"],
+)
+def test_a_single_video_of_views_has_blenders_own_name(farm: Farm, choice: str) -> None:
+    more = f"""
+render = scene.render
+render.image_settings.file_format, render.use_multiview = "FFMPEG", True
+render.views_format = "MULTIVIEW"
+{choice}
+render.filepath, path = {str(farm.folder / "alone")!r} + "/", render.filepath
+bpy.ops.render.render(animation=True)
+render.filepath = path
+"""
+    file = scene(farm.folder / "film", "//", more=more)
+    farm.run("submit", str(file), "--output", "scene", "--wait")
+    (own,) = farm.folder.glob("alone/*.mkv")
+    assert [one.name for one in file.parent.glob("*.mkv")] == [own.name]
+
+
 def test_each_camera_of_an_image_has_its_own_passes(farm: Farm) -> None:
     more = "scene.collection.objects.link(bpy.data.objects.new('side', scene.camera.data))"
     file = scene(farm.folder / "film", "//", more=NODES + more)

@@ -130,7 +130,12 @@ def frames_of_views(scene: Any, frames: Sequence[str]) -> dict[str, Sequence[str
         files = [path.with_stem(path.stem.removesuffix(given) + suffix) for path in paths]
         if files[0].exists():
             views[suffix] = [*map(str, files)]
-    return views if len(views) > 1 else {"": frames}
+    if len(views) > 1:
+        return views
+    # Before 5.1, Blender names a video with both eyes after the first one.
+    is_joined = scene.render.image_settings.views_format == "STEREO_3D"
+    has_suffix = scene.render.use_multiview and not (is_joined and bpy.app.version >= (5, 1))
+    return {suffixes[0] if has_suffix and suffixes else "": frames}
 
 
 def live_speakers(scene: Any, request: dict[str, Any]) -> set[Any]:
