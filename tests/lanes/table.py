@@ -59,20 +59,27 @@ LANES = {
 }  # fmt: skip
 
 ON_EACH_WHEEL = (
-    "tests/unit/worker/blender/scripts/test_script_reads.py",
+    "tests/addon/blender/test_in_blender.py",
+    "tests/integration/test_all_paths_are_known.py",
+    "tests/integration/test_one_image.py::test_ranges_that_overlap_or_lack_end_as_blenders_own_files",
+    "tests/integration/test_random_scenes.py",
+    "tests/integration/test_same_frames.py",
+    "tests/integration/test_scene_dependencies.py",
     "tests/integration/test_script_reads.py::test_a_file_that_nodes_do_not_find_is_named",
     "tests/integration/test_script_reads.py::test_nodes_of_a_baked_file_import_what_they_did_before",
-    "tests/unit/worker/blender/scripts/test_embedded_blender.py::test_arguments_are_executed_in_order",
-    "tests/unit/worker/blender/scripts/test_render_devices.py::test_a_scene_set_to_gpu_gets_the_best_cards[embedded]",
-    "tests/unit/worker/blender/test_held_overrides.py::test_frames_look_as_if_the_artist_had_changed_the_file[embedded-noded]",
-    "tests/addon/blender/test_in_blender.py",
+    "tests/integration/test_whole_projects.py",
     "tests/unit/files/test_path_templates.py",
+    "tests/unit/submit/blend/test_simulation_zones.py",
+    "tests/unit/worker/blender/scripts/test_embedded_blender.py::test_arguments_are_executed_in_order",
     "tests/unit/worker/blender/scripts/test_file_output_nodes.py",
     "tests/unit/worker/blender/scripts/test_hold_proof.py",
     "tests/unit/worker/blender/scripts/test_judged_settings.py",
+    "tests/unit/worker/blender/scripts/test_render_devices.py::test_a_scene_set_to_gpu_gets_the_best_cards[embedded]",
+    "tests/unit/worker/blender/scripts/test_script_reads.py",
     "tests/unit/worker/blender/test_held_frames.py::test_copies_are_the_files_of_a_render",
-    "tests/unit/submit/blend/test_simulation_zones.py",
-    "tests/integration/test_one_image.py::test_ranges_that_overlap_or_lack_end_as_blenders_own_files",
+    "tests/unit/worker/blender/test_held_overrides.py::test_frames_look_as_if_the_artist_had_changed_the_file[embedded-noded]",
+    "tests/unit/worker/blender/test_same_as_blender.py",
+    "tests/unit/worker/commands/test_blender_video.py",
 )
 """Repeated with each of today's wheels, besides the tests with the mark `bpy`."""
 
