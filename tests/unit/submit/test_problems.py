@@ -183,6 +183,7 @@ async def test_absolute_paths_are_reported_if_a_shared_folder_has_other_paths_el
     edits, scan = (ByteEdit(0, 8, b"//a.png"),), ScanResult()
     scan.files += [NeededFile(path=b"S:/a", place="a", size=1, mtime_ns=0, inode=0, edits=edits)]
     await complete_scan(
-        scan, "", BlenderProfile(), tmp_path, copies_files=False, paths_differ=paths_differ
-    )
+        scan, tmp_path / "a.blend", "", BlenderProfile(), tmp_path,
+        copies_files=False, paths_differ=paths_differ,
+    )  # fmt: skip
     assert [problems.is_lasting(one) for one in scan.problems] == [True] * paths_differ
