@@ -108,7 +108,7 @@ def test_frames_are_the_same_as_blenders_for_all_settings(
     copy = tmp_path / "copy.blend"  # as on machines that downloaded the files
     copy.write_bytes(blendfile.read_bytes())
     failed = {}
-    at_once = 25 if os.name == "nt" else len(renders)  # a command line has 32,767 characters there
+    at_once = 20 if os.name == "nt" else 100  # the length of a command line is limited
     for first in range(0, len(renders), at_once):
         part = renders[first : first + at_once]
         failed |= asyncio.run(on_the_farm(Programs((program,)), copy, shown, part))
