@@ -581,7 +581,7 @@ def test_the_folder_of_a_handler_is_named_everywhere_and_is_no_input(farm: Farm)
     address = f"{farm.url}/api/p2p/v1/jobs/{job['id']}"
     with urlopen(f"{address}/folder") as shown, urlopen(f"{address}/files") as files:  # noqa: S310
         assert json.load(shown)["folder"] == str(folder)
-        assert json.load(files)["inputs"]["files"] == 1
+        assert json.load(files)["inputs"]["files"] == 2  # the scene, and its `Origins`
 
 
 def test_variables_in_the_name_of_a_job_stay_text(farm: Farm) -> None:

@@ -240,14 +240,13 @@ class DependencyTracer:
                 continue
             if data_block.kind == b"LI":
                 continue
-            self.builds_paths |= data_block.kind == b"TX" and bool(
-                data_block.head[b"flags"] & _RUNS
-            )
+            is_text = data_block.kind == b"TX"  # notes and variants may look like paths, too
+            self.builds_paths |= is_text and bool(data_block.head[b"flags"] & _RUNS)
             relative_to = blendfile if library is None else self._library_path(blend, library)
             for found in self._read(blend, data_block):
                 if isinstance(found, FileReference):
                     reference = self._resolved(found, relative_to, data_block.label, shown=shown)
-                    self.builds_paths |= found.kind is ReferenceKind.BUILT
+                    self.builds_paths |= found.kind is ReferenceKind.BUILT and not is_text
                     if shown:
                         self.device = join_device_needs(self.device, _need_of_file(found.text))
                         self.awaited.check_frames(found, reference.target, same_frames)

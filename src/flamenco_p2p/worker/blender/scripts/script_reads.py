@@ -29,7 +29,7 @@ _EVENTS = {
     *("glob.glob/2", "pathlib.Path.glob", "pathlib.Path.rglob"),
 }
 _TESTS = {os: ("stat", "access"), os.path: ("exists", "lexists", "isfile", "isdir")}
-_OF_THE_SYSTEM = ("/dev", "/etc", "/proc", "/sys", "/usr/lib", "/usr/share") * (os.name != "nt")
+_OF_THE_SYSTEM = ("/etc", "/proc", "/sys", "/usr/lib", "/usr/share") * (os.name != "nt")
 _PACKAGES = re.compile(r"[/\\]((site|dist)-packages|blender-profile)\b")  # and a job's add-ons
 _LISTS_FOR_A_SEARCH = re.compile(r"\bglob\.py:|:(r?glob|_fill_cache)$")  # a file and its function
 _PROGRAM = os.path.join(__file__.rpartition("worker")[0], "")
@@ -197,7 +197,7 @@ _report_nodes.forgets_frames = True  # type: ignore[attr-defined]
 
 
 def _state(path: str, pattern: str) -> tuple[int, int]:
-    """Return the size as `farm.completion.Read` has it (-2: a folder), and a version."""
+    """Return the size as `farm.completion.Read` has it (-2: a folder or device), and a version."""
     if pattern:
         found = glob.glob(os.path.join(glob.escape(path), pattern), recursive=True)
         return len(found), hash(frozenset(found))
@@ -205,7 +205,7 @@ def _state(path: str, pattern: str) -> tuple[int, int]:
         status = _stat(path)
     except OSError:
         return -1, 0
-    return (-2, 0) if stat.S_ISDIR(status.st_mode) else (status.st_size, status.st_mtime_ns)
+    return (status.st_size, status.st_mtime_ns) if stat.S_ISREG(status.st_mode) else (-2, 0)
 
 
 def _folders(paths: Iterable[str]) -> tuple[str, ...]:
