@@ -161,7 +161,10 @@ async def test_videos_have_the_colours_and_tags_of_blenders_own(
         await run_command("frames-to-video", values(folder, "png", "1", asTheScene=True), context)
         await run_command("frames-to-video", values(folder, "png", "1"), context)
         assert colours(folder / own.name)[0] == pytest.approx(colours(own)[0], abs=1), own
-        assert tags(folder / own.name) == tags(folder / "preview.mp4") == tags(own)
+        assert tags(folder / own.name) == tags(own)
+        # A preview names the curve of sRGB as players expect it; newer Blenders don't for P3.
+        usual = [one.replace("iec61966-2-1", "bt709") for one in tags(own)]
+        assert tags(folder / "preview.mp4") == usual
         assert bool(context.remarks) == ("PQ" in own.parent.name)
 
 
