@@ -113,8 +113,9 @@ def test_commands_install_and_uninstall_the_add_on(
 
 def _node_found_in_blender() -> str:
     """Return the address that the installed add-on finds without any hint."""
-    script = (
-        "from flamenco_p2p_addon.core.find_node import own_node; print('found', own_node().url)"
+    script = (  # as an extension, it has another name
+        "import sys; (one,) = (v for k, v in sys.modules.items() if k.endswith('core.find_node')); "
+        "print('found', one.own_node().url)"
     )
     kept = {key: text for key, text in os.environ.items() if "FLAMENCO" not in key}
     done = subprocess.run(

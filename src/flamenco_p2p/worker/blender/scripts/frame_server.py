@@ -360,10 +360,15 @@ def _remove_guards() -> None:
 
 
 def _print_progress(text: str | None, _: Any = None) -> None:
-    """Print how far the frame is; older Blenders than 5 do so themselves, and give no text."""
+    """Print the frame's progress and time; older Blenders than 5 do so themselves."""
     global _progress_printed_s
     now_s = time.monotonic()
-    if text and now_s - _progress_printed_s >= _PROGRESS_EVERY_S:
+    if text and text.startswith("Time: "):
+        # The program logs it only for its command line's frames. `embedded_blender` prints it.
+        is_logged = any(one.startswith(("--log", "--debug")) for one in sys.argv)
+        if bpy.app.version >= (5, 0) and bpy.app.binary_path and not is_logged:
+            _print(text)
+    elif text and now_s - _progress_printed_s >= _PROGRESS_EVERY_S:
         _progress_printed_s = now_s
         _print(f"Progress: {text}")
 
