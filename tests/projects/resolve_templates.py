@@ -13,7 +13,9 @@ render, answers = bpy.context.scene.render, {}
 for template in json.loads((folder / "templates.json").read_text()):
     render.filepath = f"{template}_#.png"
     try:
-        answers[template] = render.frame_path(frame=1).removesuffix("_1.png")
+        path = render.frame_path(frame=1).removesuffix("_1.png")
+        # On Windows, Blender puts a drive before a path that has none.
+        answers[template] = path if "_dir" in template else path.removeprefix("C:\\")
     except RuntimeError:
         answers[template] = None
 (folder / "answers.json").write_text(json.dumps(answers))
