@@ -125,7 +125,8 @@ def test_a_frame_that_was_rendered_twice_needs_only_one_of_its_machines(
     studio.wait((tmp_path / "frames/2.png").exists, "her frames are delivered", LONG_S)
     studio.lan.heal()
     attempts = partial(anna.run, "attempts", f"{job}/1")
-    studio.wait(lambda: attempts().count("completed") == 2, "merged", LONG_S)
+    studio.wait(lambda: re.search(r"bert +completed", attempts()), "merged", LONG_S)
+    assert re.search(r"anna +completed", attempts())
     studio.wait_voters(2)
     bert.stop()
 
