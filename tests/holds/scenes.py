@@ -914,6 +914,9 @@ def modifier(shot, kind):
 def geometry_node(shot, kind):
     tree, last = shot.geometry()
     node, move = tree.nodes.new(kind), tree.nodes.new("GeometryNodeSetPosition")
+    start = kind.removesuffix("Output") + "Input"
+    if "paired_output" in getattr(bpy.types, start, bpy.types.Node).bl_rna.properties:
+        tree.nodes.new(start).pair_with_output(node)  # half a zone crashes Blender 5.2
     for socket in (move.inputs[0], *(one for one in node.inputs if one.type == "GEOMETRY")):
         tree.links.new(tree.nodes["Group Input"].outputs[0], socket)
     result = node.outputs[0]
