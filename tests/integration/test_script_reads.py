@@ -179,6 +179,16 @@ def test_files_that_were_copied_or_that_nobody_has_are_not_named(farm: Farm, ble
     assert causes(farm) == ["other.txt is new"]
 
 
+def test_a_job_s_own_results_in_a_copied_folder_are_no_change(farm: Farm) -> None:
+    project = farm.folder / "film"
+    file = save(NEW, project / "shot.blend", "bpy.context.scene.render.filepath = '//f_'")
+    submit = ("submit", file, "--output", "scene", "--with-folder", str(project), "--wait")
+    for _ in range(2):  # the second job copies the first one's video, and replaces it
+        farm.run(*submit)
+        assert [*project.glob("*.mp4")]
+        assert causes(farm) == []
+
+
 @pytest.mark.parametrize("blender", BOTH)
 def test_each_way_to_read_a_file_in_place_counts_for_changed(farm: Farm, blender) -> None:
     project = farm.folder / "film"

@@ -203,9 +203,12 @@ class Comparison:
         reads = []
         with suppress_status(404):  # the job is deleted, or the farm's program is older
             reads = (await self.farm.call(routes.FETCH_JOB_READS, source.job_id)).reads
-        compare = partial(self._file_causes, source, awaited, later, reads)
-        causes += await self.sources.in_thread(compare)
-        return [*dict.fromkeys(causes)]
+        compare = partial(self._changed_files, source, awaited, later, reads)
+        if (changed := await self.sources.in_thread(compare)) and source.output:
+            with suppress_status(404):  # its own results, such as a video in a copied folder
+                async for made in self.farm.job_outputs(source.job_id):
+                    changed.pop(path_key(f"{source.output}/{made['path']}"), None)
+        return [*dict.fromkeys((*causes, *changed.values()))]
 
     async def _awaited_results(self, source: JobSource, read: JobSource) -> _AwaitedResults:
         made: dict[str, list[MadeFile]] = {}
@@ -349,14 +352,14 @@ class Comparison:
             if any(is_inside(read, saved) for read in folders for saved in _result_folders(one))
         ]
 
-    def _file_causes(
+    def _changed_files(
         self,
         source: JobSource,
         awaited: Sequence[_AwaitedResults],
         later: JobSource | None,
         reads: Sequence[Read],
-    ) -> list[str]:
-        """Blocks."""
+    ) -> dict[str, str]:
+        """Return a cause for each, by `path_key`. Blocks."""
         changes = {os.fsdecode(one[0].path): self._change(source, *one) for one in source.files}
         folders = _result_folders(source)
         makers = (one.job["settings"] for one in (source, later) if one)
@@ -374,14 +377,15 @@ class Comparison:
             for path, change in changed_reads(reads, source.wanted.blendfile, source.scanned_ms)
             if path_key(path) not in known and not any(is_inside(path, one) for one in folders)
         }
-        causes = []
+        causes = {}
         for path, change in sorted(one for one in changes.items() if one[1]):
             if path_key(path) in own:  # such as a frame that is open in the scene's Image Editor
                 continue
             with suppress(OSError):
                 if any(self._was_received(path, one) for one in awaited):
                     continue
-            causes.append(f"{os.fsencode(Path(path).name).decode(errors='replace')} {change}")
+            name = os.fsencode(Path(path).name).decode(errors="replace")
+            causes[path_key(path)] = f"{name} {change}"
         return causes
 
     def _was_received(self, path: str, awaited: _AwaitedResults) -> bool:
