@@ -190,7 +190,8 @@ PASSES = 'add_file_output(*add_compositor(scene), "//passes/", "p_")\n'
 
 @pytest.mark.bpy("5.2")
 def test_without_the_output_panel_the_scenes_output_has_only_passes_also_in_holds(farm):
-    file = save(farm, OFF + PASSES + 'scene.frame_end, render.filepath = 6, "/nowhere/"')
+    unused = 'render.filepath, render.use_overwrite = "/nowhere/", False\n'
+    file = save(farm, OFF + PASSES + unused + "scene.frame_end = 6")
     names, _ = compare(farm, file)
     assert names == [f"shots/passes/p_000{frame}.png" for frame in range(1, 7)]
     assert "copied" in farm.run("jobs", "last").stdout

@@ -65,7 +65,9 @@ def without_existing(
     As in Blender, one view of a frame is enough to skip it, even if that is an empty placeholder.
     """
     skipped = {files.frames[path] for path in existing}
-    changed = {**settings, "frames": as_text({*files.frames.values()} - skipped)}
+    changed = dict(settings)
+    if skipped:  # a job that saves only passes has no files of frames
+        changed["frames"] = as_text({*files.frames.values()} - skipped)
     if "skipped_frames" in settings:
         changed["skipped_frames"] = as_text(skipped)
     return changed
