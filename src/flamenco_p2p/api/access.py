@@ -93,7 +93,7 @@ class NetworkAccess:
             or self._settings.allows_caller(address)  # first: there may be hundreds of members
             or self._cluster.is_member_address(address)
             or any(
-                is_on_same_network(address, urlsplit(node.url).hostname or "")
+                is_on_same_network(address, urlsplit(node.public_url).hostname or "")
                 for node in self._cluster.view().nodes
                 if node.online
             )

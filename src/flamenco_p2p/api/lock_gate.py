@@ -1,7 +1,8 @@
 """In a locked farm, find out who calls, and refuse what their role does not allow.
 
 The node that gets a request does this, and names the caller if it forwards the request. A route
-without a declared role is refused for everybody.
+without a declared role is refused for everybody. On a foreign network, an open farm treats all but
+its members as a locked farm treats strangers.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import re
 from collections.abc import AsyncIterator
 from contextlib import suppress
 from typing import Final
+from weakref import WeakKeyDictionary
 
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
@@ -18,7 +20,13 @@ from msgspec import structs
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.api import request_context
-from flamenco_p2p.api.access import has_valid_token, is_from_this_machine, is_own_user, is_proxied
+from flamenco_p2p.api.access import (
+    SAFE_METHODS,
+    has_valid_token,
+    is_from_this_machine,
+    is_own_user,
+    is_proxied,
+)
 from flamenco_p2p.api.middleware import error_response
 from flamenco_p2p.api.request_context import CALLER, FORWARDED, Farm, role_of
 from flamenco_p2p.api.server import LINK_KEY
@@ -27,10 +35,16 @@ from flamenco_p2p.client.connection import Connection
 from flamenco_p2p.farm.errors import FarmError, Locked, NotAllowed
 from flamenco_p2p.farm.ids import WorkerId, parse_id
 from flamenco_p2p.farm.lock import Caller, Role
-from flamenco_p2p.rules.lock import find_link, is_still_valid, refusal
+from flamenco_p2p.rules.lock import closed_network, find_link, is_still_valid, refusal
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
-from flamenco_p2p.wire.lock import CALLER_HEADER, LOCKED_HEADER, PROOF_HEADER, parse_caller
+from flamenco_p2p.wire.lock import (
+    CALLER_HEADER,
+    CLOSED_HEADER,
+    LOCKED_HEADER,
+    PROOF_HEADER,
+    parse_caller,
+)
 
 USE_RESOLUTION_MS: Final = 600_000
 _COOKIE_AGE_S: Final = 400 * 86_400  # the most that browsers allow
@@ -51,7 +65,9 @@ class Gate:
         self._running: dict[int, web.Request] = {}
         self._used_links: set[str] = set()
         self._has_news = asyncio.Event()
+        self._hosts: WeakKeyDictionary[asyncio.BaseTransport, str] = WeakKeyDictionary()
         farm.lock.listen(self._cut_requests)
+        farm.cluster.networks.listen(self._cut_strangers)
 
     @web.middleware
     async def middleware(self, request: web.Request, handler: Handler) -> web.StreamResponse:
@@ -62,6 +78,8 @@ class Gate:
             response = error_response(error.status, str(error))
             if isinstance(error, Locked) and not caller.via:
                 response.headers[LOCKED_HEADER] = "1"
+            if not self._lock.connector.locked:
+                response.headers[CLOSED_HEADER] = "1"
             return response
         self._running[id(request)] = request
         try:
@@ -83,6 +101,7 @@ class Gate:
         return web.Response(status=401, text=_BAD_LINK.format(problem), content_type="text/html")
 
     async def _identify(self, request: web.Request) -> Caller:
+        await self._meet(request.transport)
         connector, headers = self._lock.connector, request.headers
         key = connector.own.signer_of(headers.get(PROOF_HEADER, "")) if request.secure else b""
         has_token = has_valid_token(request)
@@ -90,7 +109,9 @@ class Gate:
         if not connector.locked:  # the lock may come while the request runs
             if is_here and request.match_info.route.name == "lockFarm":  # others get a link
                 is_here = await is_own_user(request)
-            return Caller(role=Role.MACHINE if is_here or has_token else Role.OPEN, key=key)
+            if is_here or has_token:
+                return Caller(role=Role.MACHINE, key=key)
+            return Caller(key=key, checked=self._is_stranger(request, key))
         if key and connector.admits(key):
             if FORWARDED in headers:
                 return parse_caller(headers.get(CALLER_HEADER, ""), via=key)
@@ -103,6 +124,16 @@ class Gate:
         link_key = bearer if scheme == "Bearer" else request.cookies.get(_cookie_name(request), "")
         return structs.replace(self._link_caller(link_key), key=key)
 
+    async def _meet(self, transport: asyncio.BaseTransport | None) -> None:
+        """Look at the networks for each new connection: this machine may just have moved."""
+        if transport is not None and transport not in self._hosts:
+            self._hosts[transport] = host = _host_with_zone(transport)
+            await self._lock.connector.policy.look_before_meeting(host)
+
+    def _is_stranger(self, request: web.Request, key: bytes) -> bool:
+        host = self._hosts.get(request.transport) if request.transport else request.remote
+        return not host or self._lock.connector.policy.is_stranger(key, host)
+
     def _link_caller(self, link_key: str) -> Caller:
         access = self._lock.access
         if (link := find_link(access, link_key)) is None:
@@ -113,6 +144,14 @@ class Gate:
         return Caller(role=Role[access.links[link].role.upper()], link=link, checked=True)
 
     def _refusal(self, request: web.Request, caller: Caller) -> NotAllowed | None:
+        error = self._refusal_by_lock(request, caller)
+        if self._lock.connector.locked:
+            return error
+        # An open farm has no waiting room, so its manager would let in whoever asks.
+        asks_to_join = request.method not in SAFE_METHODS and not _is_for_workers(request)
+        return closed_network() if error or asks_to_join else None
+
+    def _refusal_by_lock(self, request: web.Request, caller: Caller) -> NotAllowed | None:
         if not caller.via and (FORWARDED in request.headers or NODE_HEADER in request.headers):
             return refusal(caller, Role.NODE)  # it learns that it has to encrypt
         if LINK_KEY in request and not caller.link:
@@ -151,6 +190,14 @@ class Gate:
             if not stays:
                 disconnect(request)
 
+    def _cut_strangers(self) -> None:
+        """End the requests that began while their network was trusted."""
+        for request in self._running.values():
+            caller = request[CALLER]
+            is_by_network = not caller.checked and caller.role is Role.OPEN
+            if is_by_network and self._is_stranger(request, caller.key):
+                disconnect(request)
+
     async def reporting_context(self, _: web.Application) -> AsyncIterator[None]:
         async with background(self._report_used_links()):
             yield
@@ -165,6 +212,17 @@ class Gate:
                         await node.call("POST", routes.RECORD_LINK_USE.url(link))
                         self._used_links.discard(link)
             await asyncio.sleep(_REPORT_PAUSE_S)
+
+
+def _host_with_zone(transport: asyncio.BaseTransport) -> str:
+    """Return the caller's IP address; only its zone tells the network of a link-local one."""
+    match transport.get_extra_info("peername"):
+        case (host, _, _, zone) if zone:
+            return f"{host.partition('%')[0]}%{zone}"
+        case (host, *_):
+            return str(host)
+        case _:
+            return ""
 
 
 def _is_for_workers(request: web.Request) -> bool:

@@ -196,5 +196,7 @@ def _requester_machine(request: web.Request) -> str:
     if parse_ip(context.client_address).is_loopback:
         entry_node = request_context.entry_node_of(request)
         return next((node.name for node in nodes if node.id == entry_node), farm.config.name)
-    names = [node.name for node in nodes if urlsplit(node.url).hostname == context.client_address]
+    names = [
+        node.name for node in nodes if urlsplit(node.public_url).hostname == context.client_address
+    ]
     return names[0] if names else context.client_address

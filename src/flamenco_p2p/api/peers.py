@@ -15,12 +15,10 @@ from aiohttp import hdrs, web
 
 from flamenco_p2p.api import request_context, streaming
 from flamenco_p2p.api.queries import parse_number
-from flamenco_p2p.api.request_context import FARM, Farm, caller_of, read_body, read_job_id
-from flamenco_p2p.cluster.network.relay import Relay
-from flamenco_p2p.farm.errors import FarmError, NotAllowed, Refused, Unknown
+from flamenco_p2p.api.request_context import Farm, caller_of, read_body, read_job_id
+from flamenco_p2p.farm.errors import FarmError, Refused, Unknown
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId, parse_id, parse_task_id
-from flamenco_p2p.farm.lock import Role
 from flamenco_p2p.files.artifacts.store import ArtifactStore
 from flamenco_p2p.system.background import run_cancellable
 from flamenco_p2p.system.disk import PIECE_BYTES
@@ -47,24 +45,22 @@ async def connect_peer(request: web.Request, farm: Farm) -> web.StreamResponse:
     return websocket
 
 
-async def relay_connection(request: web.Request) -> web.StreamResponse:
-    relay, node = _relay(request), NodeId(parse_id(request.match_info["node_id"]) or b"")
+async def ping_peer() -> None:
+    """Answer nothing; the middlewares have checked the caller and the addressee."""
+
+
+async def relay_connection(request: web.Request, farm: Farm) -> web.StreamResponse:
+    caller = NodeId(parse_id(request.headers.get(peer_protocol.NODE_HEADER, "")) or b"")
+    node = NodeId(parse_id(request.match_info["node_id"]) or b"")
     websocket = await _open_websocket(request)
-    await relay.serve(node, websocket)
+    await farm.transport.relay.serve(caller, node, websocket)
     return websocket
 
 
-async def take_call(request: web.Request) -> web.StreamResponse:
-    relay = _relay(request)
+async def take_call(request: web.Request, farm: Farm) -> web.StreamResponse:
     websocket = await _open_websocket(request)
-    await relay.take_call(request.match_info["call"], websocket)
+    await farm.transport.relay.take_call(request.match_info["call"], websocket)
     return websocket
-
-
-def _relay(request: web.Request) -> Relay:
-    if caller_of(request).role is not Role.NODE:
-        raise NotAllowed("Only the nodes of a locked farm may do this.")
-    return request.app[FARM].transport.relay
 
 
 async def _open_websocket(request: web.Request) -> web.WebSocketResponse:

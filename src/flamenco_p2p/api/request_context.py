@@ -182,12 +182,15 @@ def caller_of(request: web.Request) -> Caller:
 
 
 def is_stranger(request: web.Request) -> bool:
-    """Return whether the farm is locked, and the caller may know nothing of it."""
+    """Return whether the farm is locked or closed, and the caller may know nothing of it."""
     return caller_of(request).checked and caller_of(request).role is Role.OPEN
 
 
 def shown_farm_name(request: web.Request) -> str:
-    return "Locked farm" if is_stranger(request) else request.app[FARM].name
+    farm = request.app[FARM]
+    if not is_stranger(request):
+        return farm.name
+    return "Locked farm" if farm.lock.connector.locked else "Closed farm"
 
 
 def worker_credentials(request: web.Request) -> tuple[str, str]:

@@ -46,6 +46,7 @@ from flamenco_p2p.files.copy_folder import CopyFolder
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules import firewalls
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
+from flamenco_p2p.rules.cluster.routers import Router, linux_routers
 from flamenco_p2p.rules.doctor import (
     MDNS_PORT,
     BlenderDevices,
@@ -193,7 +194,7 @@ def inspect_machine(
     except OSError:
         interfaces = ()
     farm_interfaces = select_interfaces(interfaces, "")
-    gateways = networks.parse_default_routes(text_of("/proc/net/route").splitlines())  # only Linux
+    gateways = linux_routers(text_of("/proc/net/route"))  # only Linux
     searches = _discovery_is_on(data_dir)
     asks_network &= searches
     asked = farm_interfaces if asks_network else ()
@@ -228,14 +229,10 @@ def may_stay_awake() -> bool | None:
     return output_of("systemd-inhibit", "--what=sleep", "--mode=block", "true") is not None
 
 
-def _gateway_answers(gateways: Sequence[networks.Route]) -> bool | None:
+def _gateway_answers(gateways: Sequence[Router]) -> bool | None:
     if not gateways:
         return None
-    nearby = networks.find_nearby_networks()  # contacts the gateways
-    known = networks.parse_arp_table(text_of("/proc/net/arp").splitlines())
-    return bool(nearby.seen) and any(
-        (route.interface, route.gateway) in known for route in gateways
-    )
+    return any(link.is_identified for link in networks.find_nearby_networks().links())
 
 
 def _disk(data_dir: Path) -> DataDisk | None:

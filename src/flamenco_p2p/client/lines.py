@@ -1,5 +1,6 @@
-"""How a node calls other nodes: plainly in an open farm, with TLS and both keys in a locked one.
+"""How a node calls other nodes: plainly, or with TLS and both keys.
 
+It encrypts in a locked farm, on a foreign network, and through a relay.
 Every request to another node goes through `lines_of` its own node, so none can be forgotten.
 """
 
@@ -53,6 +54,17 @@ class _Pin(aiohttp.Fingerprint):
         return hash(self.fingerprint)
 
 
+class NetworkPolicy:
+    """Decides whom an open farm talks with at an address. This one trusts every network."""
+
+    async def look_before_meeting(self, host: str) -> None:
+        """Bring the answer for an IP address up to date, before a new connection."""
+
+    def is_stranger(self, key: bytes, host: str) -> bool:
+        """Return whether a machine is on a foreign network, and lacks the key of a member."""
+        return False
+
+
 class Lines:
     """A node's connections. `admitted`: the keys that it accepts; None while its farm is open.
 
@@ -62,6 +74,9 @@ class Lines:
     def __init__(self, own: NodeKey) -> None:
         self.own = own
         self.admitted: frozenset[bytes] | None = None
+        self.policy = NetworkPolicy()
+        self.relay_ports: set[tuple[str, int]] = set()
+        self.on_failure: Callable[[URL], None] = lambda _: None
         self._keys: dict[tuple[str, int], bytes] = {}
         self._sockets: WeakKeyDictionary[socket.socket, tuple[str, int]] = WeakKeyDictionary()
         self._in_threads: dict[Callable[[], None], tuple[str, int]] = {}
@@ -73,12 +88,16 @@ class Lines:
     def admit_only(self, keys: frozenset[bytes] | None) -> None:
         """Set the admitted keys; None opens the farm."""
         if keys is None and self.locked:
-            self._keys.clear()
+            self.forget_all()
         self.admitted = None if keys is None else keys | {self.own.public}
 
     def admits(self, key: bytes) -> bool:
         """Return whether this node talks with a key; b"" stands for a plain connection."""
         return self.admitted is None or key in self.admitted
+
+    def admits_at(self, key: bytes, host: str) -> bool:
+        """Return whether this node talks with a key at an IP address."""
+        return self.admits(key) if self.locked else not self.policy.is_stranger(key, host)
 
     async def key_at(self, url: URL) -> bytes:
         """Return the key to expect at an address; b"" for a plain connection.
@@ -86,14 +105,15 @@ class Lines:
         Raises `NotAMember` and `OSError`.
         """
         key = self._keys.get(_place(url), b"")
-        if not self.admits(key):
+        lacks_key = not key and _place(url) in self.relay_ports
+        if lacks_key or not self.admits_at(key, url.host or ""):
             self.forget(url)
             key = await self._learn(url)
         return key
 
     async def _learn(self, url: URL) -> bytes:
         key = await probe(url)
-        if not self.admits(key):
+        if not self.admits_at(key, url.host or ""):
             raise NotAMember
         self._keys[_place(url)] = key
         return key
@@ -101,6 +121,14 @@ class Lines:
     def forget(self, url: URL) -> None:
         """Find out again who has an address, because a connection to it has failed."""
         self._keys.pop(_place(url), None)
+
+    def forget_all(self) -> None:
+        """Stop encrypting where that is no longer needed."""
+        self._keys.clear()
+
+    def report_failure(self, url: URL) -> None:
+        self.forget(url)
+        self.on_failure(url)
 
     def new_socket(self, to: aiohttp.AddrInfoType) -> socket.socket:
         """Return a socket for aiohttp that `cut` can end."""
@@ -183,19 +211,24 @@ class Lines:
         self, session: aiohttp.ClientSession, url: URL, **more: Any
     ) -> tuple[aiohttp.ClientWebSocketResponse, bytes]:
         """Open a WebSocket; return it and the other node's key. Raises as `request` does."""
+        await self.policy.look_before_meeting(url.host or "")
         if _place(url) in self._keys:
             with suppress(NotAMember):  # another member may have the address by now
                 return await self._connect(session, url, **more)
         return await self._connect(session, url, **more)
 
     async def _connect(
-        self, session: aiohttp.ClientSession, url: URL, **more: Any
+        self,
+        session: aiohttp.ClientSession,
+        url: URL,
+        headers: Mapping[str, str] | None = None,
+        **more: Any,
     ) -> tuple[aiohttp.ClientWebSocketResponse, bytes]:
         with self._forgetting_on_error(url):
             key = await self.key_at(url)
             while True:
                 try:
-                    return await session.ws_connect(**self.options(url, key, None), **more), key
+                    return await session.ws_connect(**self.options(url, key, headers), **more), key
                 except aiohttp.WSServerHandshakeError as error:
                     if not _is_locked_out(error):
                         raise
@@ -208,7 +241,7 @@ class Lines:
         try:
             yield
         except (aiohttp.ClientError, OSError):
-            self.forget(url)
+            self.report_failure(url)
             raise
 
 

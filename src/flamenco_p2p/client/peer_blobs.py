@@ -10,7 +10,7 @@ from yarl import URL
 
 from flamenco_p2p import routes
 from flamenco_p2p.client.blob_line import BlobLine, Take
-from flamenco_p2p.client.errors import StrangeAnswer, as_unreachable
+from flamenco_p2p.client.errors import FarmUnreachable, StrangeAnswer, as_unreachable
 from flamenco_p2p.client.lines import NotAMember, lines_of
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.files import Blob
@@ -67,10 +67,14 @@ class PeerBlobs(PeerSession):
 
     async def read(self, url: str, blob: Blob, start: int, stop: int, take: Take) -> None:
         """Download a blob from `start` to `stop`, in a thread. `take`: see `BlobLine`."""
-        with as_unreachable(url, NotAMember):
-            key = await lines_of(self._node).key_at(URL(url))
-        download = BlobLine(url, self._node, key)
-        with lines_of(self._node).cutting(URL(url), download.give_up):
-            await run_cancellable(
-                self._threads, lambda: download.read(blob, start, stop, take), download.give_up
-            )
+        lines = lines_of(self._node)
+        try:
+            with as_unreachable(url, NotAMember):
+                download = BlobLine(url, self._node, await lines.key_at(URL(url)))
+            with lines.cutting(URL(url), download.give_up):
+                await run_cancellable(
+                    self._threads, lambda: download.read(blob, start, stop, take), download.give_up
+                )
+        except FarmUnreachable:
+            lines.report_failure(URL(url))
+            raise

@@ -12,10 +12,12 @@ from pathlib import Path
 from msgspec import Struct, structs
 
 from flamenco_p2p import __version__, clock
+from flamenco_p2p.client.lines import NetworkPolicy
 from flamenco_p2p.cluster.lock.state import LockState
 from flamenco_p2p.cluster.network.addresses import AddressBook, normalize_ip
 from flamenco_p2p.cluster.network.connection import Connection
 from flamenco_p2p.cluster.network.transport import Transport
+from flamenco_p2p.cluster.network.trusted_networks import TrustedNetworks
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.config import ALL_INTERFACES, DEFAULT_FARM_NAME, Config
 from flamenco_p2p.data_folder import Identity
@@ -27,7 +29,7 @@ from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.rules.cluster import members
 from flamenco_p2p.store.tables import newest_level
-from flamenco_p2p.system import networks, power
+from flamenco_p2p.system import power
 from flamenco_p2p.system.disk import read_ids, write_ids
 from flamenco_p2p.system.networks import NearbyNetworks
 from flamenco_p2p.wire.cluster.announcements import DiscoveredNode
@@ -52,7 +54,7 @@ class ForeignNode(Struct, frozen=True):
 
 
 @dataclass(eq=False)
-class Membership:
+class Membership(NetworkPolicy):
     """Who this node is, and what it knows about the others apart from consensus."""
 
     config: Config
@@ -68,7 +70,9 @@ class Membership:
         self.address_book = AddressBook(self.folder, self.node)
         self.lock = LockState(self.folder, self.node, self.replica.reads, lambda: self.farms)
         self._refused: dict[NodeId, float] = {}
-        self._networks = NearbyNetworks(())
+        self.networks = TrustedNetworks(self.config, self.folder)
+        self.networks.listen(self._on_networks_changed)
+        self.lock.connector.policy = self
         self._cards: tuple[NetworkCard, ...] = ()
         self._addresses: tuple[str, ...] = ()
         self._left = self._to_rejoin = frozenset[bytes]()
@@ -76,12 +80,11 @@ class Membership:
         self._manager_key = b""
         self._warned_of: set[NodeId] = set()
         self.level = 0  # the newest one that this program supports
-        # These five follow the tables.
+        # These four follow the tables.
         self.farm_level = 0
         self.farms: dict[FarmId, str] = {}  # oldest first, as ids contain the time
         self.nodes: dict[NodeId, tuple[str, bytes]] = {}  # name and public key
         self.removed: set[NodeId] = set()
-        self.trusted_networks: set[str] = set()
         self.greetings: dict[NodeId, Greeting] = {}
         self.last_seen_s: dict[NodeId, float] = {}  # when absent nodes were last connected
         self.foreign_nodes: dict[NodeId, ForeignNode] = {}
@@ -97,7 +100,7 @@ class Membership:
         farms, nodes, trusted_networks = await self.replica.reads.identity()
         self.farms = dict(sorted(farms))
         self.nodes = {node: (name, key) for node, name, key in nodes if not is_removed(key)}
-        self.trusted_networks = set(trusted_networks)
+        self.networks.follow_farm(trusted_networks)
         self.removed = {node for node, _, key in nodes if is_removed(key)}
         self.address_book.forget_absent(self.nodes.keys(), self.removed)
         self.farm_level = await self.replica.reads.level()
@@ -106,6 +109,10 @@ class Membership:
         self._to_rejoin = await asyncio.to_thread(read_ids, self.folder / FARMS_TO_REJOIN)
         self._report_farm_identity()
         self.transport.retry_rejected()  # they may belong to this farm now
+
+    async def load_networks(self, *, is_new: bool) -> None:
+        known = {at.host for node in self.nodes for at in self.address_book.addresses(node)}
+        await self.networks.load(is_new=is_new, member_addresses=known)
 
     def record_farm_left(self) -> None:
         """Remember, over restarts, not to join this farm again unless asked. Blocks."""
@@ -152,7 +159,7 @@ class Membership:
                 self.nodes[node] = (name, key)
                 self.removed.discard(node)
             case TrustedNetworkAdded(fingerprint=fingerprint):
-                self.trusted_networks.add(fingerprint)
+                self.networks.follow_farm({*self.networks.of_farm, fingerprint})
             case LevelRaised(level=level):
                 self.farm_level = level
 
@@ -188,6 +195,7 @@ class Membership:
             locks=tuple(self.lock.locks),
             manager_key=self._manager_key,
             addresses=self._addresses,
+            calls_back=True,
         )
 
     def introduce_manager(self) -> None:
@@ -246,12 +254,17 @@ class Membership:
         return theirs is None or theirs.feature >= self.farm_level or self.replica.unused
 
     def _is_trusted(self, address: str) -> bool:
-        """Return whether new nodes may join from there; without a farm, from present networks."""
-        return self.trusts(self._networks.fingerprint_for(address))
+        """Return whether new nodes may join from there."""
+        return self.networks.trusts(self.networks.nearby.fingerprint_for(address))
 
-    def trusts(self, fingerprint: str | None) -> bool:
-        trusted = frozenset(self.trusted_networks) or self._networks.fingerprints()
-        return members.is_trusted_network(fingerprint, trusted)
+    async def look_before_meeting(self, host: str) -> None:
+        if not self.lock.connector.locked:
+            await self.networks.look_before_meeting(host)
+
+    def is_stranger(self, key: bytes, host: str) -> bool:
+        if not self.networks.is_foreign(host) or self.allows_caller(host):
+            return False
+        return not key or all(key != known for _, known in self.nodes.values())
 
     def on_peer(self, peer: Connection, *, up: bool) -> None:
         if not up:
@@ -359,14 +372,19 @@ class Membership:
 
     async def refresh_networks(self) -> NearbyNetworks:
         """Return the networks that this machine is on now. Raises `OSError`."""
-        self._networks = await asyncio.to_thread(networks.find_nearby_networks)
+        await self.networks.look()
+        self._cards = await asyncio.to_thread(power.own_cards, self.config.host)
+        return self.networks.nearby
+
+    def _on_networks_changed(self) -> None:
+        nearby = self.networks.nearby
+        self.lock.connector.forget_all()
+        self.transport.on_access_changed()
         if self.config.host in ALL_INTERFACES:  # else a person has chosen the way
-            self.transport.peers.tunnels = self._networks.tunnels
-            if (addresses := self._networks.addresses()) != self._addresses:
+            self.transport.peers.tunnels = nearby.tunnels
+            if (addresses := nearby.addresses()) != self._addresses:
                 self._addresses = addresses
                 self.transport.greet_again()
-        self._cards = await asyncio.to_thread(power.own_cards, self.config.host)
-        return self._networks
 
 
 def _farm_card(greeting: Greeting) -> members.FarmIdentityCard:

@@ -122,6 +122,7 @@ class ClusterService:
         self.replica.bus.subscribe(self.lock.on_event)
         await self.membership.load()
         await self.lock.load()
+        await self.membership.load_networks(is_new=self._started_empty)
 
     async def close(self) -> None:
         await self.reads.close()
@@ -161,7 +162,13 @@ class ClusterService:
         )
         if not config.discovery:
             return [power]
-        discovery = Discovery(self._announcement(), self.membership.on_node_announced, config.host)
+        discovery = Discovery(
+            self._announcement(),
+            self.membership.on_node_announced,
+            config.host,
+            is_alone=lambda: not self.transport.connected(),
+            is_trusted=self.membership.networks.is_safe,
+        )
         return [power, discovery.run()]
 
     def _announcement(self) -> Announcement:
@@ -208,6 +215,10 @@ class ClusterService:
             self.on_reconnected()
         self.status.notify_changed()
 
+    def on_way_changed(self) -> None:
+        self.on_reconnected()
+        self.status.notify_changed()
+
     def on_connection_refused(self, node: NodeId) -> None:
         self.membership.on_connection_refused(node)
         self._upkeep.report_health()
@@ -229,7 +240,7 @@ class ClusterService:
         self.membership.on_access_changed()
         relay, was_outside = self.transport.relay, self.membership.is_outside
         relay.outside = self.lock.access.outside_nodes()
-        relay.is_needed = self.membership.is_outside = self.lock.is_outside
+        relay.is_outside = self.membership.is_outside = self.lock.is_outside
         if was_outside != self.lock.is_outside:
             self._upkeep.report_health()
         self.transport.on_access_changed()

@@ -45,6 +45,7 @@ class ClusterStatus:
     def __init__(self, membership: Membership, why_locked_out: Callable[[], str]) -> None:
         self._node, self.replica = membership.node, membership.replica
         self._membership = membership
+        self.networks = membership.networks
         self.why_locked_out = why_locked_out
         self._changed = asyncio.Event()
         self._started = asyncio.Event()
@@ -55,7 +56,7 @@ class ClusterStatus:
         self.power_plan: Callable[[NodeId], PowerPlan] = lambda _: NO_PLAN
 
     def trusts(self, fingerprint: str) -> bool:
-        return self._membership.trusts(fingerprint)
+        return self._membership.networks.trusts(fingerprint)
 
     def notify_changed(self) -> None:
         leads = self.replica.status.role is MemberRole.LEADER
@@ -109,6 +110,13 @@ class ClusterStatus:
             return peer.url
         addresses = self._membership.address_book.addresses(node)
         return url_of(addresses[0]) if addresses else ""
+
+    def _public_url_of(self, node: NodeId) -> str:
+        """Return a node's address on its network, whether or not this node can dial it."""
+        transport = self._membership.transport
+        if (peer := transport.peer(node)) is None or not peer.relay_url:
+            return self.url_of(node)
+        return "" if node in transport.relay.outside else url_of(peer.address)
 
     async def wait_for_manager(
         self, timeout_s: float | None, but: Manager | None = None
@@ -205,6 +213,8 @@ class ClusterStatus:
         nodes = self.nodes()
         sentences = self._membership.transport.dialler.refusals()
         refusals = tuple(filter(None, (self.why_locked_out(), *sentences)))
+        peers = self._membership.transport.peers.best_connections()
+        reports = {peer.peer_can_dial for peer in peers} - {None}
         return ClusterView(
             farm=self._membership.farm_name,
             farm_id=next(iter(self._membership.farms), None),
@@ -222,6 +232,10 @@ class ClusterStatus:
             refusals=refusals,
             refused=tuple(self._refused_members()),
             announced=config.discovery and not config.solo,
+            foreign_networks=()
+            if self._membership.lock.connector.locked
+            else self.networks.foreign,
+            is_reachable=any(reports) if reports else None,
         )
 
     def _is_provisional(self, nodes: Sequence[NodeView]) -> bool:
@@ -275,6 +289,8 @@ class ClusterStatus:
                 copied_from=None if greeting is None else greeting.copied_from,
                 clock_ahead_s=None if peer is None else peer.clock_ahead_s,
                 temporary=membership.is_temporary(node), relayed=bool(peer and peer.relay_url),
+                public_url=self._public_url_of(node),
+                calls_back=greeting is not None and greeting.calls_back,
                 public_key=b"" if greeting is None else greeting.public_key,
                 contact=self._contact(node, peer),
                 power=self.power_plan(node) if has_plan else NO_PLAN,

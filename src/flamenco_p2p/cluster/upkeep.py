@@ -58,8 +58,9 @@ class Upkeep:
         others_are_gone = bool(others) and all(map(membership.refuses_connections, others))
         peers, outside = self._transport.peers.best_connections(), self._transport.relay.outside
         near = [p for p in peers if p.node not in outside and not membership.is_temporary(p.node)]
+        dialled_by = [peer.peer_can_dial for peer in near]
         health = e.Health(
-            weight=NEVER_VOTES if never_votes else voter_weight(machine),
+            weight=NEVER_VOTES if never_votes else voter_weight(machine, dialled_by),
             wired=bool(machine.wired),
             slow_disk=replica.disk_is_slow,
             slow_event_loop=replica.ticker.event_loop_delay_s > LATE_LOOP_S,

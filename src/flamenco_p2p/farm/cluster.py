@@ -34,7 +34,8 @@ class NodeView(Struct, frozen=True, kw_only=True):
 
     `copied_from`: the node of whose data folder it has a copy. `clock_ahead_s`: how far its clock
     is ahead of this node's; None if unknown. `temporary`: it is only listed while it is connected.
-    `relayed`: `url` is a port of this machine that only this node can use. `online`: there is a
+    `relayed`: `url` is a port of this machine that only this node can use; people get `public_url`.
+    `calls_back`: its version works with nodes that it cannot dial. `online`: there is a
     connection, which outlasts a short silence; `contact` tells of that sooner.
     """
 
@@ -52,6 +53,8 @@ class NodeView(Struct, frozen=True, kw_only=True):
     clock_ahead_s: float | None = None
     temporary: bool = False
     relayed: bool = False
+    public_url: str = ""
+    calls_back: bool = False
     public_key: bytes = b""
     contact: Contact = Contact.RESPONDS
     power: PowerPlan = NO_PLAN
@@ -92,13 +95,22 @@ class RefusedMember(Struct, frozen=True):
     network: str
 
 
+class ForeignNetwork(Struct, frozen=True):
+    """A network of this machine that is not trusted, so that an open farm is closed on it."""
+
+    interface: str
+    network: str
+    fingerprint: str
+
+
 class ClusterView(Struct, frozen=True, kw_only=True):
     """The state of the farm as this node sees it.
 
     `age_s`: how long ago the node last heard from the manager; None: never. `provisional`: voters
     of the previous generation are missing, and so may be changes that only they have. `notes`:
     warnings for people, in sentences. `refusals`: those of them that say why the node may not join.
-    `announced`: new machines on its network find this node.
+    `announced`: new machines on its network find this node. `is_reachable`: a connected node can
+    dial this one; None if none has told.
     """
 
     farm: str
@@ -117,6 +129,8 @@ class ClusterView(Struct, frozen=True, kw_only=True):
     refusals: tuple[str, ...] = ()
     refused: tuple[RefusedMember, ...] = ()
     announced: bool = True
+    foreign_networks: tuple[ForeignNetwork, ...] = ()
+    is_reachable: bool | None = None
 
 
 class Manager(Struct, frozen=True):

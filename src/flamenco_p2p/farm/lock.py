@@ -95,7 +95,7 @@ class Caller(Struct, frozen=True, kw_only=True):
     link: str = ""  # the id of their access link
     key: bytes = b""  # the key that they have proved, admitted or not
     via: bytes = b""  # the key of the admitted node that has sent or forwarded the request
-    checked: bool = False  # the farm was locked
+    checked: bool = False  # the farm was locked, or closed on the caller's network
 
 
 def link_in(url: str) -> str:

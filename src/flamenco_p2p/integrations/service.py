@@ -18,7 +18,6 @@ from flamenco_p2p.integrations.mail import MailChannel
 from flamenco_p2p.integrations.mqtt import Mqtt
 from flamenco_p2p.integrations.notifier import Notifier
 from flamenco_p2p.integrations.ssdp import SsdpResponder
-from flamenco_p2p.manager.files.artifact_sync import connected_members
 from flamenco_p2p.manager.manager import Management
 from flamenco_p2p.system.networks import url_for_others
 
@@ -64,7 +63,8 @@ class Integrations:
 
         def permanent_urls() -> list[str]:
             own = url_for_others(config.host, context.url())
-            return [own, *(one.url for one in connected_members(status.other_nodes()))]
+            members = (one for one in status.other_nodes() if one.online and not one.temporary)
+            return [own, *(one.public_url for one in members if one.public_url)]
 
         self._hooks = HookService(context, bus)
         self.duties = (ssdp, self.mqtt, chat, mail, self._hooks)

@@ -178,14 +178,18 @@ CONNECT_PEER = Route[None, None](
     "GET", "/api/p2p/v1/peer", "peers.connect_peer",
     "Connect as a node, over a WebSocket.",
     Role.NODE, statuses=(101,), released_as="peer")
+PING_PEER = Route[None, None](
+    "GET", "/api/p2p/v1/peer/ping", "peers.ping_peer",
+    "Find out whether this node can be dialled.",
+    Role.NODE)
 RELAY_CONNECTION = Route[None, None](
     "GET", "/api/p2p/v1/peer/relay/{node_id}", "peers.relay_connection",
-    "Connect with another node through this one; only for the nodes of a locked farm.",
-    Role.NODE, statuses=(101,), released_as="relayLine")
+    "Connect with a node through this one.",
+    Role.NODE, only=Only.PEERS, statuses=(101,), errors=(403,), released_as="relayLine")
 TAKE_CALL = Route[None, None](
     "GET", "/api/p2p/v1/peer/call-back/{call}", "peers.take_call",
-    "Call this node back; only for the nodes of a locked farm.",
-    Role.NODE, statuses=(101,))
+    "Call this node back.",
+    Role.NODE, only=Only.PEERS, statuses=(101,), errors=(403,))
 SERVE_SNAPSHOT = Route[None, Binary](
     "GET", "/api/p2p/v1/peer/snapshot", "peers.serve_snapshot",
     "Download a snapshot of the farm's database.",

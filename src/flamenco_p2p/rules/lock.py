@@ -231,6 +231,14 @@ def refusal(caller: Caller, needed: Role) -> NotAllowed | None:
     )
 
 
+def closed_network() -> Locked:
+    return Locked(
+        "This farm is closed here, as it does not trust this network.",
+        remedy="If the network is yours, press “Trust This Network” on a machine of the farm, "
+        "in Blender's panel or on its own page.",
+    )
+
+
 def is_still_valid(caller: Caller, access: Access, admitted: frozenset[bytes]) -> bool:
     is_link_valid = not caller.link or caller.link in access.links
     return is_link_valid and (not caller.via or caller.via in admitted)

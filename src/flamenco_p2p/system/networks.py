@@ -1,19 +1,11 @@
-"""This machine's host names and networks, and fingerprints by which the farm recognises those.
-
-A fingerprint tells networks with the same addresses apart: it consists of the gateway's hardware
-address and the network's prefix. A network without a gateway is a direct link. Only Linux provides
-the gateway in a file; on other systems the fingerprint is only the prefix, so that two networks
-with the same type of router look the same.
-"""
+"""This machine's host names, addresses and networks."""
 
 from __future__ import annotations
 
 import asyncio
 import ipaddress
 import socket
-import sys
-import time
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Set
 from contextlib import suppress
 from typing import Final
 from urllib.parse import urlsplit
@@ -25,17 +17,15 @@ from flamenco_p2p import clock
 from flamenco_p2p.rules.cluster import network_interfaces as rules
 from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
-from flamenco_p2p.system.tools import runs_on, text_of
+from flamenco_p2p.rules.cluster.network_trust import Adapter, Link, describe_adapters
+from flamenco_p2p.rules.cluster.routers import Router
+from flamenco_p2p.system.routers import find_routers
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 REFRESH_S: Final = 10.0
 REFRESH_FOR_STRANGER_S: Final = 1.0  # this machine may have just moved to its network
 NAME_SERVER_S: Final = 1.0
-_UP_AND_GATEWAY: Final = 0x3  # flags of a route
-_COMPLETE: Final = 0x2  # flag of a neighbour
-_ARP_ATTEMPTS: Final = 6
-_ARP_INTERVAL_S: Final = 0.05
 
 
 class Networks:
@@ -84,8 +74,13 @@ def addresses() -> tuple[tuple[str, str], ...]:
 def _all_interfaces(up: Container[str]) -> Iterator[Interface]:
     for name, text, netmask in _ip_addresses():
         if netmask:
-            prefix = int(ipaddress.ip_address(netmask)).bit_count()
-            yield Interface(name, text.partition("%")[0], prefix, name in up)
+            yield _interface(name, text, netmask, up=name in up)
+
+
+def _interface(name: str, address: str, netmask: str | None, *, up: bool = True) -> Interface:
+    usual = 64 if ":" in address else 32  # Windows tells no netmask of IPv6
+    prefix = int(ipaddress.ip_address(netmask)).bit_count() if netmask else usual
+    return Interface(name, address.partition("%")[0], prefix, up)
 
 
 def _active_names() -> set[str]:
@@ -113,14 +108,14 @@ def url_for_others(host: str, own_url: str) -> str:
     return next(iter(urls), own_url).rstrip("/")
 
 
-class Route(Struct, frozen=True):
-    interface: str
-    gateway: str
-
-
 class NearbyNetworks(Struct, frozen=True):
-    seen: tuple[tuple[Interface, str], ...]
+    seen: tuple[tuple[Interface, str], ...]  # the farm's interfaces, with their fingerprints
     tunnels: frozenset[str] = frozenset()  # this machine's addresses in VPNs
+    adapters: tuple[Adapter, ...] = ()  # all but loopback and tunnels
+    silent_routers: frozenset[Router] = frozenset()
+
+    def links(self) -> list[Link]:
+        return [link for adapter in self.adapters for link in adapter.links]
 
     def addresses(self) -> tuple[str, ...]:
         """Return the IP addresses at which other machines may reach this one."""
@@ -139,86 +134,33 @@ class NearbyNetworks(Struct, frozen=True):
         return next((fingerprint for each, fingerprint in self.seen if ip in each.network), None)
 
 
-def find_nearby_networks(host: str = "") -> NearbyNetworks:
+def find_nearby_networks(host: str = "", silent: Set[Router] = frozenset()) -> NearbyNetworks:
     """Return the readable networks of a node that serves on `host`. Blocks for up to 0.3 s."""
     try:
-        selected, tunnels = rules.select_interfaces(interfaces(), host), _tunnel_addresses()
+        selected = rules.select_interfaces(interfaces(), host)
+        cards, tunnels = _cards_and_tunnels()
     except OSError:
-        selected, tunnels = (), frozenset()
-    if not runs_on("linux"):
-        return NearbyNetworks(tuple((each, f"? {each.network}") for each in selected), tunnels)
-    routes = parse_default_routes(text_of("/proc/net/route").splitlines())
-    routes += parse_default_ipv6_routes(text_of("/proc/net/ipv6_route").splitlines())
-    hardware = _gateway_mac_addresses({way.gateway for way in routes if ":" not in way.gateway})
-    seen = tuple((each, fingerprint(each, routes, hardware)) for each in selected)
-    return NearbyNetworks(seen, tunnels)
+        return NearbyNetworks(())
+    try:
+        routers = find_routers(cards, silent)
+    except OSError:
+        routers = None
+    adapters = describe_adapters(cards, routers)
+    links = {link.interface: link.fingerprint for one in adapters for link in one.links}
+    seen = {each: links.get(each, DIRECT_LINK) for each in selected}
+    if host in rules.ALL_INTERFACES:  # people must be able to trust every network with a router
+        seen |= {each: name for each, name in links.items() if name != DIRECT_LINK}
+    unanswered = frozenset(one for one, hardware in (routers or {}).items() if not hardware)
+    return NearbyNetworks(tuple(seen.items()), tunnels, adapters, unanswered)
 
 
-def _tunnel_addresses() -> frozenset[str]:
-    found = psutil.net_if_addrs().items()
-    cards = {name for name, own in found if any(one.family == psutil.AF_LINK for one in own)}
-    return rules.tunnel_addresses(_all_interfaces(_active_names()), cards)
-
-
-def fingerprint(
-    interface: Interface, routes: Iterable[Route], hardware: dict[tuple[str, str], str]
-) -> str:
-    """Return the fingerprint of an interface's network.
-
-    `hardware`: hardware addresses by (interface, IP address). A gateway that does not answer is
-    represented by its IP address, so that its network does not count as a direct link, which
-    everyone may trust.
-    """
-    for route in routes:
-        if route.interface == interface.name and (":" in route.gateway) == interface.is_ipv6:
-            known = hardware.get((route.interface, route.gateway))
-            return f"{known or route.gateway} {interface.network}"
-    return DIRECT_LINK
-
-
-def parse_default_routes(lines: Sequence[str]) -> tuple[Route, ...]:
-    """Return the default routes in Linux' routing table, whose numbers have native byte order."""
-    routes = []
-    for line in lines[1:]:
-        interface, target, gateway, flags, _, _, _, mask, *_ = line.split()
-        if int(target, 16) == int(mask, 16) == 0 and int(flags, 16) & _UP_AND_GATEWAY == 3:
-            raw = int(gateway, 16).to_bytes(4, sys.byteorder)
-            routes.append(Route(interface, str(ipaddress.IPv4Address(raw))))
-    return tuple(routes)
-
-
-def parse_default_ipv6_routes(lines: Sequence[str]) -> tuple[Route, ...]:
-    routes = []
-    for line in lines:
-        target, prefix, _, _, gateway, *_, interface = line.split()
-        if int(target, 16) == int(prefix, 16) == 0 and int(gateway, 16):
-            routes.append(Route(interface, str(ipaddress.IPv6Address(int(gateway, 16)))))
-    return tuple(routes)
-
-
-def parse_arp_table(lines: Sequence[str]) -> dict[tuple[str, str], str]:
-    """Return the hardware addresses in Linux' ARP table, by (interface, IP address)."""
-    found = {}
-    for line in lines[1:]:
-        ip, _, flags, address, _, interface = line.split()
-        if int(flags, 16) & _COMPLETE and address != "00:00:00:00:00:00":
-            found[interface, ip] = address.lower()
-    return found
-
-
-def _gateway_mac_addresses(gateways: set[str]) -> dict[tuple[str, str], str]:
-    """Return all known hardware addresses, after contacting gateways that are missing."""
-    found = parse_arp_table(text_of("/proc/net/arp").splitlines())
-    for attempt in range(_ARP_ATTEMPTS):
-        if not (missing := gateways - {ip for _, ip in found}):
-            break
-        for gateway in missing if attempt == 0 else ():
-            with suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as out:
-                out.setblocking(False)
-                out.sendto(b"\0", (gateway, 9))  # discarded, but the system has to ask by ARP
-        time.sleep(_ARP_INTERVAL_S)
-        found = parse_arp_table(text_of("/proc/net/arp").splitlines())
-    return found
+def _cards_and_tunnels() -> tuple[list[Interface], frozenset[str]]:
+    """Return all addresses of the active network cards, and those in VPNs."""
+    found, up = psutil.net_if_addrs(), _active_names()
+    cards = {name for name in found if any(one.family == psutil.AF_LINK for one in found[name])}
+    active = [_interface(*one) for one in _ip_addresses() if one[0] in up]
+    tunnels = rules.tunnel_addresses(active, cards)
+    return [each for each in active if not each.loopback and each.address not in tunnels], tunnels
 
 
 async def host_names(others: Iterable[str]) -> frozenset[str]:

@@ -18,6 +18,9 @@ CALLER_HEADER: Final = "X-Flamenco-Caller"
 LOCKED_HEADER: Final = "X-Flamenco-Locked"
 """In a refusal of a request that no admitted node has signed."""
 
+CLOSED_HEADER: Final = "X-Flamenco-Closed"
+"""Beside `LOCKED_HEADER`, if the farm is open, but does not trust the caller's network."""
+
 _Name = Annotated[str, Meta(max_length=256)]
 _Short = Annotated[bytes, Meta(max_length=64)]
 

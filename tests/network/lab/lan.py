@@ -212,6 +212,25 @@ class Lan:
         self._ways, self._quiet = {}, False
         self._apply_faults()
 
+    def firewall(self, machine: int, allowed: Iterable[int] | None = ()) -> None:
+        """Drop what a machine has not asked for, except from `allowed` ones; None: from all."""
+        sources = range(self.size) if allowed is None else allowed
+        exceptions = "".join(f"ip saddr {self.address(one)} accept; " for one in sources)
+        table = f"""
+            table inet firewall
+            delete table inet firewall
+            table inet firewall {{
+                chain incoming {{
+                    type filter hook input priority 0; policy drop;
+                    iif lo accept; ct state established,related accept; {exceptions}
+                }}
+            }}"""
+        run("ip", "netns", "exec", self.namespaces[machine], "nft", "-f", "-", stdin=table)
+
+    def set_router(self, machine: int, address: str) -> None:
+        """Give a machine a default route."""
+        run("ip", "-n", self.namespaces[machine], "route", "replace", "default", "via", address)
+
     def link(self, machine: int, *, up: bool) -> None:
         """Plug in or unplug a machine's cable; the machine notices."""
         run("ip", "-n", self._hub, "link", "set", f"p{machine}", "up" if up else "down")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import socket
-import sys
 from typing import NamedTuple
 
 import psutil
@@ -14,15 +13,10 @@ from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.system.networks import (
     NearbyNetworks,
     Networks,
-    Route,
     addresses,
     find_nearby_networks,
-    fingerprint,
     interfaces,
     own_networks,
-    parse_arp_table,
-    parse_default_ipv6_routes,
-    parse_default_routes,
     url_for_others,
 )
 
@@ -99,17 +93,6 @@ def test_the_real_networks_of_this_machine_can_be_read() -> None:
 
 WIRE = Interface("eth0", "192.168.7.20", 24)
 CABLE = Interface("eth1", "169.254.3.4", 16)
-HARDWARE = {("eth0", "192.168.7.1"): "02:fc:00:00:00:05"}
-
-
-def test_a_fingerprint_is_the_gateways_hardware_address_and_the_prefix() -> None:
-    routes = [Route("eth0", "192.168.7.1")]
-    assert fingerprint(WIRE, routes, HARDWARE) == "02:fc:00:00:00:05 192.168.7.0/24"
-    assert fingerprint(CABLE, routes, HARDWARE) == DIRECT_LINK
-
-
-def test_a_network_whose_gateway_does_not_answer_is_no_direct_link() -> None:
-    assert fingerprint(WIRE, [Route("eth0", "192.168.7.1")], {}) == "192.168.7.1 192.168.7.0/24"
 
 
 def test_the_network_of_an_address_is_found() -> None:
@@ -124,36 +107,6 @@ def test_the_network_of_an_address_is_found() -> None:
     assert nearby.fingerprint_for("fe80::1%eth0") is None
 
 
-def test_linux_tables_of_routes_and_neighbours_are_read() -> None:
-    routes = [
-        "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT",
-        f"eth0\t00000000\t{_as_in_a_table('192.168.7.1')}\t0003\t0\t0\t0\t00000000\t0\t0\t0",
-        f"eth0\t{_as_in_a_table('192.168.7.0')}\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0",
-        "ppp0\t00000000\t00000000\t0001\t0\t0\t0\t00000000\t0\t0\t0",
-    ]
-    assert parse_default_routes(routes) == (Route("eth0", "192.168.7.1"),)
-    arp = [
-        "IP address       HW type     Flags       HW address            Mask     Device",
-        "192.168.7.1      0x1         0x2         02:FC:00:00:00:05     *        eth0",
-        "192.168.7.9      0x1         0x0         00:00:00:00:00:00     *        eth0",
-    ]
-    assert parse_arp_table(arp) == HARDWARE
-    assert parse_default_routes([]) == ()
-    flags = "00000400 00000003 00000000 00000003"
-    routes_6 = [
-        f"{0xFD00 << 112:032x} 40 {0:032x} 00 {0:032x} {flags}     eth0",
-        f"{0:032x} 00 {0:032x} 00 {0xFE80 << 112 | 1:032x} {flags}     eth0",
-        f"{0:032x} 00 {0:032x} 00 {0:032x} {flags}       lo",
-    ]
-    assert parse_default_ipv6_routes(routes_6) == (Route("eth0", "fe80::1"),)
-    assert parse_arp_table([]) == {}
-
-
-def _as_in_a_table(address: str) -> str:
-    return f"{int.from_bytes(socket.inet_aton(address), sys.byteorder):08X}"
-
-
-@pytest.mark.linux
 def test_the_networks_nearby_this_machine_are_found() -> None:
     assert any(each.loopback for each in interfaces())
     assert find_nearby_networks("127.0.0.1").fingerprints() == {DIRECT_LINK}

@@ -116,7 +116,7 @@ async def serve_page(request: web.Request) -> web.Response:
     farm = request.app[FARM]
     # The page looks for the other nodes when this one is off.
     nodes = () if is_stranger(request) else farm.cluster.view().nodes
-    urls = (urlsplit(node.url) for node in nodes if node.id != farm.node_id)
+    urls = (urlsplit(node.public_url) for node in nodes if node.id != farm.node_id)
     other_nodes = " ".join(f"{url.scheme}://{url.netloc}" for url in urls if url.netloc)
     page = await asyncio.to_thread(read_page)
     # For a browser on this machine, its person's name, so that it knows which jobs are theirs.

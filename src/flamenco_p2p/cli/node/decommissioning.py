@@ -67,7 +67,7 @@ _OWN: Final = re.compile(
             r"(address|format|program|reserve|token|node\.json|peers\.json|flamenco-p2p\.toml"
             r"|shared-folders\.json|addons-to-copy\.json|data-was-lost\.txt|write-failed"
             r"|start-options\.json|temporary|admitted\.json|provider-call"
-            r"|level-wait\.json"
+            r"|level-wait\.json|first-networks\.json|removed-by"
             r"|built-anew-for|left-the-farm|left-farms|differs-from-the-farm)(\.old)?(\.part)?",
             rf"{_DATABASE}(\.new)?{_SIDE}",
             rf"(attic|worker/attic)/({_DATABASE}|outbox\.sqlite)\.[0-9]+{_SIDE}",

@@ -141,6 +141,8 @@ class Applicant:
             )
         elif answer.status == HTTPStatus.FORBIDDEN:
             self._set_note(f"The farm at {at.host} is locked. To join it, {_WITH_CODE}.")
+        elif answer.status == HTTPStatus.UNAUTHORIZED:  # it is open, but not on this network
+            self._set_note(f"A farm was found at {at.host}. {rules.closed_network()}")
         elif answer.status == HTTPStatus.CONFLICT:  # it is open again, or has another lock
             self._locked_nodes.pop(at, None)
             self._membership.transport.retry_rejected()

@@ -188,15 +188,17 @@ def is_lost(ip: str) -> bool:
 
 async def resolve_avoiding(address: Address, own: Set[str]) -> list[Address]:
     """Return a host's IP addresses, except those whose route begins at one of these own ones."""
-    return [at for at in await resolve(address) if not own or _own_end(at) not in own]
+    return [at for at in await resolve(address) if not own or own_end_towards(at.host) not in own]
 
 
-def _own_end(at: Address) -> str:
+def own_end_towards(ip: str) -> str:
     """Return this machine's end of the route to an address; "" without one. Sends nothing."""
-    family = socket.AF_INET6 if ":" in at.host else socket.AF_INET
-    with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
-        probe.connect(at)
-        return normalize_ip(probe.getsockname()[0]) or ""
+    with suppress(OSError, ValueError):
+        found = socket.getaddrinfo(ip, 1, type=socket.SOCK_DGRAM, flags=socket.AI_NUMERICHOST)
+        family, kind, _, _, address = found[0]  # it includes the zone of a link-local address
+        with socket.socket(family, kind) as probe:
+            probe.connect(address)
+            return normalize_ip(probe.getsockname()[0].partition("%")[0]) or ""
     return ""
 
 

@@ -61,6 +61,11 @@ class Connection:
         self.applied = 0  # the peer's applied index, as last reported
         self.disk_full = False
         self.clock_ahead_s: float | None = None  # of the peer's clock, compared with this one
+        # These two say who can open further connections to whom; None: unknown.
+        self.can_dial = False if self.relayed else self.dialled or None
+        self.peer_can_dial = False if self.relayed else not self.dialled or None
+        self.request_failed = asyncio.Event()
+        self.neighbours: frozenset[NodeId] = frozenset()  # the peer relays connections to them
         self.close_reason: CloseReason | None = None
         self._queue: deque[tuple[bytes, bool]] = deque()
         self._queued_bytes = 0
@@ -105,8 +110,9 @@ class Connection:
     ) -> None:
         echo_s, heard_s = self._last_heartbeat or (-1.0, now_s)
         heartbeat = protocol.Heartbeat(
-            now_s, echo_s, now_s - heard_s, wanted, answer, applied, disk_full, clock.now_ms()
-        )
+            now_s, echo_s, now_s - heard_s, wanted, answer, applied, disk_full, clock.now_ms(),
+            self.can_dial,
+        )  # fmt: skip
         self.heartbeat_s = now_s
         self.enqueue(protocol.encode_heartbeat(heartbeat), droppable=False)
 
@@ -116,6 +122,8 @@ class Connection:
         self._last_heartbeat = heartbeat.sent_s, self.heard_s
         self.applied = max(self.applied, heartbeat.applied)
         self.disk_full = heartbeat.disk_full
+        if heartbeat.can_dial is not None:
+            self.peer_can_dial = heartbeat.can_dial
         if heartbeat.echo_s >= 0:
             self.rtt_s = max(self.heard_s - heartbeat.echo_s - heartbeat.held_s, 0.0)
         if heartbeat.now_ms:
@@ -226,6 +234,9 @@ class TransportListener(Protocol):
 
     def on_peer(self, peer: Connection, *, up: bool) -> None: ...
 
+    def on_way_changed(self) -> None:
+        """A peer has another URL, because it cannot be dialled."""
+
     def on_duplicate_id(self, node: NodeId) -> None:
         """An older node has this node's id, so this one needs another."""
 
@@ -327,10 +338,13 @@ class PeerConnections:
         connections = self._peers.get(node, ())
         if len(connections) < 2 or self._own > node:
             return
-        kept = max(connections, key=lambda c: (bool(c.key), self.is_near(c), c.dialled, c.since_s))
+        kept = max(connections, key=self._preference)
         for other in connections:
             if kept is connection and other is not kept:
                 other.close(CloseCode.DUPLICATE_CONNECTION)
+
+    def _preference(self, one: Connection) -> tuple[bool, bool, bool, bool, float]:
+        return not one.relayed, bool(one.key), self.is_near(one), one.dialled, one.since_s
 
     def send(self, node: NodeId, data: bytes, *, droppable: bool) -> None:
         if (connection := self.get(node)) is not None:

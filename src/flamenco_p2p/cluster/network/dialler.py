@@ -50,7 +50,7 @@ UNREACHABLE_AFTER_FAILURES: Final = 30
 
 
 class Dialler:
-    """Tries each address of a node, and then a relay if this machine is outside."""
+    """Tries each address of a node, and then a member that is connected with it."""
 
     def __init__(self, admission: PeerAdmission, targets: DialTargets, relay: Relay) -> None:
         self._connector = lines_of(admission.own)
@@ -68,7 +68,7 @@ class Dialler:
         self, session: aiohttp.ClientSession, target: DialTarget, *, nearer: bool
     ) -> Connection | None:
         """`nearer`: the node is connected, so only a way without VPN or relay is of use."""
-        rejected, is_locked_out, refused_by = False, False, None
+        rejected, has_answered, refused_by = False, False, None
         avoided = self._admission.peers.tunnels if nearer else frozenset()
         for address in target.attempts():
             # A stranger at a former address says nothing about this node.
@@ -78,7 +78,7 @@ class Dialler:
                     websocket, key = await self._open_socket(session, at)
                 except _ERRORS as error:
                     await self._note_failure(session, target, at, error)
-                    is_locked_out |= isinstance(error, LockedOut)
+                    has_answered |= self._connector.locked and isinstance(error, LockedOut)
                     refuses = isinstance(error, NotAMember if self._connector.locked else LockedOut)
                     rejected |= is_likeliest and refuses
                     continue
@@ -89,31 +89,39 @@ class Dialler:
                     return Connection(websocket, result, at, key, dialled=True)
                 if result.code == CloseCode.SELF_CONNECTION:
                     self._targets.on_own_address(target, address, at)
+                greeting = result.peer_greeting
+                has_answered |= greeting is not None and greeting.node == target.node
                 rejected |= is_likeliest and result.code in _REJECTIONS
                 if result.code == CloseCode.OTHER_FARM and target.node is None:
-                    refused_by = result.peer_greeting
-        if self._relay.is_needed and not (is_locked_out or nearer) and target.node is not None:
-            if (connection := await self._dial_by_relay(session, target.node)) is not None:
+                    refused_by = greeting
+        if not (has_answered or nearer):
+            if (connection := await self._dial_by_relay(session, target)) is not None:
                 return connection
-            rejected = False  # on its own network, another machine may have that address
+            # On the network of an outside machine, another one may have that address.
+            rejected &= not (self._relay.is_outside and target.node)
         self._targets.on_failed(target, clock.steady_s(), rejected=rejected)
         if refused_by is not None:
             self._admission.membership.on_join_refused(refused_by)
         return None
 
     async def _dial_by_relay(
-        self, session: aiohttp.ClientSession, node: NodeId
+        self, session: aiohttp.ClientSession, target: DialTarget
     ) -> Connection | None:
+        node = target.node
+        if node is None or node == self._admission.own or node in self._admission.peers:
+            return None
         if self._relay.relay_to(node) is None:
+            target.has_relay = False
             return None
         with suppress(*_ERRORS):
             at = await self._relay.address_of(node)
             websocket, key = await self._open_socket(session, at, 3 * HANDSHAKE_TIMEOUT_S)
             result = await self._admission.admit(websocket, key, *at, node)
             if isinstance(result, Greeting):
-                connection = Connection(websocket, result, Address(at.host, 0), key, dialled=True)
-                connection.relayed, connection.relay_url = True, url_of(at)
-                return connection
+                return Connection(
+                    websocket, result, Address(at.host, 0), key,
+                    dialled=True, relayed=True, relay_url=url_of(at),
+                )  # fmt: skip
         return None
 
     async def _open_socket(
@@ -173,6 +181,7 @@ class DialTarget(Struct):
     addresses: dict[Address, float] = field(default_factory=dict)  # last heard, steady s; 0: never
     reached: Address | None = None  # where dialling last succeeded
     host_name: Address | None = None  # by which a person has named the node
+    has_relay: bool = False  # a peer has named it as its neighbour
     failures: int = 0
     rejected: bool = False
     due_s: float = 0.0
@@ -206,15 +215,23 @@ class DialTargets:
         """Add an address of a node, to be dialled at once; return False if it is known."""
         if self.has(node, address) or (node == self._own and address in self._own_addresses):
             return False
-        if (target := self._nodes.get(node)) is None:
-            if len(self._nodes) >= MAX_NODES:
-                return False
-            target = self._nodes[node] = DialTarget(node)
+        if (target := self._target_for(node)) is None:
+            return False
         if len(target.addresses) >= MAX_ADDRESSES:
             del target.addresses[target.likeliest_first()[-1]]
         target.addresses[address] = 0.0
         target.failures, target.due_s = 0, 0.0
         return True
+
+    def on_relay_found(self, node: NodeId) -> None:
+        """Dial a node at once, as a peer has connected with it."""
+        if node != self._own and (target := self._target_for(node)) is not None:
+            target.has_relay, target.failures, target.due_s = True, 0, 0.0
+
+    def _target_for(self, node: NodeId) -> DialTarget | None:
+        if node not in self._nodes and len(self._nodes) < MAX_NODES:
+            self._nodes[node] = DialTarget(node)
+        return self._nodes.get(node)
 
     def has(self, node: NodeId, address: Address) -> bool:
         return node in self._nodes and address in self._nodes[node].addresses
@@ -260,8 +277,8 @@ class DialTargets:
 
     def _waiting(self, wanted: Callable[[NodeId], bool]) -> Iterator[DialTarget]:
         for target in self._all_targets():
-            can_dial = (target.addresses or target.host_name) and not target.dialling
-            if can_dial and (target.node is None or wanted(target.node)):
+            has_way = target.addresses or target.host_name or target.has_relay
+            if has_way and not target.dialling and (target.node is None or wanted(target.node)):
                 yield target
 
     def on_connected(

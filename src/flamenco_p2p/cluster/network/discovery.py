@@ -37,6 +37,10 @@ FREQUENT_ROUNDS: Final = 12  # at the start and after a change of networks
 ASKING_ROUNDS: Final = 3  # the first of those ask for an answer
 MAX_RECEIVED_PER_S: Final = 200
 MAX_ANSWERED_PER_S: Final = 20
+ECHO_S: Final = 0.5  # a node hears its own broadcast by then, unless a firewall drops it
+SWEEP_PREFIX: Final = 24
+SWEEP_STEP_S: Final = 0.002
+SWEEP_EVERY_ROUNDS: Final = 3
 
 SERVICE: Final = "_flamenco-p2p._tcp.local."
 MDNS_REFRESH_S: Final = 45.0
@@ -60,10 +64,13 @@ class Discovery:
     host: str = ""  # the address that the node serves on; "" or 0.0.0.0: all
     port: int = UDP_PORT
     interfaces: tuple[Interface, ...] = ()  # on which it looks for other nodes
+    is_alone: Callable[[], bool] = lambda: False
+    is_trusted: Callable[[str], bool] = lambda _: False  # the network of an own address
 
     async def run(self) -> None:
         """Run until cancelled, also without a network. The goodbye takes a quarter of a second."""
-        methods = MdnsDiscovery(self.on_sighting), BroadcastDiscovery(self.on_sighting, self.port)
+        broadcasts = BroadcastDiscovery(self.on_sighting, self.port, self.is_alone, self.is_trusted)
+        methods = MdnsDiscovery(self.on_sighting), broadcasts
         problem_log = ProblemLog(log, "Cannot read this machine's networks")
         async with background(*(method.run() for method in methods)):
             while True:
@@ -97,10 +104,23 @@ class BroadcastDiscovery(_Method):
 
     All nodes of a machine listen on `port`. A broadcast reaches them all, but an answer to that
     port would reach only one. So each node sends from a port of its own and gets answers there.
+
+    Behind a firewall, a node hears only answers. Windows lets those to a broadcast in, so a node
+    keeps asking while it is alone. Other firewalls admit only the answer of a machine that was
+    asked by its address, so a node that does not hear itself asks each address near its own.
     """
 
-    def __init__(self, on_sighting: Callable[[DiscoveredNode], None], port: int) -> None:
+    def __init__(
+        self,
+        on_sighting: Callable[[DiscoveredNode], None],
+        port: int,
+        is_alone: Callable[[], bool] = lambda: False,
+        is_trusted: Callable[[str], bool] = lambda _: False,
+    ) -> None:
         super().__init__(on_sighting)
+        self._is_alone = is_alone
+        self._is_trusted = is_trusted
+        self._heard_itself: set[str] = set()  # from these own addresses, in this round
         self._port = port
         self._sent = 0
         self._listener: asyncio.DatagramTransport | None = None
@@ -120,7 +140,7 @@ class BroadcastDiscovery(_Method):
                 self._changed.clear()
                 if self._announcement is not None and self._interfaces:
                     await self._open()
-                    self._broadcast(self._announcement)
+                    await self._announce_once(self._announcement)
                 pause_s = FIRST_BROADCAST_S if self._sent < FREQUENT_ROUNDS else LATER_BROADCAST_S
                 await clock.wait_for(self._changed, pause_s)
         finally:
@@ -147,13 +167,28 @@ class BroadcastDiscovery(_Method):
         if isinstance(error, OSError) and error.errno not in (errno.ECONNREFUSED, errno.ECONNRESET):
             self._problem_log.report(error)
 
-    def _broadcast(self, announcement: Announcement) -> None:
-        if self._sender is None:
+    async def _announce_once(self, announcement: Announcement) -> None:
+        if (sender := self._sender) is None:
             return
-        data = wire.to_datagram(announcement, asks=self._sent < ASKING_ROUNDS)
-        for address in sorted({each.broadcast for each in self._interfaces if each.broadcast}):
-            self._sender.sendto(data, (address, self._port))
+        asks = self._sent < ASKING_ROUNDS or self._is_alone()
+        may_sweep = asks and self._sent % SWEEP_EVERY_ROUNDS == 0 and self._listener is not None
+        data, interfaces = wire.to_datagram(announcement, asks=asks), self._interfaces
+        self._heard_itself.clear()
+        for address in sorted({each.broadcast for each in interfaces if each.broadcast}):
+            sender.sendto(data, (address, self._port))
         self._sent += 1
+        if may_sweep and not await clock.wait_for(self._changed, ECHO_S):
+            for each in filter(self._needs_sweep, interfaces):
+                near = (each.address, max(each.prefix, SWEEP_PREFIX))
+                for host in ipaddress.ip_network(near, strict=False).hosts():
+                    sender.sendto(data, (str(host), self._port))
+                    await asyncio.sleep(SWEEP_STEP_S)
+
+    def _needs_sweep(self, interface: Interface) -> bool:
+        network = interface.network
+        if not (interface.broadcast and network.is_private and self._is_trusted(interface.address)):
+            return False
+        return not any(ipaddress.ip_address(own) in network for own in self._heard_itself)
 
     def _on_datagram(self, data: bytes, address: Address) -> None:
         own, host = self._announcement, address[0]
@@ -161,13 +196,16 @@ class BroadcastDiscovery(_Method):
             return
         if not any(ipaddress.ip_address(host) in each.network for each in self._interfaces):
             return
-        decoded = wire.from_datagram(data)
-        if decoded is None or decoded[0].life == own.life:
+        if (decoded := wire.from_datagram(data)) is None:
             return
         announcement, asks = decoded
+        if announcement.life == own.life:
+            self._heard_itself.add(host)
+            return
         self._on_sighting(wire.discovered_node(announcement, host, "broadcast"))
-        if asks and self._sender is not None and self._answer_limit.allows():
-            self._sender.sendto(wire.to_datagram(own, asks=False), address)
+        # A firewall expects the answer from the port that was asked.
+        if asks and self._listener is not None and self._answer_limit.allows():
+            self._listener.sendto(wire.to_datagram(own, asks=False), address)
 
 
 class MdnsDiscovery(_Method):

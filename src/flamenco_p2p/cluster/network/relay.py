@@ -1,8 +1,8 @@
-"""Connections to and from machines outside the network, which nobody can dial.
+"""Connections to nodes that cannot be dialled: behind a firewall or a router, or outside.
 
-For such a node, or for one that an outside node cannot reach, this node has a port on its loopback
-interface. A connection to that port makes the other node call back: here, or at a member that both
-are connected with. The bytes in between are TLS from end to end.
+For each of them, this node has a port on its loopback interface. A connection to that port makes
+the other node call back, or passes through a member that is connected with both. The bytes in
+between are TLS from end to end.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from flamenco_p2p import routes
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.network.addresses import url_of
 from flamenco_p2p.cluster.network.connection import (
+    Connection,
     PeerConnections,
     WebSocket,
     close_socket,
@@ -29,7 +30,13 @@ from flamenco_p2p.cluster.network.connection import (
 )
 from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.system.sockets import between_connections
-from flamenco_p2p.wire.cluster.peer_protocol import Address, CloseCode, FrameKind, frame
+from flamenco_p2p.wire.cluster.peer_protocol import (
+    NODE_HEADER,
+    Address,
+    CloseCode,
+    FrameKind,
+    frame,
+)
 
 log = logging.getLogger(__name__)
 
@@ -47,18 +54,26 @@ class _End(NamedTuple):
     write: Callable[[bytes], Awaitable[None]]
 
 
+class _Arrival(NamedTuple):
+    """A relayed connection to this node's own port. `neighbour`: the node that has brought it."""
+
+    neighbour: NodeId
+    writer: asyncio.StreamWriter
+
+
 class Relay:
     def __init__(self, node: NodeId, peers: PeerConnections) -> None:
         self.outside: frozenset[NodeId] = frozenset()  # the nodes that only dial
-        self.is_needed = False  # this node may be one of them
+        self.is_outside = False  # this node is one of them
         self.own_address = Address(_LOOPBACK, 0)
+        self._node = node
         self._connector = lines_of(node)
         self._peers = peers
         self._ports: dict[NodeId, asyncio.Server] = {}
         self._opening = asyncio.Lock()
         self._waiting: set[asyncio.StreamWriter] = set()  # accepted, and not carried yet
         self._relay_of: dict[NodeId, NodeId] = {}
-        self._piped_from: dict[int, NodeId] = {}  # by the port of the connection to this node
+        self._arrivals: dict[Address, _Arrival] = {}  # by the address from which they seem to come
         self._calls: dict[str, asyncio.Future[tuple[_End, asyncio.Event]]] = {}
         self._work: asyncio.Queue[Callable[[], Awaitable[None]]] = asyncio.Queue()
         self._session: aiohttp.ClientSession
@@ -70,9 +85,7 @@ class Relay:
                 while True:
                     group.create_task(_without_errors(await self._work.get()))
         finally:
-            async with between_connections():
-                for server in self._ports.values():
-                    server.close()
+            await _close(*self._ports.values())
             for writer in self._waiting:
                 writer.close()
 
@@ -82,7 +95,21 @@ class Relay:
             if node not in self._ports:
                 accept = partial(self._accept, node)
                 self._ports[node] = await asyncio.start_server(accept, _LOOPBACK, 0)
-        return Address(_LOOPBACK, self._ports[node].sockets[0].getsockname()[1])
+                self._connector.relay_ports.add(_address_of(self._ports[node]))
+            return _address_of(self._ports[node])
+
+    def on_disconnected(self, node: NodeId) -> None:
+        """End what a lost neighbour has brought: a request must not arrive long after its time."""
+        for arrival in self._arrivals.values():
+            if arrival.neighbour == node:
+                arrival.writer.transport.abort()
+
+    def forget(self, node: NodeId) -> None:
+        """Close the port of a node that does not come back."""
+        self._relay_of.pop(node, None)
+        if (server := self._ports.pop(node, None)) is not None:
+            self._connector.relay_ports.discard(_address_of(server))
+            self._work.put_nowait(partial(_close, server))
 
     def _accept(
         self, node: NodeId, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
@@ -92,38 +119,66 @@ class Relay:
 
     def came_by_relay(self, node: NodeId, remote: Address) -> bool:
         """Return whether a node's connection came through a member, which then leads back to it."""
-        if remote.host not in (_LOOPBACK, self.own_address.host):
-            return False
-        if (relay := self._piped_from.get(remote.port)) is not None:
-            self._relay_of[node] = relay
-        return relay is not None
+        if (arrival := self._arrivals.get(remote)) is not None:
+            self._relay_of[node] = arrival.neighbour
+        return arrival is not None
 
-    def relay_to(self, node: NodeId) -> NodeId | None:
-        """Return a member that may be connected with a node."""
-        direct = [one for one in sorted(self._peers.nodes()) if self._is_direct(one)]
-        inside = [one for one in direct if one not in self.outside and one != node]
-        known = self._relay_of.get(node)
-        return known if known in inside else secrets.choice(inside) if inside else None
+    def arrives_from(self, host: str) -> bool:
+        """Return whether relayed connections seem to come from this address of this machine."""
+        return any(address.host == host for address in self._arrivals)
 
-    def _is_direct(self, node: NodeId) -> bool:
-        return any(one.key and not one.relayed for one in self._peers.connections_to(node))
+    def neighbours(self) -> frozenset[NodeId]:
+        """Return the nodes to offer to others. Temporary ones dial those that they need."""
+        direct = filter(None, map(self._direct, self._peers.nodes()))
+        return frozenset(one.node for one in direct if not one.peer_greeting.temporary)
+
+    def relay_to(self, node: NodeId) -> Connection | None:
+        """Return the connection with a member that leads to a node."""
+        others = self._peers.nodes() - self.outside - {node}
+        direct = {one.node: one for one in filter(None, map(self._direct, others))}
+        if node in self._peers and (known := self._relay_of.get(node)) in direct:
+            return direct[known]
+        offering = [one for one in direct.values() if node in one.neighbours]
+        if not offering and self.is_outside:  # up to version 0.3.0, nodes name no neighbours
+            offering = [one for one in direct.values() if not one.peer_greeting.calls_back]
+        return secrets.choice(offering) if offering else None
+
+    def _direct(self, node: NodeId) -> Connection | None:
+        """Return a connection that passes through no member, if its node calls back."""
+        for one in reversed(self._peers.connections_to(node)):
+            calls_back = bool(one.key) if self._connector.locked else one.peer_greeting.calls_back
+            if calls_back and not one.relayed:
+                return one
+        return None
 
     async def _carry(
         self, node: NodeId, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
         self._waiting.discard(writer)
         with _stream_end(reader, writer) as end:
-            if self._is_direct(node):
-                await self._call(node, end)
+            if (neighbour := self._direct(node)) is not None:
+                await self._pass_to(neighbour, end)
             elif (relay := self.relay_to(node)) is not None:
-                path = routes.RELAY_CONNECTION.url(format_id(node))
-                async with self._connect(relay, path) as far:
-                    await _pipe(end, far)
+                self._relay_of[node] = relay.node
+                await self._pass_through(relay, node, end)
 
-    async def serve(self, node: NodeId, websocket: WebSocket) -> None:
-        """Carry a member's connection to another node, until it ends."""
-        if self._is_direct(node):
-            await _without_errors(lambda: self._call(node, _websocket_end(websocket)))
+    async def serve(self, caller: NodeId, node: NodeId, websocket: WebSocket) -> None:
+        """Carry a member's connection to this node or to a neighbour, until it ends."""
+        end = _websocket_end(websocket)
+        if node == self._node:
+            await _without_errors(partial(self._pass_to_own_port, caller, end))
+        elif (neighbour := self._direct(node)) is not None:
+            await _without_errors(partial(self._pass_to, neighbour, end))
+
+    async def _pass_to(self, neighbour: Connection, end: _End) -> None:
+        if neighbour.can_dial and neighbour.peer_greeting.calls_back:
+            await self._pass_through(neighbour, neighbour.node, end)
+        else:
+            await self._call(neighbour.node, end)
+
+    async def _pass_through(self, relay: Connection, node: NodeId, end: _End) -> None:
+        async with self._connect(relay.url + routes.RELAY_CONNECTION.url(format_id(node))) as far:
+            await _pipe(end, far)
 
     async def _call(self, node: NodeId, end: _End) -> None:
         call = secrets.token_hex(16)
@@ -144,39 +199,51 @@ class Relay:
             answered.set_result((_websocket_end(websocket), ended := asyncio.Event()))
             await ended.wait()
 
-    def on_call(self, caller: NodeId, call: bytes) -> None:
+    def on_call(self, caller: Connection, call: bytes) -> None:
         """Call a member back, and connect it with this node's own port."""
-        if self._connector.locked and call.isalnum():
+        if caller.address.port and call.isalnum():
             self._work.put_nowait(partial(self._call_back, caller, call.decode()))
 
-    async def _call_back(self, caller: NodeId, call: str) -> None:
-        async with self._connect(caller, routes.TAKE_CALL.url(call)) as remote:
-            async with asyncio.timeout(CALL_BACK_S):
-                first = await remote.read()
-            if not first.startswith(_TLS_HANDSHAKE):  # plain HTTP would pass for this node's user
-                return
-            reader, writer = await asyncio.open_connection(*self.own_address)
-            port = writer.get_extra_info("sockname")[1]
-            self._piped_from[port] = caller
-            try:
-                with _stream_end(reader, writer) as own:
-                    await own.write(first)
-                    await _pipe(remote, own)
-            finally:
-                self._piped_from.pop(port, None)
+    async def _call_back(self, caller: Connection, call: str) -> None:
+        async with self._connect(url_of(caller.address) + routes.TAKE_CALL.url(call)) as remote:
+            await self._pass_to_own_port(caller.node, remote)
+
+    async def _pass_to_own_port(self, neighbour: NodeId, remote: _End) -> None:
+        async with asyncio.timeout(CALL_BACK_S):
+            first = await remote.read()
+        if not first.startswith(_TLS_HANDSHAKE):  # plain HTTP would pass for this node's user
+            return
+        reader, writer = await asyncio.open_connection(*self.own_address)
+        own_end = Address(*writer.get_extra_info("sockname")[:2])
+        self._arrivals[own_end] = _Arrival(neighbour, writer)
+        try:
+            with _stream_end(reader, writer) as own:
+                await own.write(first)
+                await _pipe(remote, own)
+        finally:
+            self._arrivals.pop(own_end, None)
 
     @asynccontextmanager
-    async def _connect(self, node: NodeId, path: str) -> AsyncIterator[_End]:
-        known = [one.address for one in self._peers.connections_to(node) if one.address.port]
-        if not known:
-            raise ConnectionError("the member is no longer connected")
+    async def _connect(self, url: str) -> AsyncIterator[_End]:
+        headers = {NODE_HEADER: format_id(self._node)}
         async with asyncio.timeout(CALL_BACK_S):
-            url = URL(url_of(known[0]) + path)
-            websocket, _ = await self._connector.connect(self._session, url, compress=0)
+            websocket, _ = await self._connector.connect(
+                self._session, URL(url), headers=headers, compress=0
+            )
         try:
             yield _websocket_end(websocket)
         finally:
             await close_socket(websocket, (CloseCode.GOING_AWAY, ""))
+
+
+def _address_of(server: asyncio.Server) -> Address:
+    return Address(*server.sockets[0].getsockname())
+
+
+async def _close(*servers: asyncio.Server) -> None:
+    async with between_connections():
+        for server in servers:
+            server.close()
 
 
 async def _without_errors(work: Callable[[], Awaitable[None]]) -> None:

@@ -28,9 +28,11 @@ from flamenco_p2p.cluster.network.connection import (
     close_socket,
 )
 from flamenco_p2p.cluster.network.dialler import NORMAL_RETRY_S, Dialler, DialTarget, DialTargets
+from flamenco_p2p.cluster.network.reachability import Reachability
 from flamenco_p2p.cluster.network.relay import Relay
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
+from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster import peer_protocol as protocol
 from flamenco_p2p.wire.cluster.peer_protocol import Address, CloseCode, FrameKind, Greeting, frame
 
@@ -72,7 +74,10 @@ class Transport:
         self._dials = 0
         self._running = False
         self._connector = lines_of(self.node)
+        self._connector.on_failure = self._on_request_failed
         self._locked_s = math.inf
+        self._told_neighbours: frozenset[NodeId] = frozenset()
+        self._reachability: Reachability
 
     def send(self, node: NodeId, data: bytes, *, droppable: bool) -> None:
         """Send a consensus message. Without a connection it is dropped."""
@@ -135,19 +140,33 @@ class Transport:
     def _check_key(self, connection: Connection) -> None:
         is_in_grace = clock.steady_s() - self._locked_s < PLAINTEXT_GRACE_S
         claimed = connection.peer_greeting.public_key if is_in_grace else b""
-        if not self._connector.admits(connection.key or claimed):
+        if not self._connector.admits_at(connection.key or claimed, connection.address.host):
             connection.abort()
 
     def is_peer(self, node: NodeId, address: str) -> bool:
-        """Return whether a node is connected and this IP address is its own, or loopback."""
+        """Return whether a node is connected and this IP address is its own, or this machine's."""
         ends = {connection.address.host for connection in self.peers.connections_to(node)}
-        ip = normalize_ip(address)
-        return bool(ends) and ip is not None and (ip in ends or parse_ip(ip).is_loopback)
+        if not ends or (ip := normalize_ip(address)) is None:
+            return False
+        return ip in ends or parse_ip(ip).is_loopback or self.relay.arrives_from(ip)
+
+    def _on_request_failed(self, url: URL) -> None:
+        for connection in self.peers.all_connections():
+            if connection.address == (url.host, url.port):
+                connection.request_failed.set()
+
+    def _on_reachability_changed(self, connection: Connection) -> None:
+        self._send_heartbeat(connection, clock.steady_s())
+        if not connection.can_dial:
+            self.listener.on_way_changed()
 
     async def run(self) -> None:
         session = new_session(timeout=aiohttp.ClientTimeout(sock_connect=CONNECT_S))
         async with session, asyncio.TaskGroup() as group:
             self._running = True
+            self._reachability = Reachability(
+                self.node, self.relay, session, self._on_reachability_changed
+            )
             group.create_task(self.relay.run(session))
             try:
                 await self._maintain_connections(session, group)
@@ -190,6 +209,7 @@ class Transport:
                 tick_s = clock.aligned_end_s(CHECK_INTERVAL_S)
                 self._check_own_addresses()
                 self._gossip_new_addresses()
+                self._tell_neighbours()
             due = self._targets.due(now_s, self._should_dial)
             for target in due[: MAX_CONCURRENT_DIALS - self._dials]:
                 self._dials += 1
@@ -209,6 +229,9 @@ class Transport:
         # Frames that came while this process stood still are unread, so that time is no silence.
         connection.heard_s += min(late_s, now_s - connection.heard_s)
         if now_s - connection.heard_s > PEER_TIMEOUT_S:
+            self._abandon(connection)
+        is_stuck = connection.can_dial is False and connection.peer_can_dial is False
+        if is_stuck and not connection.relayed:  # it is older than the firewalls on both ends
             self._abandon(connection)
         quiet_s = now_s - max(connection.sent_s, connection.heartbeat_s)
         if quiet_s >= HEARTBEAT_S or now_s - connection.heartbeat_s >= RTT_INTERVAL_S:
@@ -244,11 +267,25 @@ class Transport:
             gossip = protocol.encode_gossip(known[start : start + protocol.MAX_GOSSIP])
             self.peers.send_to_all(gossip)
 
+    def _tell_neighbours(self) -> None:
+        if (neighbours := self.relay.neighbours()) != self._told_neighbours:
+            self._told_neighbours = neighbours
+            told = protocol.encode_neighbours(neighbours)
+            for connection in self.peers.all_connections():
+                connection.enqueue(told, droppable=False)
+
+    def _on_neighbours(self, connection: Connection, neighbours: frozenset[NodeId]) -> None:
+        for node in neighbours - connection.neighbours:
+            self._targets.on_relay_found(node)
+            if node != self.node and node not in self.peers:
+                self._wake.set()
+        connection.neighbours = neighbours
+
     def is_wanted(self, node: NodeId) -> bool:
         return self._wanted is None or node in self._wanted
 
     def _should_dial(self, node: NodeId) -> bool:
-        if node in self.relay.outside and not self.relay.is_needed:
+        if node in self.relay.outside and not self.relay.is_outside:
             return False  # it dials
         # This node's id at an unknown address may be a node with a copy of its data folder.
         if node == self.node or node not in self.peers:
@@ -292,13 +329,18 @@ class Transport:
                     other.close(CloseCode.DUPLICATE_CONNECTION)
             # The first greeting may be outdated, or have left out what is not for strangers.
             connection.enqueue(protocol.encode_greeting(self.admission.greeting()), droppable=False)
+            if self._told_neighbours:
+                connection.enqueue(
+                    protocol.encode_neighbours(self._told_neighbours), droppable=False
+                )
             if peer_greeting.temporary:  # it dials those that it needs
                 self._new_addresses.pop(node, None)
             elif address.port:  # others that are connected may not know it yet
                 self._new_addresses[node] = protocol.KnownNode(node, *address)
             self._wake.set()  # it is checked from now on
             self._on_gossip(peer_greeting, peer_greeting.gossip)
-            await connection.run(self._on_frame)
+            async with background(self._reachability.watch(connection)):
+                await connection.run(self._on_frame)
         except Exception:  # one peer must not end the connections to all others
             log.exception("the connection to %s failed", peer_greeting.name)
         finally:
@@ -314,7 +356,9 @@ class Transport:
             self._targets.on_disconnected(
                 connection.node, connection.address, connection.heard_s, now_s, at_once=lasted
             )
+            self.relay.on_disconnected(connection.node)
             if connection.peer_greeting.temporary:
+                self.relay.forget(connection.node)
                 self._targets.forget(connection.node)
         self._wake.set()
 
@@ -333,15 +377,19 @@ class Transport:
             case FrameKind.GOSSIP:
                 self._on_gossip(connection.peer_greeting, protocol.decode_gossip(data[1:]))
             case FrameKind.CALL_BACK:
-                self.relay.on_call(node, data[1:])
+                self.relay.on_call(connection, data[1:])
+            case FrameKind.NEIGHBOURS:
+                self._on_neighbours(connection, protocol.decode_neighbours(data[1:]))
             case FrameKind.GREETING:
-                greeting = protocol.decode_greeting(data)
-                if greeting is not None and greeting.node == node:
-                    self._on_gossip(greeting, greeting.gossip)
-                    self.listener.on_greeting(greeting)
+                self._on_greeting(node, protocol.decode_greeting(data))
             case _:
                 pass  # from a newer version
         self.peers.close_surplus(connection)
+
+    def _on_greeting(self, node: NodeId, greeting: Greeting | None) -> None:
+        if greeting is not None and greeting.node == node:
+            self._on_gossip(greeting, greeting.gossip)
+            self.listener.on_greeting(greeting)
 
     def _on_heartbeat(self, connection: Connection, content: bytes) -> None:
         if (heartbeat := connection.on_heartbeat(content)) is None:

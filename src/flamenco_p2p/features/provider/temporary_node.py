@@ -99,6 +99,8 @@ class TemporaryNode:
         if manager is None:
             why = why_alone(self.cluster.view(), self.config.join)
             return Refused("This temporary node could not join a farm.", remedy=why)
+        if all(node.calls_back for node in self.cluster.nodes() if node.online):
+            return None
         try:
             async with FarmClient(manager.url) as farm:
                 check = partial(farm.call, routes.CHECK_REACHABILITY, query={"port": self.port})

@@ -89,8 +89,13 @@ class MachineTraits(Struct, frozen=True, kw_only=True):
     free_bytes: int | None = None
 
 
-def voter_weight(machine: MachineTraits) -> int:
-    """Return how well a machine suits as a voter, from 0 (a last resort) to 3 (a server)."""
+def voter_weight(machine: MachineTraits, dialled_by: Sequence[bool | None] = ()) -> int:
+    """Return how well a machine suits as a voter, from 0 (a last resort) to 3 (a server).
+
+    `dialled_by`: whether each of the other machines can dial it; None: unknown.
+    """
+    if dialled_by.count(False) > dialled_by.count(True):
+        return 0
     if machine.free_bytes is not None and machine.free_bytes < MIN_FREE_BYTES:
         return 0
     if machine.chassis in _SERVERS:
@@ -111,14 +116,14 @@ def replaced_machines(
     manager knows no address of its own old self: that is its own address now. Nor does it know
     those of nodes that it never met: their name is enough if they have no worker to lose.
     """
-    places = {(one.name, one.url): one.id for one in nodes if one.online and one.url}
+    places = {(one.name, one.public_url): one.id for one in nodes if one.online and one.public_url}
     places |= {(one.name, ""): one.id for one in nodes if one.role == "leader"}
     by_name = {(one.name, ""): one.id for one in nodes if one.online} | places
     return [
         (one.id, new)
         for one in nodes
         if not one.online
-        and (new := (places if one.id in with_workers else by_name).get((one.name, one.url)))
+        and (new := (places if one.id in with_workers else by_name).get((one.name, one.public_url)))
     ]
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Iterable, Sequence, Set
 from typing import Final
 from urllib.parse import urlsplit
 
@@ -32,6 +32,11 @@ class Interface(Struct, frozen=True, order=True):
     address: str
     prefix: int
     up: bool = True
+
+    @property
+    def adapter(self) -> str:
+        """The name of its card; Linux calls further addresses of `eth0` such as `eth0:1`."""
+        return self.name.partition(":")[0]
 
     @property
     def is_ipv6(self) -> bool:
@@ -87,7 +92,7 @@ def select_interfaces(found: Iterable[Interface], host: str) -> tuple[Interface,
     return tuple(outside or others or [each for each in up if each.loopback])
 
 
-def tunnel_addresses(found: Iterable[Interface], cards: Container[str]) -> frozenset[str]:
+def tunnel_addresses(found: Iterable[Interface], cards: Set[str]) -> frozenset[str]:
     """Return the addresses in VPNs. `cards`: the interfaces that have a hardware address.
 
     Names are not enough: on Windows, people choose that of a WireGuard tunnel.
@@ -96,7 +101,7 @@ def tunnel_addresses(found: Iterable[Interface], cards: Container[str]) -> froze
         each.address
         for each in found
         if each.up and not each.loopback
-        if each.name.partition(":")[0] not in cards or _TUNNEL.match(each.name.lower())
+        if cards.isdisjoint((each.name, each.adapter)) or _TUNNEL.match(each.name.lower())
     )
 
 

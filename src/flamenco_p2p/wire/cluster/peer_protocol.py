@@ -49,6 +49,7 @@ class FrameKind(IntEnum):
     GREETING = 4
     STATE_HASH = 5
     CALL_BACK = 6
+    NEIGHBOURS = 7
 
 
 class CloseCode(IntEnum):
@@ -92,6 +93,7 @@ class Greeting(Struct, frozen=True, kw_only=True):
     `temporary`: it never votes, and is forgotten when it has left. `locks`: those in force.
     `manager_key`: in a locked farm, for members that were off when the manager was admitted.
     `addresses`: its IP addresses, also those in VPNs, where nobody can hear it announce itself.
+    `calls_back`: it answers pings, calls back and relays, in an open farm, too.
     """
 
     node: _Node
@@ -116,6 +118,7 @@ class Greeting(Struct, frozen=True, kw_only=True):
     locks: tuple[_Name, ...] = ()
     manager_key: Annotated[bytes, Meta(max_length=32)] = b""
     addresses: tuple[_Name, ...] = ()
+    calls_back: bool = False
 
 
 class Heartbeat(Struct, frozen=True, array_like=True):
@@ -125,7 +128,8 @@ class Heartbeat(Struct, frozen=True, array_like=True):
     other side, which arrived `held_s` ago; below 0: none yet. `wanted`: the sender needs this
     connection. `answer`: answer at once. `applied`: the last log entry that the sender has applied.
     `disk_full`: the sender cannot save changes, and takes no part in consensus until it can.
-    `now_ms`: the time of day on the sender's clock; 0: unknown.
+    `now_ms`: the time of day on the sender's clock; 0: unknown. `can_dial`: the sender can open
+    connections to the receiver; None: unknown.
     """
 
     sent_s: float
@@ -136,6 +140,7 @@ class Heartbeat(Struct, frozen=True, array_like=True):
     applied: int = 0
     disk_full: bool = False
     now_ms: int = 0
+    can_dial: bool | None = None
 
 
 class StateHash(Struct, frozen=True, array_like=True):
@@ -147,6 +152,7 @@ class StateHash(Struct, frozen=True, array_like=True):
 
 _greetings = msgspec.msgpack.Decoder(Greeting)
 _heartbeats = msgspec.msgpack.Decoder(Heartbeat)
+_neighbours = msgspec.msgpack.Decoder(frozenset[_Node])
 _hashes = msgspec.msgpack.Decoder(StateHash)
 _gossips = msgspec.msgpack.Decoder(Annotated[tuple[KnownNode, ...], Meta(max_length=MAX_GOSSIP)])
 
@@ -179,6 +185,15 @@ def encode_gossip(nodes: tuple[KnownNode, ...]) -> bytes:
 
 def decode_gossip(content: bytes) -> tuple[KnownNode, ...]:
     return _decode(_gossips, content) or ()
+
+
+def encode_neighbours(nodes: frozenset[NodeId]) -> bytes:
+    """Return the frame that names the nodes to which the sender relays connections."""
+    return frame(FrameKind.NEIGHBOURS, _encoder.encode(nodes))
+
+
+def decode_neighbours(content: bytes) -> frozenset[NodeId]:
+    return _decode(_neighbours, content) or frozenset()
 
 
 def encode_state_hash(hashed: StateHash) -> bytes:

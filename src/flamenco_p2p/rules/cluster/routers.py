@@ -1,0 +1,107 @@
+"""Read the default routes and the ARP table in the formats of Linux, Windows and macOS."""
+
+from __future__ import annotations
+
+import re
+import struct
+import sys
+from collections.abc import Iterator
+from ipaddress import IPv4Address, IPv6Address
+from typing import Any, Final, NamedTuple
+
+_LINUX_UP_AND_GATEWAY: Final = 0x3  # flags of a route
+_LINUX_COMPLETE: Final = 0x2  # flag of a neighbour
+
+_WINDOWS_ROUTE: Final = struct.Struct("<II4x4sI36x")  # MIB_IPFORWARDROW
+_WINDOWS_NEIGHBOUR: Final = struct.Struct("<II8s4sI")  # MIB_IPNETROW
+_WINDOWS_ADDRESS: Final = struct.Struct("<4sI16x")  # MIB_IPADDRROW
+_WINDOWS_INVALID: Final = 2  # type of a neighbour
+
+_MACOS_ROUTE: Final = re.compile(r"(?m)^default +([\d.]+) +\w+ +(?:\d+ +)*(\w+)")
+_MACOS_NEIGHBOUR: Final = re.compile(
+    r"\(([\d.]+)\) at ((?:[0-9a-f]{1,2}:){5}[0-9a-f]{1,2}) on (\w+)"
+)
+
+
+class Router(NamedTuple):
+    """A machine at the IP address `address`, which is reached through `interface`."""
+
+    interface: str
+    address: str
+
+
+HardwareAddresses = dict[Router, str]
+
+
+def linux_routers(table: str) -> list[Router]:
+    """Read `/proc/net/route`, whose numbers have the machine's byte order."""
+    routers = []
+    for line in table.splitlines()[1:]:
+        interface, target, gateway, flags, _, _, _, mask, *_ = line.split()
+        is_default = int(target, 16) == int(mask, 16) == 0
+        if is_default and int(flags, 16) & _LINUX_UP_AND_GATEWAY == _LINUX_UP_AND_GATEWAY:
+            packed = int(gateway, 16).to_bytes(4, sys.byteorder)
+            routers.append(Router(interface, str(IPv4Address(packed))))
+    return routers
+
+
+def linux_ipv6_routers(table: str) -> list[Router]:
+    """Read `/proc/net/ipv6_route`."""
+    routers = []
+    for line in table.splitlines():
+        target, prefix, _, _, gateway, *_, interface = line.split()
+        if int(target, 16) == int(prefix, 16) == 0 and int(gateway, 16):
+            routers.append(Router(interface, str(IPv6Address(int(gateway, 16)))))
+    return routers
+
+
+def linux_neighbours(table: str) -> HardwareAddresses:
+    """Read `/proc/net/arp`."""
+    found = {}
+    for line in table.splitlines()[1:]:
+        ip, _, flags, hardware, *_, interface = line.split()
+        if int(flags, 16) & _LINUX_COMPLETE and hardware != "00:00:00:00:00:00":
+            found[Router(interface, ip)] = hardware.lower()
+    return found
+
+
+def windows_interfaces(table: bytes, names: dict[str, str]) -> dict[int, str]:
+    """Read the answer of `GetIpAddrTable`. `names`: those of the interfaces, by IP address."""
+    rows = ((str(IPv4Address(ip)), index) for ip, index in _rows(table, _WINDOWS_ADDRESS))
+    return {index: names[ip] for ip, index in rows if ip in names}
+
+
+def windows_routers(table: bytes, interfaces: dict[int, str]) -> list[Router]:
+    """Read the answer of `GetIpForwardTable`."""
+    return [
+        Router(interfaces.get(index, ""), str(IPv4Address(gateway)))
+        for target, mask, gateway, index in _rows(table, _WINDOWS_ROUTE)
+        if target == mask == 0 and any(gateway)
+    ]
+
+
+def windows_neighbours(table: bytes, interfaces: dict[int, str]) -> HardwareAddresses:
+    """Read the answer of `GetIpNetTable`."""
+    return {
+        Router(interfaces.get(index, ""), str(IPv4Address(ip))): hardware[:length].hex(":")
+        for index, length, hardware, ip, kind in _rows(table, _WINDOWS_NEIGHBOUR)
+        if kind != _WINDOWS_INVALID and any(hardware[:length])
+    }
+
+
+def _rows(table: bytes, row: struct.Struct) -> Iterator[tuple[Any, ...]]:
+    count = int.from_bytes(table[:4], "little")
+    return row.iter_unpack(table[4:][: count * row.size])
+
+
+def macos_routers(output: str) -> list[Router]:
+    """Read the output of `netstat -rn -f inet`."""
+    return [Router(interface, ip) for ip, interface in _MACOS_ROUTE.findall(output)]
+
+
+def macos_neighbours(output: str) -> HardwareAddresses:
+    """Read the output of `arp -an`, which omits the leading zeros that other systems print."""
+    return {
+        Router(interface, ip): ":".join(part.zfill(2) for part in hardware.split(":"))
+        for ip, hardware, interface in _MACOS_NEIGHBOUR.findall(output)
+    }
