@@ -20,6 +20,7 @@ FILES = (
     "tests/unit/submit/test_submission_run.py",
     "tests/unit/system/test_disk.py",
     "tests/unit/system/test_drives.py",
+    "tests/unit/system/test_networks.py",
     "tests/unit/transfers/test_awaited_results.py",
     "tests/unit/transfers/test_deleted_jobs.py",
     "tests/unit/transfers/test_delivery.py",

@@ -17,7 +17,7 @@ from flamenco_p2p.cluster.lock.state import LockState
 from flamenco_p2p.cluster.network.addresses import AddressBook, normalize_ip
 from flamenco_p2p.cluster.network.connection import Connection
 from flamenco_p2p.cluster.network.transport import Transport
-from flamenco_p2p.cluster.network.trusted_networks import TrustedNetworks
+from flamenco_p2p.cluster.network.trusted_networks import FRESH_S, TrustedNetworks
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.config import ALL_INTERFACES, DEFAULT_FARM_NAME, Config
 from flamenco_p2p.data_folder import Identity
@@ -258,7 +258,10 @@ class Membership(NetworkPolicy):
         return self.networks.trusts(self.networks.nearby.fingerprint_for(address))
 
     async def look_before_meeting(self, host: str) -> None:
-        if not self.lock.connector.locked:
+        # While a peer is heard from that address, this machine has not left their network.
+        since_s, peers = clock.steady_s() - FRESH_S, self.transport.peers.all_connections()
+        is_heard = any(one.address.host == host and one.heard_s > since_s for one in peers)
+        if not (is_heard or self.lock.connector.locked):
             await self.networks.look_before_meeting(host)
 
     def is_stranger(self, key: bytes, host: str) -> bool:

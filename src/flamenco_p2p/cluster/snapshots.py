@@ -125,7 +125,8 @@ class SnapshotSchedule:
         self, source: NodeId, gid: GenerationId, min_index: int
     ) -> tuple[SnapshotMetadata, Path]:
         """Download and check a snapshot of another node. Raises `FarmError`."""
-        if not (url := self.url_of(source)):
+        url = partial(self.url_of, source)
+        if not url():
             raise TemporarilyUnavailable(
                 "The manager's address is unknown.", remedy="This machine tries again by itself."
             )
@@ -269,15 +270,16 @@ class DownloadFailed(TemporarilyUnavailable):
 
 
 async def download_snapshot(
-    url: str, node: NodeId, folder: Path, min_index: int, gid: bytes
+    url: Callable[[], str], node: NodeId, folder: Path, min_index: int, gid: bytes
 ) -> ServedSnapshot:
     """Download a snapshot of generation `gid` at or above `min_index` into a folder.
 
-    `url`: of the API of the node that has it. `node`: this one, which must be connected with it.
+    `url` returns the address of the node that has it, which changes if that has to call back.
+    `node`: this one, which must be connected with it.
     Resumes after interruptions, and deletes other downloads in `folder`. Raises `DownloadFailed`.
     """
     query = {"gid": gid.hex(), "least": str(min_index)}
-    download = _Download(url + routes.SERVE_SNAPSHOT.path, node, folder, query)
+    download = _Download(url, node, folder, query)
     timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_S, sock_read=READ_TIMEOUT_S)
     progress_s = clock.steady_s()
     try:
@@ -308,7 +310,7 @@ async def download_snapshot(
 class _Download:
     """A download and its partial file, `<sha256>.part`. Methods that are not `async` block."""
 
-    url: str
+    url: Callable[[], str]
     node: NodeId
     folder: Path
     query: dict[str, str]
@@ -333,9 +335,10 @@ class _Download:
         if self.part is not None:
             headers["Range"] = f"bytes={self.part.file.tell()}-"
             headers["If-Range"] = f'"{self.part.sha256}"'
+        url = self.url() + routes.SERVE_SNAPSHOT.path
         try:
             async with lines_of(self.node).request(
-                session, "GET", self.url, params=self.query, headers=headers
+                session, "GET", url, params=self.query, headers=headers
             ) as response:
                 return await self._receive(response)
         except TimeoutError:

@@ -12,6 +12,7 @@ from flamenco_p2p.client import connection as client
 from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.network.addresses import url_of
 from flamenco_p2p.cluster.network.connection import Connection
+from flamenco_p2p.cluster.network.trusted_networks import TrustedNetworks
 from flamenco_p2p.farm import cluster
 from flamenco_p2p.farm.cluster import ClusterView, Contact, Manager, NodeView
 from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
@@ -45,7 +46,6 @@ class ClusterStatus:
     def __init__(self, membership: Membership, why_locked_out: Callable[[], str]) -> None:
         self._node, self.replica = membership.node, membership.replica
         self._membership = membership
-        self.networks = membership.networks
         self.why_locked_out = why_locked_out
         self._changed = asyncio.Event()
         self._started = asyncio.Event()
@@ -55,8 +55,12 @@ class ClusterStatus:
         self.url = ""
         self.power_plan: Callable[[NodeId], PowerPlan] = lambda _: NO_PLAN
 
+    @property
+    def networks(self) -> TrustedNetworks:
+        return self._membership.networks
+
     def trusts(self, fingerprint: str) -> bool:
-        return self._membership.networks.trusts(fingerprint)
+        return self.networks.trusts(fingerprint)
 
     def notify_changed(self) -> None:
         leads = self.replica.status.role is MemberRole.LEADER

@@ -137,10 +137,11 @@ class NearbyNetworks(Struct, frozen=True):
 def find_nearby_networks(host: str = "", silent: Set[Router] = frozenset()) -> NearbyNetworks:
     """Return the readable networks of a node that serves on `host`. Blocks for up to 0.3 s."""
     try:
-        selected = rules.select_interfaces(interfaces(), host)
-        cards, tunnels = _cards_and_tunnels()
+        active, tunnels = _active_addresses()
     except OSError:
         return NearbyNetworks(())
+    selected = rules.select_interfaces(rules.usable_addresses(active), host)
+    cards = [each for each in active if not each.loopback and each.address not in tunnels]
     try:
         routers = find_routers(cards, silent)
     except OSError:
@@ -154,13 +155,17 @@ def find_nearby_networks(host: str = "", silent: Set[Router] = frozenset()) -> N
     return NearbyNetworks(tuple(seen.items()), tunnels, adapters, unanswered)
 
 
-def _cards_and_tunnels() -> tuple[list[Interface], frozenset[str]]:
-    """Return all addresses of the active network cards, and those in VPNs."""
+def _active_addresses() -> tuple[list[Interface], frozenset[str]]:
+    """Return all addresses of the active interfaces, and those of them that are in VPNs."""
     found, up = psutil.net_if_addrs(), _active_names()
     cards = {name for name in found if any(one.family == psutil.AF_LINK for one in found[name])}
-    active = [_interface(*one) for one in _ip_addresses() if one[0] in up]
-    tunnels = rules.tunnel_addresses(active, cards)
-    return [each for each in active if not each.loopback and each.address not in tunnels], tunnels
+    active = [
+        _interface(name, one.address, one.netmask)
+        for name in sorted(found.keys() & up)
+        for one in found[name]
+        if one.family in (socket.AF_INET, socket.AF_INET6)
+    ]
+    return active, rules.tunnel_addresses(active, cards)
 
 
 async def host_names(others: Iterable[str]) -> frozenset[str]:

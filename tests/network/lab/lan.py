@@ -11,6 +11,7 @@ import json
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from itertools import permutations
@@ -142,6 +143,9 @@ class Lan:
         for number, name in enumerate(self.namespaces):
             own = ["link set lo up", f"addr add {self.address(number)}/24 brd + dev eth0"]
             run("ip", "-n", name, "-batch", "-", stdin=[*own, "link set eth0 up"])
+        for name in self.namespaces:  # the kernel may report a carrier only after a second
+            while "state UP" not in run("ip", "-n", name, "link", "show", "eth0"):
+                time.sleep(0.05)
 
     def __enter__(self) -> Self:
         return self

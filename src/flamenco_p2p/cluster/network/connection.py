@@ -64,7 +64,7 @@ class Connection:
         # These two say who can open further connections to whom; None: unknown.
         self.can_dial = False if self.relayed else self.dialled or None
         self.peer_can_dial = False if self.relayed else not self.dialled or None
-        self.request_failed = asyncio.Event()
+        self.in_doubt = asyncio.Event()  # something suggests that `can_dial` has changed
         self.neighbours: frozenset[NodeId] = frozenset()  # the peer relays connections to them
         self.close_reason: CloseReason | None = None
         self._queue: deque[tuple[bytes, bool]] = deque()
@@ -122,6 +122,8 @@ class Connection:
         self._last_heartbeat = heartbeat.sent_s, self.heard_s
         self.applied = max(self.applied, heartbeat.applied)
         self.disk_full = heartbeat.disk_full
+        if self.peer_can_dial and heartbeat.can_dial is False:
+            self.in_doubt.set()
         if heartbeat.can_dial is not None:
             self.peer_can_dial = heartbeat.can_dial
         if heartbeat.echo_s >= 0:

@@ -43,9 +43,9 @@ class Reachability:
             if connection.can_dial is not None:
                 await asyncio.sleep(PAUSE_S)
                 retry_s = None if connection.can_dial else RETRY_S
-                await clock.wait_for(connection.request_failed, retry_s)
+                await clock.wait_for(connection.in_doubt, retry_s)
             can_dial = await self._can_dial(connection)
-            connection.request_failed.clear()
+            connection.in_doubt.clear()
             if can_dial != connection.can_dial:
                 await self._choose_way(connection, can_dial=can_dial)
 

@@ -153,7 +153,7 @@ class Transport:
     def _on_request_failed(self, url: URL) -> None:
         for connection in self.peers.all_connections():
             if connection.address == (url.host, url.port):
-                connection.request_failed.set()
+                connection.in_doubt.set()
 
     def _on_reachability_changed(self, connection: Connection) -> None:
         self._send_heartbeat(connection, clock.steady_s())

@@ -16,7 +16,7 @@ from flamenco_p2p.cluster.network.addresses import own_end_towards
 from flamenco_p2p.config import ALL_INTERFACES, Config
 from flamenco_p2p.farm.cluster import ForeignNetwork
 from flamenco_p2p.rules.cluster import network_trust as rules
-from flamenco_p2p.rules.cluster.members import is_trusted_network
+from flamenco_p2p.rules.cluster.members import DIRECT_LINK, is_trusted_network
 from flamenco_p2p.system import hosting, networks
 from flamenco_p2p.system.background import ProblemLog
 from flamenco_p2p.system.disk import read_json, write_atomically
@@ -42,8 +42,9 @@ class TrustedNetworks:
         self.nearby = NearbyNetworks(())
         self.foreign: tuple[ForeignNetwork, ...] = ()
         self.of_farm = frozenset[str]()
-        self._first = frozenset[str]()
-        self._may_travel = True
+        self._first: frozenset[str] | None = None
+        self._member_addresses: Set[str] = frozenset()
+        self._hosting = rules.Hosting()
         self._safe_addresses = frozenset[str]()
         self._seen_since_s: dict[rules.Link, float] = {}
         self._verdicts: dict[str, bool] = {}  # whether a host is foreign, since the last look
@@ -58,28 +59,40 @@ class TrustedNetworks:
 
     async def load(self, *, is_new: bool, member_addresses: Set[str]) -> None:
         """Take the first look. `is_new`: this node has never run before."""
-        how = await asyncio.to_thread(_find_hosting, self._config)
-        self._may_travel = how.may_travel
+        self._hosting = await asyncio.to_thread(_find_hosting, self._config)
+        self._first = await asyncio.to_thread(read_json, self._path, frozenset[str], warns=True)
+        self._member_addresses, self._looked_s = member_addresses, clock.steady_s()
         nearby = await asyncio.to_thread(networks.find_nearby_networks)
-        first = await asyncio.to_thread(read_json, self._path, frozenset[str], warns=True)
-        if first is None:
-            links: Iterable[rules.Link] = nearby.links()
-            if how.has_battery and not is_new:
-                links = rules.networks_in_use(links, self.of_farm, member_addresses)
-            first = frozenset(link.fingerprint for link in links)
-            with ProblemLog(log, f"Cannot write {self._path}").catching():
-                content = msgspec.json.encode(sorted(first))
-                await asyncio.to_thread(write_atomically, self._path, content, private=True)
-        self._first, self._looked_s = first, clock.steady_s()
+        if self._first is None and is_new:
+            await self._keep_as_first(nearby.links())
+        await self._adopt_after_update(nearby)
         self._seen_since_s = dict.fromkeys(nearby.links(), -math.inf)
         self._update(nearby)
+
+    async def _adopt_after_update(self, nearby: NearbyNetworks) -> None:
+        """Keep the farm open where it was in use. At a login, the network may come a bit later."""
+        links = [link for link in nearby.links() if link.fingerprint != DIRECT_LINK]
+        if self._first is not None or not links:
+            return
+        if self._hosting.has_battery:
+            links = [*rules.networks_in_use(links, self.of_farm, self._member_addresses)]
+        await self._keep_as_first(links)
+
+    async def _keep_as_first(self, links: Iterable[rules.Link]) -> None:
+        self._first = frozenset(link.fingerprint for link in links)
+        content = msgspec.json.encode(sorted(self._first))
+        with ProblemLog(log, f"Cannot write {self._path}").catching():
+            await asyncio.to_thread(write_atomically, self._path, content, private=True)
 
     def follow_farm(self, fingerprints: Iterable[str]) -> None:
         self.of_farm = frozenset(fingerprints)
         self._update(self.nearby)
 
     def trusts(self, fingerprint: str | None) -> bool:
-        return is_trusted_network(fingerprint, self.of_farm | self._first)
+        return is_trusted_network(fingerprint, self._trusted())
+
+    def _trusted(self) -> frozenset[str]:
+        return self.of_farm.union(self._first or ())
 
     def is_safe(self, own_address: str) -> bool:
         """Return whether this machine has an address on a trusted network."""
@@ -87,7 +100,7 @@ class TrustedNetworks:
 
     def is_foreign(self, host: str) -> bool:
         """Return whether the way to an IP address leads through a network that is not trusted."""
-        if not self._may_travel:
+        if not self._hosting.may_travel:
             return False
         if host not in self._verdicts:
             own_end = own_end_towards(host)
@@ -97,7 +110,7 @@ class TrustedNetworks:
 
     async def look_before_meeting(self, host: str) -> None:
         """Make sure that `is_foreign` is up to date for a new connection."""
-        if self._may_travel and host not in ("127.0.0.1", "::1"):
+        if self._hosting.may_travel and host not in ("127.0.0.1", "::1"):
             await self.look(FRESH_S if host in self._met else 0.0)
             if len(self._met) < MAX_MET:
                 self._met.add(host)
@@ -112,18 +125,19 @@ class TrustedNetworks:
                 began_s = clock.steady_s()
                 silent = self.nearby.silent_routers
                 nearby = await asyncio.to_thread(networks.find_nearby_networks, silent=silent)
+                await self._adopt_after_update(nearby)
                 self._looked_s = began_s
                 self._update(nearby)
 
     def _update(self, nearby: NearbyNetworks) -> None:
         before = self.nearby, self._safe_addresses, self.foreign
-        now_s, trusted = self._looked_s, self.of_farm | self._first
+        now_s, trusted = self._looked_s, self._trusted()
         since_s = {link: self._seen_since_s.get(link, now_s) for link in nearby.links()}
         safe, foreign = set(nearby.tunnels), list[ForeignNetwork]()
         for adapter in nearby.adapters:
             if any(rules.is_open(link, trusted, now_s - since_s[link]) for link in adapter.links):
                 safe |= adapter.addresses
-            elif self._may_travel:
+            elif self._hosting.may_travel:
                 foreign += (
                     _shown(one) for one in adapter.links if not self.trusts(one.fingerprint)
                 )

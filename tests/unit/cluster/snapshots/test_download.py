@@ -64,7 +64,7 @@ class UnreliableProxy:
 
 async def test_a_snapshot_is_downloaded(shelf: Shelf, tmp_path: Path) -> None:
     async with connected(shelf) as (url, client, _):
-        downloaded = await download_snapshot(url, client.id, tmp_path / "new", 40, GID)
+        downloaded = await download_snapshot(lambda: url, client.id, tmp_path / "new", 40, GID)
     assert downloaded.path.read_bytes() == CONTENT
     assert (downloaded.sha256, downloaded.index) == (shelf.snapshot.sha256, 47)
     assert list((tmp_path / "new").iterdir()) == [downloaded.path]
@@ -74,7 +74,9 @@ async def test_a_download_resumes_after_a_broken_connection(shelf: Shelf, tmp_pa
     async with connected(shelf) as (url, client, _):
         proxy = UnreliableProxy(url, 0, 1_200_000, 900_000)
         async with proxy.run() as proxy_url:
-            downloaded = await download_snapshot(proxy_url, client.id, tmp_path / "new", 0, GID)
+            downloaded = await download_snapshot(
+                lambda: proxy_url, client.id, tmp_path / "new", 0, GID
+            )
     assert downloaded.path.read_bytes() == CONTENT
     # Only data that was still in buffers is downloaded again.
     assert proxy.bytes_passed < len(CONTENT) + 1_000_000
@@ -88,13 +90,15 @@ async def test_a_download_resumes_after_a_restart(
         proxy = UnreliableProxy(url, 2_000_000, *[0] * 1000)
         async with proxy.run() as proxy_url:
             with pytest.raises(DownloadFailed):
-                await download_snapshot(proxy_url, client.id, tmp_path / "new", 0, GID)
+                await download_snapshot(lambda: proxy_url, client.id, tmp_path / "new", 0, GID)
         (part,) = (tmp_path / "new").iterdir()
         assert CONTENT.startswith(part.read_bytes())
         assert part.stat().st_size > 1_000_000
         second_proxy = UnreliableProxy(url)
         async with second_proxy.run() as proxy_url:
-            downloaded = await download_snapshot(proxy_url, client.id, tmp_path / "new", 0, GID)
+            downloaded = await download_snapshot(
+                lambda: proxy_url, client.id, tmp_path / "new", 0, GID
+            )
     assert downloaded.path.read_bytes() == CONTENT
     assert second_proxy.bytes_passed < 2_000_000
 
@@ -104,7 +108,7 @@ async def test_parts_of_other_snapshots_are_deleted(shelf: Shelf, tmp_path: Path
     (tmp_path / "new" / f"{'a' * 64}.part").write_bytes(b"old")
     (tmp_path / "new" / f"{'b' * 64}.part").write_bytes(b"older")
     async with connected(shelf) as (url, client, _):
-        downloaded = await download_snapshot(url, client.id, tmp_path / "new", 0, GID)
+        downloaded = await download_snapshot(lambda: url, client.id, tmp_path / "new", 0, GID)
     assert downloaded.path.read_bytes() == CONTENT
     assert list((tmp_path / "new").iterdir()) == [downloaded.path]
 
@@ -115,7 +119,7 @@ async def test_downloaded_snapshots_that_were_not_installed_are_deleted(
     (tmp_path / "new").mkdir()
     (tmp_path / "new" / f"{'a' * 64}.db").write_bytes(b"whole")
     async with connected(shelf) as (url, client, _):
-        downloaded = await download_snapshot(url, client.id, tmp_path / "new", 0, GID)
+        downloaded = await download_snapshot(lambda: url, client.id, tmp_path / "new", 0, GID)
     assert list((tmp_path / "new").iterdir()) == [downloaded.path]
 
 
@@ -123,7 +127,7 @@ async def test_a_part_that_is_too_long_is_discarded(shelf: Shelf, tmp_path: Path
     (tmp_path / "new").mkdir()
     (tmp_path / "new" / f"{shelf.snapshot.sha256}.part").write_bytes(CONTENT + b"more")
     async with connected(shelf) as (url, client, _):
-        downloaded = await download_snapshot(url, client.id, tmp_path / "new", 0, GID)
+        downloaded = await download_snapshot(lambda: url, client.id, tmp_path / "new", 0, GID)
     assert downloaded.path.read_bytes() == CONTENT
 
 
@@ -131,7 +135,7 @@ async def test_a_damaged_snapshot_is_rejected(shelf: Shelf, tmp_path: Path) -> N
     shelf.snapshot = ServedSnapshot(shelf.snapshot.path, "c" * 64, 47)
     async with connected(shelf) as (url, client, _):
         with pytest.raises(DownloadFailed, match="damaged"):
-            await download_snapshot(url, client.id, tmp_path / "new", 0, GID)
+            await download_snapshot(lambda: url, client.id, tmp_path / "new", 0, GID)
     assert not list((tmp_path / "new").iterdir())
 
 
@@ -139,7 +143,7 @@ async def test_a_busy_server_is_retried(shelf: Shelf, tmp_path: Path) -> None:
     async with connected(shelf) as (url, client, server), asyncio.TaskGroup() as group:
         async with server.serve(GID, 0), server.serve(GID, 0):
             download = group.create_task(
-                download_snapshot(url, client.id, tmp_path / "new", 0, GID)
+                download_snapshot(lambda: url, client.id, tmp_path / "new", 0, GID)
             )
             await asyncio.sleep(0.05)
             assert not download.done()
@@ -150,6 +154,6 @@ async def test_a_busy_server_is_retried(shelf: Shelf, tmp_path: Path) -> None:
 async def test_refused_downloads_are_not_retried(shelf: Shelf, tmp_path: Path) -> None:
     async with connected(shelf) as (url, client, _):
         with pytest.raises(DownloadFailed, match="403"):
-            await download_snapshot(url, node_id(9), tmp_path / "new", 0, GID)
+            await download_snapshot(lambda: url, node_id(9), tmp_path / "new", 0, GID)
         with pytest.raises(DownloadFailed, match="404"):
-            await download_snapshot(url, client.id, tmp_path / "new", 48, GID)
+            await download_snapshot(lambda: url, client.id, tmp_path / "new", 48, GID)

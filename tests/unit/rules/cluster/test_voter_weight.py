@@ -27,3 +27,9 @@ DESKTOP, LAPTOP, RACK = 3, 10, 23
 )
 def test_machines_that_stay_on_weigh_more(machine: MachineTraits, expected: int) -> None:
     assert voter_weight(machine) == expected
+
+
+def test_a_laptop_that_can_be_dialled_weighs_more_than_a_server_behind_a_firewall() -> None:
+    laptop, server = MachineTraits(chassis=LAPTOP), MachineTraits(chassis=RACK)
+    assert voter_weight(laptop, [True]) > voter_weight(server, [False, None])
+    assert voter_weight(server, [False, True]) == voter_weight(server)

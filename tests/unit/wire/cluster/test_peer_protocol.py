@@ -57,7 +57,9 @@ def test_fields_of_a_later_version_are_ignored() -> None:
     data = frame(FrameKind.GREETING, msgspec.msgpack.encode(fields))
     assert decode_greeting(data) == structs.replace(GREETING, gossip=())
     assert (
-        decode_heartbeat(msgspec.msgpack.encode([1.5, 0.5, 0.1, True, False, 7, False, 8, "more"]))
+        decode_heartbeat(
+            msgspec.msgpack.encode([1.5, 0.5, 0.1, True, False, 7, False, 8, True, "more"])
+        )
         is not None
     )
 
