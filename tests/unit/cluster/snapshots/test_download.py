@@ -70,6 +70,13 @@ async def test_a_snapshot_is_downloaded(shelf: Shelf, tmp_path: Path) -> None:
     assert list((tmp_path / "new").iterdir()) == [downloaded.path]
 
 
+async def test_a_download_follows_its_source_to_a_new_address(shelf: Shelf, tmp_path: Path) -> None:
+    async with connected(shelf) as (url, client, _):
+        urls = [url, "http://127.0.0.1:1"]
+        downloaded = await download_snapshot(urls.pop, client.id, tmp_path / "new", 40, GID)
+    assert downloaded.path.read_bytes() == CONTENT
+
+
 async def test_a_download_resumes_after_a_broken_connection(shelf: Shelf, tmp_path: Path) -> None:
     async with connected(shelf) as (url, client, _):
         proxy = UnreliableProxy(url, 0, 1_200_000, 900_000)
