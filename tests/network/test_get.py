@@ -196,7 +196,7 @@ def test_one_click_fetches_another_system_for_all_members_of_a_locked_farm(
     assert status == 200
     addon = zipfile.ZipFile(io.BytesIO(content))
     origin = json.loads(addon.read("flamenco_p2p_addon/core/origin.json"))
-    assert origin["url"] == f"http://{anna.address}:{PORT}"
+    assert origin["url"] == f"http://{bert.address}:{PORT}"
     (name,) = (one for one in addon.namelist() if one.endswith("-windows-x64.zip"))
     python = zipfile.Path(io.BytesIO(addon.read(name)), "flamenco-p2p/python/")
     assert (python / "packages/click/core.py").read_text() == "cp313-cp313-win_amd64"

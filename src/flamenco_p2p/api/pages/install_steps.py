@@ -31,6 +31,7 @@ _SMART_SCREEN: Final = (
     "Windows says so of programs that it does not know. With <i>Smart App Control</i>, it runs "
     "only signed ones: take a signed release then, or switch that off."
 )
+_FIREWALL: Final = "If Windows asks about <i>Python</i>, allow public and private networks."
 _STEPS: Final = {
     "-setup.exe": (
         _KEEP,
@@ -41,7 +42,7 @@ _STEPS: Final = {
         _KEEP,
         "Right-click the file, and choose <b>Extract All</b>.",
         f"Open <code>Render Farm.exe</code> in the new folder. {_SMART_SCREEN}",
-        "If the firewall asks, allow private networks.",
+        _FIREWALL,
     ),
     "-macos-arm64.zip": (
         _KEEP,
@@ -80,6 +81,7 @@ class Offer(NamedTuple):
     wheel: str | None
     may_fetch: bool
     is_locked: bool
+    is_closed: bool = False  # the farm does not trust the visitor's network
 
 
 class _System(NamedTuple):
@@ -104,7 +106,7 @@ _LINUX: Final = _System(
 )  # fmt: skip
 _SYSTEMS: Final = {
     "windows-x64": _System(
-        "Windows", "If the firewall asks, allow private networks.", "PowerShell",
+        "Windows", _FIREWALL, "PowerShell",
         "irm {ps1} | iex", _POWERSHELL_LINE,
         "Windows on ARM", "On ARM, use Windows 11 and the Python for x64.",
     ),
@@ -132,6 +134,8 @@ def render_steps(offer: Offer, browser: str) -> str:
         if key != own
     )
     then = "asks to join: let it in on the farm's page" if offer.is_locked else "joins this farm"
+    if offer.is_closed:
+        then += ", once you press <b>Trust This Network</b> on one of the farm's machines"
     return (
         f'<h1>{TITLE}</h1><p class="dim">All it needs is Blender. It then {then}.</p>'
         f"{_render(own, systems[own], offer)}<h2>Other systems</h2>{others}"

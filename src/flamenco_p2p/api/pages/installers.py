@@ -34,6 +34,7 @@ from flamenco_p2p.distribution.archives import (
 )
 from flamenco_p2p.distribution.installation import setup_files
 from flamenco_p2p.distribution.packing import script
+from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.system.networks import url_for_others
@@ -41,12 +42,18 @@ from flamenco_p2p.wire.machines import Machine, Machines
 from flamenco_p2p.wire.older_nodes import version_numbers
 
 _CHUNK_BYTES: Final = 1 << 20
+_VISITED_HEADER: Final = "X-Flamenco-Visited"
+"""The address of the node that passes a download on. Unlike a query, no link can set it."""
 
 
 async def get_page(request: web.Request, farm: Farm) -> web.Response:
     neighbours = await _neighbours(request, farm)
     shown = [] if is_stranger(request) else neighbours
-    installers = {name: url for url, one in shown for name in one.setup_files}
+    installers = {
+        name: "" if node.relayed else node.public_url.rstrip("/")
+        for node, machine in shown
+        for name in machine.setup_files
+    }
     installers |= {path.name: "" for path in await asyncio.to_thread(setup_files)}
     downloads = {system: name for _, one in neighbours for system, name in one.downloads.items()}
     caller = caller_of(request)
@@ -59,18 +66,19 @@ async def get_page(request: web.Request, farm: Farm) -> web.Response:
         if caller.checked
         else not only_looks(request),
         is_locked=farm.lock.connector.locked,
+        is_closed=is_stranger(request) and not farm.lock.connector.locked,
     )
     body = render_steps(offer, request.headers.get(hdrs.USER_AGENT, ""))
     return await text_page(request, TITLE, body)
 
 
-async def _neighbours(request: web.Request, farm: Farm) -> list[tuple[str, Machine]]:
-    """Return the other members that answer, with their addresses; the newest version last."""
+async def _neighbours(request: web.Request, farm: Farm) -> list[tuple[NodeView, Machine]]:
+    """Return the other members that answer; the newest version last."""
     answer = msgspec.json.decode((await fetch_machines(request)).text or "{}", type=Machines)
     machines = {machine.node: machine for machine in answer.machines}
     nodes = sorted(farm.cluster.view().nodes, key=lambda one: version_numbers(one.version))
     return [
-        (node.url.rstrip("/"), machines[format_id(node.id)])
+        (node, machines[format_id(node.id)])
         for node in nodes
         if node.id != farm.node_id and node.url and format_id(node.id) in machines
     ]
@@ -115,9 +123,12 @@ async def serve_installer(request: web.Request, farm: Farm, name: str) -> web.St
             if name == addon_name(download):
                 return await _send_addon(request, path)
             return FileResponse(path, headers=_saved_as(download))
-    for url, machine in reversed(await _neighbours(request, farm)):
-        if any(name in (key, one, addon_name(one)) for key, one in machine.downloads.items()):
-            return await _pass_on(request, url)
+    for node, machine in reversed(await _neighbours(request, farm)):
+        names = [*machine.setup_files]
+        for system, download in machine.downloads.items():
+            names += [system, download, addon_name(download)]
+        if name in names:
+            return await _pass_on(request, node.url.rstrip("/"))
     raise Unknown("No machine of this farm has that file.", remedy=f"See {DOWNLOADS_PATH}.")
 
 
@@ -127,8 +138,9 @@ def _saved_as(name: str) -> dict[str, str]:
 
 async def _send_addon(request: web.Request, download: Path) -> web.StreamResponse:
     """It has the address by which this visitor came, so it is not kept."""
+    url = request.headers.get(_VISITED_HEADER) or _own_url(request)
     with await asyncio.to_thread(tempfile.TemporaryFile) as file:
-        await asyncio.to_thread(write_addon_with_node, download, file, _own_url(request))
+        await asyncio.to_thread(write_addon_with_node, download, file, url)
         response = web.StreamResponse(headers=_saved_as(addon_name(download.name)))
         response.content_type, response.content_length = "application/zip", file.tell()
 
@@ -149,7 +161,11 @@ async def _pass_on(request: web.Request, url: str) -> web.StreamResponse:
     response = web.StreamResponse()
     try:
         async with request.app[FARM].lock.connector.request(
-            request.app[NODE_CLIENT], request.method, url + request.path, timeout=timeout
+            request.app[NODE_CLIENT],
+            request.method,
+            url + request.path,
+            timeout=timeout,
+            headers={_VISITED_HEADER: _own_url(request)},
         ) as answer:
             response.set_status(answer.status)
             for key in (hdrs.CONTENT_TYPE, hdrs.CONTENT_LENGTH, hdrs.CONTENT_DISPOSITION):
