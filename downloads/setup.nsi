@@ -65,9 +65,10 @@ Section
   WriteRegStr HKCU "${UNINSTALL}" "DisplayVersion" "${VERSION}"
   WriteRegStr HKCU "${UNINSTALL}" "DisplayIcon" "$INSTDIR\icon.ico"
   WriteRegStr HKCU "${UNINSTALL}" "UninstallString" '"$INSTDIR\uninstall.exe"'
-  ; Other machines of the farm connect to this one. Without the rule, `doctor` shows the remedy.
+  ; Other machines of the farm connect to this one. Without the rule, panel and page offer it.
+  ; Windows calls most home networks public; the node itself closes on foreign ones.
   ExecShellWait "runas" "netsh" 'advfirewall firewall add rule name="flamenco-p2p" dir=in \
-    action=allow profile=private,domain program="$INSTDIR\python\python.exe"' SW_HIDE
+    action=allow profile=any program="$INSTDIR\python\python.exe"' SW_HIDE
 SectionEnd
 
 Section "Uninstall"

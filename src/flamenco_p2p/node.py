@@ -22,16 +22,18 @@ from flamenco_p2p.api.request_context import Farm
 from flamenco_p2p.api.server import HttpServer
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.client.lines import open_lines
+from flamenco_p2p.cluster.network.discovery import UDP_PORT
 from flamenco_p2p.cluster.service import ClusterService
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.compiler.job_compiler import JobCompiler
-from flamenco_p2p.config import Config, configured_secrets, os_name
+from flamenco_p2p.config import Config, configured_secrets, os_name, parse_host
 from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import LifeCycle
 from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.farm.network_obstacle import NetworkObstacle
 from flamenco_p2p.farm.software import UpdateOrder
 from flamenco_p2p.features.power.service import PowerService
 from flamenco_p2p.features.provider.temporary_node import TemporaryNode
@@ -49,6 +51,8 @@ from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.manager import Management
 from flamenco_p2p.manager.missing_nodes import MissingNodes
 from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
+from flamenco_p2p.rules.firewalls.remedies import MDNS_PORT
 from flamenco_p2p.store.integrity_check import IntegrityCheck
 from flamenco_p2p.store.local import DigestCache, OutputFolders
 from flamenco_p2p.store.reads.history import TaskHistory
@@ -58,6 +62,7 @@ from flamenco_p2p.submit.submissions import Submissions
 from flamenco_p2p.submit.upload_targets import LocalUploadTarget
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
+from flamenco_p2p.system.firewall.watch import FirewallWatch
 from flamenco_p2p.system.networks import Networks, host_names, url_for_others
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.transfer_service import TransferService, TransferSettings
@@ -96,6 +101,7 @@ async def running_node(config: Config, folder: DataFolder) -> AsyncIterator[Runn
         await node.open_software()
         await node.open_submissions()
         node.open_power()
+        node.open_firewall_watch()
         await node.serve_api()
         await node.take_part()
         gc.freeze()  # the garbage collector checks long-lived objects less often
@@ -196,11 +202,12 @@ class _Node:
         await self.management.reload()
 
     def _manager_url(self) -> str:
-        """Return the address of the manager's page for other machines."""
+        """Return the address of the manager's page for other machines, or else of this one's."""
         manager = self.cluster.status.manager()
-        if manager is None or manager.here:
-            return url_for_others(self.config.host, self.server.url)
-        return manager.url.rstrip("/")
+        for node in self.cluster.status.other_nodes():
+            if manager is not None and node.id == manager.id and node.public_url:
+                return node.public_url.rstrip("/")
+        return url_for_others(self.config.host, self.server.url)
 
     async def open_transfers(self) -> None:
         folder, management = self.folder.path, self.management
@@ -278,6 +285,30 @@ class _Node:
         self.bus.subscribe(self.power.on_event)
         self.cluster.status.power_plan = self.power.plan_of
 
+    def open_firewall_watch(self) -> None:
+        membership = self.cluster.membership
+
+        def hosts() -> list[str]:
+            book = membership.address_book
+            known = [one.host for node in membership.nodes for one in book.addresses(node)]
+            return [*known, *(parse_host(one)[0] for one in self.config.join)]
+
+        def on_obstacle(obstacle: NetworkObstacle | None) -> None:
+            self.management.live_state.is_firewalled = obstacle is not None
+
+        self.firewall = FirewallWatch(
+            node=self.id,
+            view=self.cluster.status.view,
+            nearby=lambda: membership.networks.nearby,
+            host=self.config.host,
+            member_hosts=hosts,
+            port=lambda: self.server.port,
+            udp_ports=(MDNS_PORT, UDP_PORT),
+            joins=bool(self.config.join),
+            on_obstacle=on_obstacle,
+        )
+        membership.networks.listen(self.firewall.check_soon)
+
     async def serve_api(self) -> None:
         """Answer requests, and tell this machine's commands where."""
         config, cluster = self.config, self.cluster
@@ -309,6 +340,7 @@ class _Node:
             worker=lambda: self.worker,
             problems=lambda: tuple(line for one in watched for line in one.problem.splitlines()),
             missing_nodes=self.missing_nodes,
+            firewall=self.firewall,
             channels=self.integrations.channels,
             submissions=self.submissions,
             transfers=self.transfers,
@@ -340,6 +372,8 @@ class _Node:
         )  # fmt: skip
         copied = await self.software.copies.load()
         group = await self.stack.enter_async_context(background(*(one.run() for one in parts)))
+        if not (self.config.solo or why_unreachable(self.config.host)):
+            await self.stack.enter_async_context(background(self.firewall.run()))
         if self.config.worker:
             from flamenco_p2p.worker.service import WorkerService
 

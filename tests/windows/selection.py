@@ -43,6 +43,7 @@ PROCESSES = (
     "tests/unit/compiler/test_time_zones.py",
     "tests/unit/features/test_power.py",
     "tests/unit/integrations/test_ssdp.py",
+    "tests/unit/system/test_firewall_watch.py",
     "tests/unit/test_data_folder.py",
     "tests/unit/worker/test_giving_way.py",
     "tests/unit/worker/test_process.py",

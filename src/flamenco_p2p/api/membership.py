@@ -18,6 +18,7 @@ from flamenco_p2p.farm.cluster import ForeignFarmView, NodeView, Unplugging
 from flamenco_p2p.farm.errors import FarmError, NotAllowed, Refused
 from flamenco_p2p.farm.ids import FarmId, NodeId, RequestId, format_id, parse_id
 from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
+from flamenco_p2p.rules.network_obstacles import for_foreign_networks
 from flamenco_p2p.system import drives, networks
 from flamenco_p2p.system.errors import connection_error_text
 from flamenco_p2p.wire import farm_info as wire
@@ -31,6 +32,8 @@ _LARGEST_PORT: Final = 65535
 
 
 async def get_cluster(request: web.Request) -> wire.Cluster:
+    if is_from_this_machine(request):
+        await request.app[FARM].firewall.refresh()
     return render_cluster(request)
 
 
@@ -49,6 +52,9 @@ def render_cluster(request: web.Request) -> wire.Cluster:
         f"{' '.join((*farm.manager.settings.now.allowed_networks, one.network))}`."
         for one in view.refused
     )
+    obstacle = None
+    if is_from_this_machine(request):
+        obstacle = farm.firewall.look() or for_foreign_networks(view.foreign_networks)
     return wire.Cluster(
         farm=farm.manager.settings.now.manager_name or view.farm,
         farm_id=None if view.farm_id is None else format_id(view.farm_id),
@@ -77,18 +83,19 @@ def render_cluster(request: web.Request) -> wire.Cluster:
         },
         has_provider=farm.manager.settings.has_provider,
         paused=farm.manager.settings.now.is_paused,
+        obstacle=obstacle,
         now=rfc3339(clock.now_ms()),
     )
 
 
 def _render_node(node: NodeView, *, own: bool, requested_host: str) -> wire.ClusterNode:
     """Return a node; the URL of this node has the address the client used."""
-    url = f"http://{requested_host}/" if own else "" if node.relayed else node.url
+    url = f"http://{requested_host}/" if own else node.public_url
     return wire.ClusterNode(
         id=format_id(node.id), name=node.name, url=url,
         role=node.role, online=node.responds, applied=node.applied, lag=node.lag,
         seen_s=node.seen_s, version=node.version, why=node.why, temporary=node.temporary,
-        power=node.power,
+        power=node.power, relayed=node.relayed,
     )  # fmt: skip
 
 
@@ -133,12 +140,21 @@ async def stop_node(farm: Farm) -> None:
 
 
 async def quit_node(request: web.Request, farm: Farm) -> None:
+    await _require_own_user(request, "quit it")
+    farm.stop()
+
+
+async def allow_connections(request: web.Request, farm: Farm) -> None:
+    await _require_own_user(request, "open its firewall")
+    await farm.firewall.fix()
+
+
+async def _require_own_user(request: web.Request, deed: str) -> None:
     if not is_from_this_machine(request) or is_proxied(request) or not await is_own_user(request):
         raise NotAllowed(
-            "Only the user who runs this node can quit it.",
+            f"Only the user who runs this node can {deed}.",
             remedy="Open its page on its machine, as that user.",
         )
-    farm.stop()
 
 
 async def leave_farm(request: web.Request, farm: Farm) -> None:

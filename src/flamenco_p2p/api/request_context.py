@@ -48,6 +48,7 @@ from flamenco_p2p.routes import ROUTES, SUBMIT_JOB
 from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.submit.submissions import Submissions
+from flamenco_p2p.system.firewall.watch import FirewallWatch
 from flamenco_p2p.transfers.transfer_service import TransferService
 from flamenco_p2p.wire.json import decode, encode
 from flamenco_p2p.wire.route import Picture, Routing
@@ -145,6 +146,7 @@ class Farm(Struct, frozen=True, kw_only=True):
     software: SoftwareService
     power: PowerService
     missing_nodes: MissingNodes
+    firewall: FirewallWatch
 
     @property
     def manager(self) -> Manager:

@@ -123,10 +123,10 @@ def find_other_farm(text: str, strangers: Iterable[StrangeFarm]) -> StrangeFarm:
 @click.command()
 @farm_options
 def home() -> None:
-    """Trust this machine's networks, so that new machines on them join the farm.
+    """Trust this machine's networks, so that everybody on them can use the farm.
 
-    Machines join automatically only on trusted networks: the one on which the farm was created, and
-    those added with this command.
+    On other networks, an open farm is closed to all but its own machines, and no new machine joins.
+    The network on which the farm was created is trusted already. Never trust a public Wi-Fi.
     """
     answer = {"networks": call_farm(FarmClient.networks)}
     if not (added := as_record(answer, Networks).networks):

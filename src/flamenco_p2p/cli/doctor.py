@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import platform
 import re
 import secrets
 import select
@@ -23,7 +22,6 @@ from typing import Final, NamedTuple, TypeVar
 from urllib.parse import urlsplit
 
 import click
-import psutil
 from msgspec.structs import replace
 
 from flamenco_p2p import __version__, clock, routes
@@ -44,11 +42,9 @@ from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.files.copy_folder import CopyFolder
 from flamenco_p2p.presence.sensor import PresenceSensor
-from flamenco_p2p.rules import firewalls
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
 from flamenco_p2p.rules.cluster.routers import Router, linux_routers
 from flamenco_p2p.rules.doctor import (
-    MDNS_PORT,
     BlenderDevices,
     BroadcastEcho,
     DataDisk,
@@ -59,11 +55,14 @@ from flamenco_p2p.rules.doctor import (
     run_checks,
 )
 from flamenco_p2p.rules.files.network_filesystems import network_filesystem
+from flamenco_p2p.rules.firewalls.remedies import MDNS_PORT
+from flamenco_p2p.rules.firewalls.state import Firewall
 from flamenco_p2p.system import networks
 from flamenco_p2p.system.disk import mounts, real_path
 from flamenco_p2p.system.errors import connection_error_text, forbids_programs
+from flamenco_p2p.system.firewall.reading import active_firewalls, adapters_in_use, macos_version
 from flamenco_p2p.system.sockets import udp_socket
-from flamenco_p2p.system.tools import answer_of, output_of, text_of, user_id
+from flamenco_p2p.system.tools import output_of, text_of
 from flamenco_p2p.wire.farm_info import Cluster, ClusterNode
 from flamenco_p2p.worker.blender.devices import with_known_devices
 from flamenco_p2p.worker.programs import find_programs, format_version
@@ -72,12 +71,6 @@ ANSWER_TIMEOUT_S: Final = 5.0
 MAX_PEERS: Final = 50  # enough to show a problem of the network
 MAX_CONCURRENT: Final = 10
 T = TypeVar("T")
-
-_ACTIVE_PROFILES_COMMAND: Final = (
-    "powershell", "-NoProfile", "-Command",
-    "(New-Object -ComObject HNetCfg.FwPolicy2).CurrentProfileTypes",
-)  # fmt: skip
-_MACOS_FIREWALL_TOOL: Final = "/usr/libexec/ApplicationFirewall/socketfilterfw"
 
 LISTEN_S: Final = 2.0
 _MDNS_GROUP: Final = "224.0.0.251"
@@ -130,12 +123,26 @@ async def _collect_facts(target: TargetNode, *, farm_only: bool) -> DoctorFacts:
         facts = replace(facts, presence=await sensor.look(()))
     finally:
         await sensor.close()
-    major = (await asyncio.to_thread(platform.mac_ver))[0].partition(".")[0]
     return replace(
         await _with_blenders(facts, target),
         may_stay_awake=await asyncio.to_thread(may_stay_awake),
-        macos=int(major) if major.isdecimal() else 0,
+        macos=await asyncio.to_thread(macos_version),
+        firewalls=await asyncio.to_thread(_firewalls, facts),
+        refusal="" if cluster is not None else await _refusal_at(url),
     )
+
+
+def _firewalls(facts: DoctorFacts) -> tuple[Firewall, ...] | None:
+    hosts = [one.host for one in facts.other_nodes]
+    adapters = adapters_in_use(networks.find_nearby_networks(), hosts)
+    return active_firewalls(adapters, facts.tcp_port)
+
+
+async def _refusal_at(url: str) -> str:
+    """Return the words with which a locked or closed node refuses the doctor; else ""."""
+    async with FarmClient(url) as farm:
+        answer = await _answer_or_error(farm.call(routes.GET_CLUSTER))
+    return answer.why if isinstance(answer, _NoAnswer) and answer.status == Locked.status else ""
 
 
 async def _failing_workers(url: str) -> tuple[FailingWorker, ...]:
@@ -207,7 +214,6 @@ def inspect_machine(
         gateway_answers=_gateway_answers(gateways) if asks_network else None,
         multicast=multicast,
         broadcast=probe_broadcast(asked) if asked else (),
-        firewalls=active_firewalls(tcp_port),
         disk=_disk(data_dir),
         tcp_port=tcp_port,
         udp_port=UDP_PORT,
@@ -279,8 +285,10 @@ async def probe_peers(
     async def probe(node: ClusterNode) -> OtherNode:
         async with limit:
             other = await _probe_peer(node, port, heard_at.get(node.id, ""))
-        is_relayed = cluster.locked and node.online and not node.url
-        return replace(other, reached=True, unreachable_reason="") if is_relayed else other
+        if cluster.locked:  # its nodes refuse every doctor but their own
+            other = replace(other, refusal="")
+        is_relayed = node.relayed or (cluster.locked and not node.url)  # older nodes lack the field
+        return replace(other, relayed=is_relayed and node.online)
 
     async with asyncio.TaskGroup() as group:
         tasks = [group.create_task(probe(node)) for node in others[:MAX_PEERS]]
@@ -296,6 +304,7 @@ async def probe_peers(
             is_manager=own is not None and own.role == "leader",
             unreachable_addresses=unreachable.result(),
             notes=cluster.notes,
+            obstacle=cluster.obstacle,
             hanging_drives=cluster.hanging_drives,
             foreign_nodes=tuple(each.node_name for each in cluster.strangers),
             connects_to_all=len(cluster.nodes) < FULL_MESH_BELOW_NODES
@@ -325,7 +334,7 @@ async def _probe_peer(node: ClusterNode, port: int, heard_at: str) -> OtherNode:
         took_s = clock.steady_s() - started_s
         if isinstance(answer, _NoAnswer):
             if answer.status == Locked.status:  # it tells only other nodes more
-                return replace(known, reached=True)
+                return replace(known, reached=True, refusal=answer.why)
             has_moved = answer.status in (WrongNode.status, Unknown.status)  # or a web server
             known = replace(known, unreachable_reason=answer.why, has_moved=has_moved)
             return replace(known, refuses=answer.is_refused)
@@ -369,84 +378,6 @@ async def _answer_or_error(request: Awaitable[T]) -> T | _NoAnswer:
 
 def _host(url: str) -> str:
     return urlsplit(url).hostname or ""
-
-
-def active_firewalls(tcp_port: int) -> tuple[firewalls.Firewall, ...] | None:
-    """Return the active firewalls; None if unknown."""
-    match sys.platform:
-        case "linux":
-            return _linux_firewalls(tcp_port)
-        case "win32":
-            return _windows_firewalls(tcp_port)
-        case "darwin":
-            return firewalls.read_macos_firewall(
-                answer_of(_MACOS_FIREWALL_TOOL, "--getglobalstate"),
-                answer_of(_MACOS_FIREWALL_TOOL, "--listapps"),
-                _program_path(),
-            )
-        case _:
-            return None
-
-
-def _linux_firewalls(tcp_port: int) -> tuple[firewalls.Firewall, ...] | None:
-    active: list[firewalls.Firewall] = []
-    if "enabled=yes" in text_of("/etc/ufw/ufw.conf").replace(" ", "").lower().splitlines():
-        rule = re.search(rf"(?m)^ *{tcp_port}(/tcp)? .*ALLOW", answer_of("ufw", "status"))
-        active.append(firewalls.Firewall(kind="ufw", allows=bool(rule)))
-    if Path("/run/firewalld").exists() and "running" in answer_of("firewall-cmd", "--state"):
-        answer = answer_of("firewall-cmd", "--query-port", f"{tcp_port}/tcp")
-        active.append(firewalls.Firewall(kind="firewalld", allows=answer.strip() == "yes"))
-    if not active and user_id() != 0:
-        return None  # only root can read the rules
-    if not active:  # ufw and firewalld consist of such rules
-        rules = answer_of("nft", "list", "ruleset")
-        if firewalls.nftables_drops_input(rules):
-            active.append(
-                firewalls.Firewall(kind="nftables", allows=f" dport {tcp_port} accept" in rules)
-            )
-        rules = answer_of("iptables", "-S", "INPUT")
-        if not active and firewalls.iptables_drops_input(rules):
-            allows = f"--dport {tcp_port} -j ACCEPT" in rules
-            active.append(firewalls.Firewall(kind="iptables", allows=allows))
-    return tuple(active)
-
-
-def _windows_firewalls(tcp_port: int) -> tuple[firewalls.Firewall, ...] | None:
-    """Read the registry: unlike the output of commands, it is not translated."""
-    own = r"SYSTEM\CurrentControlSet\Services\SharedAccess\Parameters\FirewallPolicy"
-    domain = r"SOFTWARE\Policies\Microsoft\WindowsFirewall"  # overrides the other
-    settings = {
-        kind: _read_registry(rf"{own}\{name}Profile") | _read_registry(rf"{domain}\{kind}Profile")
-        for kind, name in (("Domain", "Domain"), ("Private", "Standard"), ("Public", "Public"))
-    }
-    keys = (rf"{own}\FirewallRules", rf"{domain}\FirewallRules")
-    rules = [str(rule) for key in keys for rule in _read_registry(key).values()]
-    in_use = answer_of(*_ACTIVE_PROFILES_COMMAND).strip()
-    return firewalls.read_windows_firewall(
-        settings, rules, int(in_use) if in_use.isdecimal() else 0, _program_path(), tcp_port
-    )
-
-
-def _read_registry(path: str) -> dict[str, object]:
-    """Return the values of a key, with %VARIABLES% replaced; empty if there is no such key."""
-    values: dict[str, object] = {}
-    if sys.platform == "win32":
-        import winreg
-
-        with suppress(OSError), winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, path) as key:
-            for number in range(winreg.QueryInfoKey(key)[1]):
-                name, value, _ = winreg.EnumValue(key, number)
-                text = isinstance(value, str)
-                values[name] = winreg.ExpandEnvironmentStrings(value) if text else value
-    return values
-
-
-def _program_path() -> str:
-    """Return the program that firewalls see; a virtual environment's Python only launches it."""
-    try:
-        return psutil.Process().exe() or sys.executable
-    except (psutil.Error, OSError):
-        return sys.executable
 
 
 def probe_multicast(

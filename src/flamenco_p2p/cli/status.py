@@ -83,7 +83,9 @@ class _Status(Struct):
 def status() -> None:
     """Show the farm's jobs, machines and problems."""
     farm = as_result(call_farm(_collect_status), _Status)
-    # A missing network comes first, before other lines seem to blame the other machines.
+    # The own network comes first, before other lines seem to blame the other machines.
+    if (obstacle := farm.cluster.obstacle) is not None:
+        print_lines(*f"{obstacle.details} {obstacle.remedy}".splitlines())
     print_lines(farm.cluster.disconnected, f"{farm.cluster.farm}: {farm.headline or farm.status}")
     ended = {str(word): farm.jobs.get(status, 0) for status, word in _ENDED.items()}
     for noun, counts in (("Jobs", farm.unfinished_jobs | ended), ("Machines", farm.machines)):

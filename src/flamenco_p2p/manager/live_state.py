@@ -84,6 +84,7 @@ class LiveState:
         self.were_asleep: set[WorkerId] = set()  # until they fell silent
         self.responding: Set[NodeId | None] = frozenset()
         self.is_disconnected = False  # this machine has no network; see `missing_nodes`
+        self.is_firewalled = False  # its own firewall may be why the others are silent
         self.turned_off: Mapping[NodeId | None, WhenDone] = {}  # as the queue was done
         self.seen_ms: dict[WorkerId, int] = {}
         self.availability: dict[WorkerId, Availability] = {}
@@ -187,7 +188,7 @@ class LiveState:
             held=[name(one) for one in leases if one.suspended_ms is not None],
             others=self._others_for(job) if job else Others.NONE,
             repeated=[name(one) for one in leases if one.task in repeated],
-            is_on=worker.node in self.responding,
+            is_on=worker.node in self.responding, is_firewalled=self.is_firewalled,
             job=self.title(job.id, job.spec.name) if job and len(self.jobs) > 1 else "",
         )  # fmt: skip
 

@@ -165,7 +165,7 @@ ACCEPT_FARM = Route[farm_info.FarmAcceptance, None](
     Role.EVERYTHING, Routing.MANAGER_WRITE, body_name="acceptance")
 ADD_TRUSTED_NETWORKS = Route[farm_info.HomeNetworks, None](
     "POST", "/api/p2p/v1/cluster/homes", "membership.add_trusted_networks",
-    "Add trusted networks; new nodes on them join the farm by themselves.",
+    "Add trusted networks; there, everybody can use an open farm, and new nodes join it.",
     Role.EVERYTHING, Routing.MANAGER_WRITE, released_as="addHomes", body_name="list of networks")
 FETCH_NETWORKS = Route[None, farm_info.Networks](
     "GET", "/api/p2p/v1/node/networks", "membership.fetch_networks",
@@ -190,6 +190,11 @@ STOP_NODE = Route[None, None](
 QUIT_NODE = Route[None, None](
     "POST", "/api/p2p/v1/node/quit", "membership.quit_node",
     "Stop this node; only for its user's browser on this machine.",
+    Role.MACHINE, errors=(403,))
+ALLOW_CONNECTIONS = Route[None, None](
+    "POST", "/api/p2p/v1/node/allow-connections", "membership.allow_connections",
+    "Open the firewall after the system's question, or show the system's settings, as the "
+    "cluster's `obstacle` offers; only for this node's user on this machine.",
     Role.MACHINE, errors=(403,))
 FETCH_AUTOSTART = Route[None, farm_info.Autostart](
     "GET", "/api/p2p/v1/node/autostart", "machines.fetch_autostart",

@@ -25,14 +25,17 @@ from flamenco_p2p.farm.devices import (
     describe_eevee,
     feature_names,
 )
+from flamenco_p2p.farm.network_obstacle import NetworkObstacle
+from flamenco_p2p.farm.notices import network
 from flamenco_p2p.farm.software import NOEXEC_REMEDY
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
-from flamenco_p2p.rules.firewalls import Firewall, firewall_remedy
+from flamenco_p2p.rules.firewalls.macos import FIRST_THAT_ASKS
+from flamenco_p2p.rules.firewalls.remedies import MDNS_PORT, firewall_remedy
+from flamenco_p2p.rules.firewalls.state import Firewall
+from flamenco_p2p.rules.network_obstacles import for_local_network
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.rules.workers.machine_use import REMEDIES, Presence
 from flamenco_p2p.rules.workers.sleep import ALLOW_AWAKE, MAY_FALL_ASLEEP
-
-MDNS_PORT: Final = 5353
 
 LOW_DISK_BYTES: Final = 1 << 30
 FULL_DISK_BYTES: Final = 100 << 20
@@ -42,8 +45,6 @@ _DRIVER_REMEDY: Final = (
     "Update or install the graphics driver, then restart the machine: Blender is then asked again."
 )
 RECENTLY_SEEN_S: Final = 60.0  # a machine seen since then is probably still on
-
-_FIRST_MACOS_THAT_ASKS: Final = 15
 
 
 class BroadcastEcho(Struct, frozen=True, kw_only=True):
@@ -75,6 +76,7 @@ class OwnNode(Struct, frozen=True, kw_only=True):
     hanging_drives: tuple[str, ...] = ()  # those of them that name one
     connects_to_all: bool = True  # false for most nodes of a large farm
     foreign_nodes: tuple[str, ...] = ()  # names of nodes of other farms
+    obstacle: NetworkObstacle | None = None
 
 
 class OtherNode(Struct, frozen=True, kw_only=True):
@@ -94,6 +96,8 @@ class OtherNode(Struct, frozen=True, kw_only=True):
     multicast: bool = False  # its mDNS answers arrive here
     has_moved: bool = False  # something else answers at its address
     refuses: bool = False  # its machine answers, but no program at that port
+    relayed: bool = False  # our node reaches it by a call back, or through a third machine
+    refusal: str = ""  # its words, if it is closed to strangers on this network
 
     @property
     def was_seen_recently(self) -> bool:
@@ -127,6 +131,7 @@ class DoctorFacts(Struct, frozen=True, kw_only=True):
     macos: int = 0  # its version, else 0
     failing_workers: tuple[FailingWorker, ...] = ()
     own_node: OwnNode | None = None
+    refusal: str = ""  # of the node that the doctor has asked, if it is locked or closed
     other_nodes: tuple[OtherNode, ...] = ()
     other_local_nodes: tuple[str, ...] = ()  # names of further nodes on this machine
     tcp_port: int = 8080
@@ -145,6 +150,9 @@ def run_checks(facts: DoctorFacts) -> tuple[Finding, ...]:
 
 
 def _check_node(facts: DoctorFacts) -> Iterator[Finding]:
+    if facts.refusal:
+        yield Finding("node", "problem", "The node refuses this machine.", facts.refusal)
+        return
     if (own := facts.own_node) is None:
         yield Finding(
             "node", "warning",
@@ -160,6 +168,8 @@ def _check_node(facts: DoctorFacts) -> Iterator[Finding]:
             "node", "problem", f"“{own.name}” is running, but cannot reach the farm's manager.",
             "If this lasts longer than half a minute, check the findings about the network below.",
         )  # fmt: skip
+    if own.obstacle is not None and own.obstacle.code == network.FOREIGN_NETWORK:
+        yield Finding("trust", "warning", own.obstacle.details, own.obstacle.remedy)
     for note in own.notes:
         hangs = note in own.hanging_drives
         yield Finding("drive", "problem", note) if hangs else Finding("farm", "warning", note)
@@ -167,8 +177,9 @@ def _check_node(facts: DoctorFacts) -> Iterator[Finding]:
         yield Finding(
             "farm", "warning",
             f"This machine is alone, and another farm is nearby: {', '.join(own.foreign_nodes)}.",
-            "If that farm has moved or has a new router, run `flamenco-p2p home` on one of its "
-            "machines. `flamenco-p2p status` shows how to merge two farms that have jobs.",
+            "If that farm has moved or has a new router, press Trust This Network on one of its "
+            "machines, or run `flamenco-p2p home` there. `flamenco-p2p status` shows how to merge "
+            "two farms that have jobs.",
         )  # fmt: skip
 
 
@@ -254,12 +265,14 @@ def _check_local_network(facts: DoctorFacts) -> Iterator[Finding]:
 
     Programs in a terminal need none, so the doctor's own tests of the network say nothing about it.
     """
-    if facts.macos >= _FIRST_MACOS_THAT_ASKS and not any(one.online for one in facts.other_nodes):
+    obstacle = None if facts.own_node is None else facts.own_node.obstacle
+    if obstacle is not None and obstacle.code == network.NO_LOCAL_NETWORK:
+        yield Finding("local network", "problem", obstacle.details, obstacle.remedy)
+    elif facts.macos >= FIRST_THAT_ASKS and not any(one.online for one in facts.other_nodes):
         yield Finding(
             "local network", "warning",
             "macOS lets the node find other machines only if it may use the local network.",
-            "In System Settings > Privacy & Security > Local Network, switch on “Render Farm” or "
-            "“Python”, or “Blender” if the add-on starts the node. Then start the node again.",
+            for_local_network().remedy,
         )  # fmt: skip
 
 
@@ -365,6 +378,10 @@ def _check_firewall(facts: DoctorFacts) -> Iterator[Finding]:
         return
     can_connect = any(other.can_call_back for other in facts.other_nodes)
     is_blocked = any(other.can_call_back is False for other in facts.other_nodes)
+    is_harmful = any(
+        other.can_call_back is False and not _needs_no_dialling(other, facts)
+        for other in facts.other_nodes
+    )
     for firewall in facts.firewalls:
         if can_connect and not is_blocked:
             yield Finding(
@@ -373,14 +390,19 @@ def _check_firewall(facts: DoctorFacts) -> Iterator[Finding]:
         elif firewall.allows:
             yield Finding("firewall", "ok", f"{firewall.kind} is active and allows flamenco-p2p.")
         else:
-            verdict: Verdict = "problem" if is_blocked else "warning"
-            blocks = "blocks" if is_blocked else "may block"
+            verdict: Verdict = "problem" if is_harmful else "warning"
+            blocks = "blocks" if is_blocked or firewall.allows is False else "may block"
             yield Finding(
                 "firewall", verdict, f"{firewall.kind} is active and {blocks} other machines.",
                 firewall_remedy(firewall, facts.tcp_port, (MDNS_PORT, facts.udp_port)),
             )  # fmt: skip
     if not facts.firewalls:
         yield Finding("firewall", "ok", "No active firewall was found on this machine.")
+
+
+def _needs_no_dialling(other: OtherNode, facts: DoctorFacts) -> bool:
+    """Return whether our node can call it back instead, which older versions may not ask for."""
+    return other.online and facts.own_node is not None and other.version == facts.own_node.version
 
 
 def _check_own_port(facts: DoctorFacts) -> Iterator[Finding]:
@@ -417,7 +439,17 @@ def _check_outgoing_connections(facts: DoctorFacts) -> Iterator[Finding]:
     connects_to_all = facts.own_node is not None and facts.own_node.connects_to_all
     for other in facts.other_nodes:
         address = f"{other.host}:{other.port}" if other.host else "an unknown address"
-        if other.multicast and (other.has_moved or heard[other.host, other.port] > 1):
+        if other.relayed:
+            yield Finding(
+                "reaching", "ok",
+                f"{other.name} is connected: it calls back, or another machine passes its data on.",
+            )  # fmt: skip
+        elif other.refusal and not other.online:
+            yield Finding(
+                "reaching", "warning", f"{other.name} refuses strangers at {address}.",
+                other.refusal,
+            )  # fmt: skip
+        elif other.multicast and (other.has_moved or heard[other.host, other.port] > 1):
             yield Finding(
                 "reaching", "problem",
                 f"{other.name} and another machine have the same address, {other.host}.",
@@ -481,6 +513,11 @@ def _check_incoming_connections(facts: DoctorFacts) -> Iterator[Finding]:
     for other in facts.other_nodes:
         if other.can_call_back:
             yield Finding("called back", "ok", f"{other.name} can connect to this machine.")
+        elif other.can_call_back is False and _needs_no_dialling(other, facts):
+            yield Finding(
+                "called back", "ok",
+                f"{other.name} cannot connect to this machine, so this machine connects to it.",
+            )  # fmt: skip
         elif other.can_call_back is False:
             yield Finding(
                 "called back", "problem",

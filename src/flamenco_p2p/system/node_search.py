@@ -19,6 +19,7 @@ ADDRESS_FILE = "address"
 TOKEN_FILE = "token"  # noqa: S105 -- the file's name, not the token
 TOKEN_BYTES = 32
 NODE_FILE = "node.json"
+LEFT_FARMS_FILE = "left-farms"
 UNPACKED_FOLDER = Path("program", "current")
 """In the `user_folder`: the zip that the add-on has brought along, and its content."""
 FOR_ADDON = "_FLAMENCO_P2P_FOR_ADDON"  # a variable: the add-on runs this command

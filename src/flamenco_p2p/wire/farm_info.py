@@ -10,6 +10,7 @@ from flamenco_p2p.farm import journal as farm
 from flamenco_p2p.farm.cluster import NodeRole, RefusedMember, Unplugging
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.job_reports import JobState
+from flamenco_p2p.farm.network_obstacle import NetworkObstacle
 from flamenco_p2p.farm.power import NO_PLAN, PowerPlan
 from flamenco_p2p.farm.statuses import FarmStatus
 from flamenco_p2p.wire.json import Timestamp, rfc3339
@@ -58,6 +59,7 @@ class ClusterNode(Struct, frozen=True, kw_only=True):
     `applied`: the last log entry that the node has applied. `lag`: how many entries it is behind
     the manager. `seen_s`: seconds since it was last heard of; null: unknown. `why`: what is wrong
     with it, in a sentence; "" if nothing is. `temporary`: it never votes, and leaves by itself.
+    `relayed`: the answering node reaches it by a call back, or through a third machine.
     """
 
     id: str
@@ -72,6 +74,7 @@ class ClusterNode(Struct, frozen=True, kw_only=True):
     why: str = ""
     temporary: bool = False
     power: PowerPlan = NO_PLAN
+    relayed: bool = False
 
 
 class Autostart(Struct, frozen=True, kw_only=True):
@@ -111,6 +114,8 @@ class Cluster(Struct, frozen=True, kw_only=True):
     `failing_channels`: the notes about "chat" and "mail". `hanging_drives`: those about drives.
     `refused`: members of an open farm that call from a network which is not allowed.
     `has_provider`: the farm asks for machines when tasks wait. `paused`: no job gets machines.
+    `obstacle`: a firewall, a missing permission or a network that is not trusted; null for callers
+    on other machines.
     """
 
     farm: str
@@ -136,6 +141,7 @@ class Cluster(Struct, frozen=True, kw_only=True):
     failing_channels: dict[str, str] = {}
     has_provider: bool = False
     paused: bool = False
+    obstacle: NetworkObstacle | None = None
     now: Timestamp
 
 
@@ -147,7 +153,7 @@ class FarmAcceptance(Struct, frozen=True, kw_only=True):
 
 
 class HomeNetworks(Struct, frozen=True, kw_only=True):
-    """Networks on which new nodes join by themselves, by fingerprint (see `fetchNetworks`)."""
+    """Networks on which an open farm admits everybody, by fingerprint (see `fetchNetworks`)."""
 
     fingerprints: Annotated[tuple[_Fingerprint, ...], Meta(min_length=1, max_length=32)]
 

@@ -93,7 +93,7 @@ WORKER: Shape = {
 NODE: Shape = {
     "id": UUID, "name": str, "url": str, "role": str, "online": bool, "applied": int, "lag": int,
     "seen_s": float, "version": str, "why?": str,
-    "temporary": bool,
+    "temporary": bool, "relayed": bool,
     "power": {"setting": str, "once": str, "action": str, "state": str, "text": str,
               "is_due": bool},
 }  # fmt: skip
@@ -104,7 +104,7 @@ CLUSTER: Shape = {
     "strangers": [], "notes": [str], "unreachable": str, "has_provider": bool, "now": INSTANT,
     "locked": bool, "disconnected": str, "paused": bool, "removed": bool, "failing_channels": dict,
     "unplugging": {"text": str, "is_warning": bool, "line": str},
-    "refused": [], "hanging_drives": [],
+    "refused": [], "hanging_drives": [], "obstacle": {None},
 }  # fmt: skip
 EVENT_JOB: Shape = {
     "id": UUID, "name": str, "updated": INSTANT, "status": JOB_STATUSES, "type": str,

@@ -42,7 +42,8 @@ VIEW = ClusterView(
     nodes=(
         NodeView(id=ANNA, name="anna", url="http://anna", role="voter", online=True, version="1"),
         NodeView(
-            id=BERT, name="bert", url="http://192.168.7.3:8080", role="leader", online=True,
+            id=BERT, name="bert", url="http://127.0.0.1:40000", role="leader", online=True,
+            relayed=True, public_url="http://192.168.7.3:8080",
             applied=9, lag=0, seen_s=0.1, why="its disk is slow",
         ),
     ),
@@ -124,6 +125,7 @@ async def node() -> AsyncIterator[Node]:
             config=Config(host="0.0.0.0"),  # noqa: S104 -- as nodes do by default
             departure=SimpleNamespace(leave_farm=node.leave),
             missing_nodes=SimpleNamespace(why_disconnected=str, unplugging=Unplugging()),
+            firewall=SimpleNamespace(refresh=lambda: asyncio.sleep(0), look=lambda: None),
             url=lambda: "http://127.0.0.1:8080",
             problems=lambda: ("The broker is away.",),
         ),
@@ -148,6 +150,7 @@ async def test_the_cluster_response_has_all_facts(node: Node) -> None:
     assert shown["nodes"][0]["url"] == node.url + "/"
     assert shown["nodes"][1]["why"] == "its disk is slow"
     assert shown["strangers"][0]["farm"] == format_id(WEST)
+    assert [one["relayed"] for one in shown["nodes"]] == [False, True]
     assert shown["provisional"]
     assert shown["notes"] == ["cleo is missing.", "The broker is away."]
     assert (shown["depth"], shown["term"], shown["generation"]) == (1, 7, format_id(b"G" * 16))

@@ -12,6 +12,7 @@ from flamenco_p2p.farm.notices import causes as causes
 from flamenco_p2p.farm.notices import changes as changes
 from flamenco_p2p.farm.notices import errors as errors
 from flamenco_p2p.farm.notices import jobs as jobs
+from flamenco_p2p.farm.notices import network as network
 from flamenco_p2p.farm.notices import remarks as remarks
 from flamenco_p2p.farm.notices import versions as versions
 from flamenco_p2p.farm.notices import warnings as warnings

@@ -209,7 +209,8 @@ class MachineWaker(ManagerPart):
             if self._claims.leases_of(worker_id) or calls.have_expired(now_s):
                 del self._calls[worker_id]
         asleep = await self._sleeping(now_s)
-        self._show_sleep(asleep)
+        # Behind a firewall, silence is no sign of sleep. Waking is still worth a try.
+        self._show_sleep(() if self._live_state.is_firewalled else asleep)
         jobs = self._live_state.jobs.values() if asleep and not self._settings.now.is_paused else ()
         urgent = sorted(filter(self._fair_queue.may_grow, jobs), key=job_sort_key)[:MAX_JOBS]
         waiting = [await self._ready_work(job, asleep.values()) for job in urgent]

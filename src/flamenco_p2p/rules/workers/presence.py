@@ -85,18 +85,20 @@ def presence_of(
     others: Others = Others.NONE,
     repeated: Sequence[TaskLabel] = (),
     is_on: bool = False,
+    is_firewalled: bool = False,
     job: str = "",
 ) -> MachinePresence:
     """`running`, `held`: its tasks. `others`: the machines that could take them.
 
     `repeated`: those at which another machine makes a second attempt. `is_on`: its node responds.
     `job`: the title of its tasks' job, if people could think of another one.
+    `is_firewalled`: this machine would not notice its return.
     """
     use = availability or Availability()
     if is_on and absence is None and worker.status in AWAY_STATUSES:
         return MachinePresence(MachineState.NOT_RENDERING, "on, but not rendering")
     if worker.status in _SIGNED_OFF:
-        return MachinePresence(MachineState.OFF, "off")
+        return MachinePresence(MachineState.OFF, "off or out of reach" if is_firewalled else "off")
     if absence is not None or worker.status is WorkerStatus.ERROR:
         absence = absence or Absence(Contact.SILENT)
         return _absent(absence, use, [*running, *held], repeated, others, job)

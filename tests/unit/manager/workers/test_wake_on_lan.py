@@ -140,3 +140,12 @@ async def test_members_are_told_whom_to_wake(tmp_path: Path) -> None:
     batch = decode_ephemeral_state(published[0])
     assert batch is not None
     assert batch.wake == CARDS[BERT]
+
+
+async def test_behind_a_firewall_a_machine_is_woken_but_not_said_to_sleep(sleepy) -> None:
+    anna = await sleepy.worker(ANNA, "anna")
+    sleepy.farm.manager.live_state.is_firewalled = True
+    sleepy.set_online()
+    await sleepy.farm.job(Task())
+    assert {*await sleepy.called_within(120)} == {*CARDS[ANNA]}
+    assert sleepy.said_about(anna) == ""

@@ -21,7 +21,7 @@ from flamenco_p2p.rules.doctor import (
     OwnNode,
     run_checks,
 )
-from flamenco_p2p.rules.firewalls import Firewall
+from flamenco_p2p.rules.firewalls.state import Firewall
 from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
 
 LAN = Interface("eth0", "192.168.7.2", 24)
@@ -140,7 +140,8 @@ def test_a_healthy_machine_gets_no_warnings_or_remedies() -> None:
         ("reaching", "warning", "is refused",
          {"other_nodes": (replace(AWAY, refuses=True, seen_s=5.0),)}),
         ("called back", "problem", "timed out",
-         {"other_nodes": (replace(BERT, can_call_back=False, call_back_error="timed out"),)}),
+         {"other_nodes": (replace(BERT, version="0.3", can_call_back=False,
+                                  call_back_error="timed out"),)}),
         ("clock", "warning", "3 s ahead of", {"other_nodes": (replace(BERT, clock_skew_s=3.0),)}),
         ("clock", "problem", "400 s behind", {"other_nodes": (replace(BERT,
         clock_skew_s=-400.0),)}),
@@ -158,7 +159,7 @@ def test_each_problem_has_a_finding_and_a_remedy(
 
 @pytest.mark.parametrize("kind", ["ufw", "firewalld", "nftables", "iptables"])
 def test_the_remedy_for_a_linux_firewall_opens_all_three_ports(kind: Any) -> None:
-    shut = replace(BERT, can_call_back=False, call_back_error="no answer")
+    shut = replace(BERT, online=False, can_call_back=False, call_back_error="no answer")
     facts = replace(WELL, firewalls=(Firewall(kind=kind),), other_nodes=(shut,), tcp_port=8090)
     (finding,) = concerning("firewall", facts)
     assert finding.verdict == "problem"
@@ -166,20 +167,18 @@ def test_the_remedy_for_a_linux_firewall_opens_all_three_ports(kind: Any) -> Non
 
 
 @pytest.mark.parametrize(
-    ("obstacles", "words"),
+    ("cause", "words"),
     [
-        (("program not allowed",), ["as administrator:\nnetsh", "add rule", "private,domain"]),
-        (("program blocked",), ["“Cancel”", "\nnetsh advfirewall firewall delete", "\nnetsh"]),
-        (("public network",), ["set it to private"]),
-        (("public network", "program not allowed"), ["set it to private", "add rule"]),
-        (("all is blocked",), ["Windows Security"]),
+        ("program not allowed", ["as administrator:\nnetsh", "add rule", "profile=any"]),
+        ("program blocked", ["“Cancel”", "\nnetsh advfirewall firewall delete", "add rule"]),
+        ("all is blocked", ["Windows Security"]),
     ],
 )
 def test_the_remedy_for_windows_firewall_depends_on_the_obstacle(
-    obstacles: Any, words: list[str]
+    cause: Any, words: list[str]
 ) -> None:
     program = r"C:\Program Files\{x}\python.exe"
-    firewall = Firewall(kind="Windows Firewall", program=program, obstacles=obstacles)
+    firewall = Firewall(kind="Windows Firewall", program=program, cause=cause)
     (finding,) = concerning("firewall", replace(WELL, firewalls=(firewall,), other_nodes=()))
     assert all(word in finding.remedy for word in words)
     assert finding.remedy.count(f'program="{program}"') == finding.remedy.count("netsh")
@@ -187,7 +186,7 @@ def test_the_remedy_for_windows_firewall_depends_on_the_obstacle(
 
 def test_the_command_for_macos_quotes_the_program() -> None:
     program = "/Users/anna/my farm/python"
-    firewall = Firewall(kind="macOS Firewall", program=program, obstacles=("program not allowed",))
+    firewall = Firewall(kind="macOS Firewall", program=program, cause="program not allowed")
     (finding,) = concerning("firewall", replace(WELL, firewalls=(firewall,), other_nodes=()))
     assert f"--add '{program}' --unblockapp '{program}'" in finding.remedy
 
@@ -268,3 +267,16 @@ def test_an_unknown_address_is_mentioned_once() -> None:
     stopped = replace(AWAY, host="", unreachable_reason="its address is not known")
     (found,) = concerning("reaching", replace(WELL, other_nodes=(stopped,)))
     assert found.finding.count("address") == 1
+
+
+def test_a_connection_in_one_direction_is_no_problem() -> None:
+    others = replace(AWAY, online=True, relayed=True), replace(BERT, can_call_back=False)
+    findings = run_checks(replace(WELL, other_nodes=others, firewalls=(UFW,)))
+    assert "problem" not in {one.verdict for one in findings}
+
+
+def test_the_advice_of_a_closed_node_is_passed_on() -> None:
+    closed = replace(BERT, online=False, refusal="Press it.")
+    assert concerning("reaching", replace(WELL, other_nodes=(closed,)))[0].remedy == "Press it."
+    (finding,) = concerning("node", replace(WELL, own_node=None, refusal="Press it."))
+    assert finding.remedy == "Press it."

@@ -1,0 +1,40 @@
+"""What keeps other machines away from this one."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from flamenco_p2p.farm.notices.table import row
+
+_MISSING = "farm#a-machine-does-not-show-up"
+
+FOREIGN_NETWORK: Final = row(
+    "foreign-network",
+    "Closed to strangers on this network",
+    "The farm does not trust {networks}, so only its own machines can use it there. On a trusted "
+    "network, everybody can see the jobs and run programs on the farm's machines.",
+    "If it is your own network, trust it: `flamenco-p2p home`",
+    "farm#use-the-farm-on-another-network",
+)
+FIREWALL_BLOCKS: Final = row(
+    "firewall-blocks",
+    "The firewall keeps other machines out",
+    "This machine's firewall ({kind}) blocks connections from other machines.",
+    "{remedy}",
+    _MISSING,
+)
+FIREWALL_MAY_BLOCK: Final = row(
+    "firewall-may-block",
+    "The firewall may keep others out",
+    "No other machine answers. If one is on, this machine's firewall ({kind}) may block it.",
+    "{remedy}",
+    _MISSING,
+)
+NO_LOCAL_NETWORK: Final = row(
+    "no-local-network",
+    "Allow “Local Network” in macOS",
+    "Without the permission “Local Network”, macOS keeps this machine from finding the others.",
+    "In System Settings > Privacy & Security > Local Network, switch on “Render Farm” or "
+    "“Python”, or “Blender” if the add-on starts the node. Then start the node again.",
+    _MISSING,
+)
