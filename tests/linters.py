@@ -29,6 +29,7 @@ SCRIPTS = (
     "src/flamenco_p2p/web/pages/jobs/set.js",
     "src/flamenco_p2p/web/pages/job/header.js",
     "src/flamenco_p2p/web/elements/menu.js",
+    "src/flamenco_p2p/web/elements/network-obstacle.js",
     "src/flamenco_p2p/web/vendor/lit-html.d.ts",
 )
 """Add each new module here."""

@@ -115,7 +115,7 @@ def test_a_network_is_offered_for_trust_until_it_is_trusted(
     monkeypatch.setattr(networks, "find_nearby_networks", lambda *_: networks.NearbyNetworks(seen))
     page.goto(f"{node.url}/settings")
     row = page.locator("farm-networks li")
-    row.get_by_role("button", name="Trust this network").click()
+    row.get_by_role("button", name="Trust This Network").click()
     expect(row).to_have_text(re.compile(r"192.0.2.0/24 eth0\s*trusted"))
 
 

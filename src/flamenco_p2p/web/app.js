@@ -4,6 +4,7 @@
 import { me } from './lib/browser/me.js'; // first: other modules read what it restores
 import './lib/browser/click-guard.js';
 import './elements/notices.js';
+import './elements/network-obstacle.js';
 import './lib/browser/drafts.js';
 import './elements/when-done.js';
 import './pages/finder.js';
@@ -40,6 +41,10 @@ class FarmApp extends Component {
   }
 
   draw() {
+    if (connection.lockedOut && connection.isClosed) {
+      document.title = 'Closed farm';
+      return closedView();
+    }
     if (connection.lockedOut) {
       document.title = 'Locked farm';
       return lockedOutView();
@@ -64,7 +69,7 @@ class FarmApp extends Component {
         <button class="quiet dim" title="Find a job, frame, machine, setting or action, and do it (Ctrl K)" @click=${openFinder}>Find</button>
         ${menuButton('Menu', () => html`<button data-quick @click=${nextTheme}>Theme: ${theme()}</button><button @click=${showKeys}>Keyboard shortcuts</button>${pauseButton()}${quitButton()}`)}
       </header>
-      <div><farm-banner></farm-banner><join-requests></join-requests><power-warning></power-warning></div>
+      <div><farm-banner></farm-banner><network-obstacle></network-obstacle><join-requests></join-requests><power-warning></power-warning></div>
       <main id="main" tabindex="-1">${here.render()}</main>
       <popup-menu></popup-menu>
       <toast-stack></toast-stack>
@@ -194,6 +199,15 @@ class KeyHelp extends Component {
   }
 }
 customElements.define('key-help', KeyHelp);
+
+/* All that a stranger sees of an open farm on a network that it does not trust. */
+
+const closedView = () => html`<main id="main" class="locked-out"><section class="section">
+    <h1>This farm is closed on this network</h1>
+    <p>If farm and network are yours, go to the machine at ${location.hostname}. Press <strong>Trust This Network</strong> there,
+      in Blender’s Render Farm panel or on the farm’s page.</p>
+    <p class="dim">This page then opens by itself. <a href="/docs/farm#use-the-farm-on-another-network" target="_self">About trusted networks</a></p>
+  </section></main>`;
 
 /* All that a browser without a valid link sees of a locked farm. */
 

@@ -18,10 +18,11 @@ const TIMEOUT_MS = 30_000; // a machine that takes longer is considered gone
 
 /** A failed request, with a message for people. `status` 0: there was no answer. */
 export class FarmError extends Error {
-  /** @param {string} message @param {number} status */
-  constructor(message, status) {
+  /** @param {string} message @param {number} status @param {boolean} [isClosed] the farm does not trust this browser's network */
+  constructor(message, status, isClosed = false) {
     super(message);
     this.status = status;
+    this.isClosed = isClosed;
   }
 
   /** Whether the same request may succeed in a moment. */
@@ -115,7 +116,7 @@ async function parseResponse(response) {
   const text = await response.text().catch(throwUnreachable);
   const body = contentType.includes('json') ? JSON.parse(text || 'null') : text;
   if (response.ok) return body;
-  throw new FarmError(body?.message ?? `The farm answered with status ${response.status}.`, response.status);
+  throw new FarmError(body?.message ?? `The farm answered with status ${response.status}.`, response.status, response.headers.has('X-Flamenco-Closed'));
 }
 
 /*

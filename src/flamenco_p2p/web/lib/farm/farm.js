@@ -39,9 +39,10 @@ import { publish } from './topics.js';
  *   seen_s: number | null, version: string, why: string, temporary?: boolean,
  *   power?: {setting: string, once: string, state: string, text: string, is_due: boolean}
  * }} FarmNode
+ * @typedef {{line: string, details: string, remedy: string, action: string, button: string, fingerprints: string[]}} Obstacle
  * @typedef {{
  *   farm: string, generation: string, depth: number, term: number, now: string, age_s: number | null,
- *   manager: {id: string, name: string, url: string} | null, nodes: FarmNode[], voters: string[],
+ *   manager: {id: string, name: string, url: string} | null, nodes: FarmNode[], voters: string[], obstacle?: Obstacle | null,
  *   provisional: boolean, notes: string[], removed?: boolean, failing_channels?: Record<string, string>, unreachable?: string, disconnected?: string, unplugging?: {text: string, line?: string, is_warning: boolean}, has_provider?: boolean, locked?: boolean, refused?: {name: string, address: string, network: string}[], strangers: {farm: string, name: string, node_name: string, url: string}[]
  * }} Cluster
  */

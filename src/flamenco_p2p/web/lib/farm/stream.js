@@ -30,6 +30,8 @@ export const connection = {
   heard: Date.now(),
   /** Whether the farm is locked, and this browser has no valid link. */
   lockedOut: false,
+  /** Whether it is locked out only because the farm does not trust its network. */
+  isClosed: false,
 };
 
 let lastMessageAt = Date.now();
@@ -114,9 +116,9 @@ function connect() {
 }
 
 /** @param {import('./api.js').FarmError} error */
-function noteLockedOut({ status }) {
-  if (status !== 401 || connection.lockedOut) return;
-  connection.lockedOut = true;
+function noteLockedOut({ status, isClosed }) {
+  if (status !== 401 || (connection.lockedOut && connection.isClosed === isClosed)) return;
+  Object.assign(connection, { lockedOut: true, isClosed });
   publish('connection');
 }
 

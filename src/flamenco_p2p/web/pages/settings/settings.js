@@ -6,6 +6,7 @@ import './settings-access.js';
 import './settings-job-types.js';
 import './settings-variables.js';
 import { Draft, saveBar, saveOnSubmit } from '../../lib/browser/drafts.js';
+import { trustNetworks } from '../../elements/network-obstacle.js';
 import { actionButton } from '../../elements/action-button.js';
 import { runAction } from '../../lib/farm/actions.js';
 import { cachedGet, polledGet, request } from '../../lib/farm/api.js';
@@ -214,9 +215,9 @@ class FarmNetworks extends Component {
     return html`${strangers.length ? html`<h2>Other farms nearby</h2><ul class="rows">${repeat(strangers, ({ farm }) => farm, (one) => html`<li>
         <span><strong>${one.name}</strong> <span class="dim">on ${one.node_name}</span></span>
         ${actionButton(acceptFarm, [one])}</li>`)}</ul>` : ''}
-      ${data?.networks.length ? html`<h2>Trusted networks</h2><p class="dim">On a trusted network, new machines join this farm by themselves.</p>
+      ${data?.networks.length ? html`<h2>Trusted networks</h2><p class="dim">There, everybody can use the farm, and new machines join. Elsewhere it is closed to strangers.</p>
         <ul class="rows">${repeat(data.networks, (/** @type {any} */ one) => one.fingerprint, (/** @type {any} */ one) => html`<li><span>${one.network} <span class="dim">${one.interface}</span></span>
-          ${one.is_trusted ? html`<span class="dim">trusted</span>` : html`<button @click=${() => trustNetwork(one)}>Trust this network</button>`}</li>`)}</ul>` : ''}`;
+          ${one.is_trusted ? html`<span class="dim">trusted</span>` : html`<button @click=${() => trustNetworks([one.fingerprint])}>Trust This Network</button>`}</li>`)}</ul>` : ''}`;
   }
 }
 
@@ -226,9 +227,6 @@ const acceptFarm = { name: 'Accept', fits: Boolean, confirm: ([{ name }]) => `Me
 /** @param {any} stranger */
 const accept = (stranger) =>
   runAction([stranger], () => request('POST', '/api/p2p/v1/cluster/accept', { farm: stranger.farm, name: stranger.name }), () => `${stranger.name} is merging with this farm.`);
-/** @param {any} network */
-const trustNetwork = (network) =>
-  runAction([network], () => request('POST', '/api/p2p/v1/cluster/homes', { fingerprints: [network.fingerprint] }), () => `New machines on ${network.network} can join now.`);
 
 const documentation = html`<ul class="rows">
   <li><a href="/docs">Help</a><span class="dim">The complete manual, also without Internet access</span></li>
