@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
-from .errors import FarmError
+from .errors import FarmClosed, FarmError
 from .farm_client import FarmClient
 from .find_node import Node
 
@@ -40,6 +40,8 @@ def find_farms() -> tuple[Farm, ...]:
 def _farm_at(url: str) -> Farm | None:
     try:
         return Farm(url, str(FarmClient(Node(url)).cluster().get("farm") or url))
+    except FarmClosed:
+        return Farm(url, "Closed farm")
     except FarmError as error:  # Flamenco's own manager answers, too
         is_locked = getattr(error, "status", None) == 401
         return Farm(url, "Locked farm") if is_locked else None

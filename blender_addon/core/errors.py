@@ -20,9 +20,21 @@ class NodeNotResponding(NodeUnreachable):
 
 
 class RequestRefused(FarmError):
-    def __init__(self, status: int, problem: str) -> None:
-        super().__init__(problem)
+    def __init__(self, status: int, problem: str, remedy: str = "") -> None:
+        super().__init__(problem, remedy)
         self.status = status
+
+
+class FarmClosed(RequestRefused):
+    """The node of an open farm does not trust the network from which it is called."""
+
+    def __init__(self, address: str) -> None:
+        super().__init__(
+            401,
+            "Press “Trust This Network” on the farm's machine.",
+            f"Until then the farm is closed on this network. The button is in Blender's panel and "
+            f"on the page of the machine at {address}.",
+        )
 
 
 class NotFound(RequestRefused):

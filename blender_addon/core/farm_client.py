@@ -21,12 +21,13 @@ from urllib.parse import quote, urlencode, urlsplit
 
 from . import answers
 from .background import ProgressReporter
-from .errors import NodeUnreachable, NotFound, RequestRefused
+from .errors import FarmClosed, NodeUnreachable, NotFound, RequestRefused
 from .find_node import Node, own_node
 
 TIMEOUT_S = 15.0  # longer than the 10 s for which a node holds requests while there is no manager
 MAX_BYTES = 64 * 1024 * 1024
 PAGE_SIZE = 50
+CLOSED_HEADER = "X-Flamenco-Closed"
 _V3 = "/api/v3"
 _P2P = "/api/p2p/v1"
 _SHOTS = f"{_P2P}/shot-submissions"
@@ -61,6 +62,13 @@ class FarmClient:
         return bool(
             self._json("PUT" if change else "GET", f"{_P2P}/node/autostart", change)["is_on"]
         )
+
+    def trust_networks(self, fingerprints: Sequence[str]) -> None:
+        self._json("POST", f"{_P2P}/cluster/homes", {"fingerprints": list(fingerprints)})
+
+    def allow_connections(self) -> None:
+        """Let the node open its firewall. It answers once a person has answered the system."""
+        self._json("POST", f"{_P2P}/node/allow-connections", timeout_s=None)
 
     def change_when_done(self, node: str, change: Mapping[str, str]) -> None:
         self._json("PUT", f"{_P2P}/nodes/{node}/when-done", change)
@@ -301,6 +309,8 @@ class FarmClient:
             raise NodeUnreachable(
                 f"The node at {self.node.address} does not answer: {_describe(error)}."
             ) from error
+        if response.status == 401 and response.getheader(CLOSED_HEADER):
+            raise FarmClosed(self.node.address)
         if response.status == 401 and not urlsplit(self.node.url).path:
             raise RequestRefused(
                 401, "This farm is locked. Enter a link in the add-on's preferences."

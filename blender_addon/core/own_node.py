@@ -18,15 +18,17 @@ from flamenco_p2p.system.blender_variables import (
     for_other_programs,
     remember_blender,
 )
-from flamenco_p2p.system.node_search import NODE_FILE, user_folder
+from flamenco_p2p.system.node_search import LEFT_FARMS_FILE, NODE_FILE, user_folder
 
 from . import own_program, processes
 from .background import ProgressReporter
 from .errors import FarmError, NodeUnreachable
 from .farm_client import FarmClient
 from .find_node import PROGRAM, Node, data_folders, own_node, recorded_program
+from .network_obstacle import read_obstacle
 
 START_TIMEOUT_S = 300.0  # a virus scanner reads all of a new program
+MEETING_TIMEOUT_S = 10.0
 CHECK_EVERY_S = 0.2
 TERMINAL_HINT = f"Run “{PROGRAM}” in a terminal to see more."
 _SYSTEMS = {"win32": "Windows", "darwin": "macOS", "linux": "Linux"}
@@ -135,7 +137,7 @@ def start_node(
 ) -> Node:
     """Start a node and return it once it answers. Raises `FarmError` with its last message.
 
-    It renders with the program `blender`. A new one joins the node at the address `farm`.
+    It renders with the program `blender`. It joins the node at the address `farm`.
     """
     download, why_not = _download(blender, environ)
     commands = [*find_programs(environ), *([_UNPACKED] if download else [])]
@@ -143,8 +145,7 @@ def start_node(
         with suppress(OSError):  # the node finds most Blenders by itself
             remember_blender(user_folder(environ), blender, environ)
     address = urlsplit(farm)
-    is_new = not any((folder / NODE_FILE).exists() for folder in data_folders(environ))
-    joins = is_new and address.scheme == "http"
+    joins = address.scheme == "http" and _may_join(download, environ)
     options = ("--join", address.netloc) if joins else ()
     failures = []
     for command in dict.fromkeys(commands):
@@ -166,6 +167,37 @@ def start_node(
         return node
     why_not = why_not or NO_DOWNLOAD
     raise failures[0] if failures else FarmError(why_not.problem, why_not.remedy)
+
+
+def _may_join(download: Path | None, environ: Mapping[str, str]) -> bool:
+    """The add-on with a node names its farm at each start, as that may have been off at the first.
+
+    It does not bring back a node that has left its farm.
+    """
+
+    def has(name: str) -> bool:
+        return any((folder / name).exists() for folder in data_folders(environ))
+
+    return not has(NODE_FILE) or (download is not None and not has(LEFT_FARMS_FILE))
+
+
+def describe_start(client: FarmClient, reporter: ProgressReporter[str], farm: str) -> str:
+    """Return whether a node that has just started is alone. `farm`: the address it was given."""
+    reporter.report("Looking for other machines")
+    for _ in range(int(MEETING_TIMEOUT_S / CHECK_EVERY_S)):
+        try:
+            cluster = client.cluster()
+        except NodeUnreachable:  # the panel tells if that lasts
+            break
+        nodes = cluster.get("nodes") or ()
+        if sum(bool(one.get("online")) for one in nodes) > 1:
+            return "This machine renders for the farm"
+        if (obstacle := read_obstacle(cluster)) is not None and obstacle.action != "trust":
+            return f"This machine is alone. {obstacle.line}"
+        if cluster.get("manager") and len(nodes) == 1 and not farm:
+            break
+        reporter.sleep(CHECK_EVERY_S)
+    return "This machine renders alone until it finds another one"
 
 
 def _start(

@@ -36,6 +36,7 @@ from .farm_client import FarmClient
 from .find_node import Node, origin, own_node
 from .formatting import current_job
 from .job_types import JobType, load_job_types, read_job_types, save_job_types
+from .network_obstacle import NetworkObstacle, read_obstacle
 from .open_folder import frames_folder
 from .own_node import Setup, read_setup
 from .remote_node import RESULTS_FOLDER, Results
@@ -78,6 +79,7 @@ class View:
     is_frozen: bool = False  # the node here does not respond, and no other can start
     disconnected: str = ""  # says that there is no network
     unplugging: Notice = field(default_factory=Notice)  # whether this machine can be disconnected
+    obstacle: NetworkObstacle | None = None
     is_paused: bool = False  # the whole farm
     plans: tuple[Plan, ...] = ()  # for when the queue is done
 
@@ -230,6 +232,7 @@ class Watch:
             setup=read_setup(self.blender),
             disconnected=str(cluster.get("disconnected") or ""),
             unplugging=read_unplugging(cluster.get("unplugging") or {}),
+            obstacle=read_obstacle(cluster),
             is_paused=bool(cluster.get("paused")),
             plans=read_plans(cluster),
         )

@@ -18,6 +18,7 @@ from . import (
     job_settings,
     jobs,
     many_files,
+    network_obstacle,
     new_version,
     own_node,
     panels,
@@ -41,7 +42,7 @@ def register():
     _undo.enter_context(session.running())
     _undo.enter_context(widgets.icons())
     _register_classes(widgets, farm, scene_properties, checks, saved_file, frame_choices)
-    _register_classes(variant_list, combinations, many_files, own_node)
+    _register_classes(variant_list, combinations, many_files, own_node, network_obstacle)
     _register_classes(jobs, shown_frames, submitting, render_image, when_done, panels)
     _undo.enter_context(_properties())
     _undo.enter_context(combinations.properties())

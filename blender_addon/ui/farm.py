@@ -4,7 +4,7 @@ import bpy
 from bpy.props import BoolProperty, StringProperty
 
 from ..core.formatting import MAX_NAMES, absence_lines, short_text, workers_text
-from . import job_settings, own_node, when_done
+from . import job_settings, network_obstacle, own_node, when_done
 from .session import PACKAGE, preferences, session
 from .widgets import close_popups, draw_button, draw_line, draw_text
 
@@ -14,12 +14,19 @@ def draw(layout, width, view):
     if view.node is not None:
         lines = [*_lines(view)]
         row, (icon, text, _) = layout.row(), lines[0]
-        draw_line(row, text, icon, "\n".join(details for *_, details in lines))
+        details = "\n".join(details for *_, details in lines)
+        obstacle_line = view.obstacle and network_obstacle.line_of(view.obstacle)
+        draw_line(row, text, icon, "" if lines[0] == obstacle_line else details)
         right = row.row()
         right.alignment = "RIGHT"
         right.operator("flamenco_p2p.open_page", text="", icon="URL", emboss=False)
         if any(one.state == "warning" for one in view.plans):
             draw_button(layout, when_done.CHOOSE, "Keep On", action="stay-on", all_machines=True)
+        if view.obstacle is not None:
+            if lines[0] != obstacle_line:  # something else is more urgent
+                icon, text, details = obstacle_line
+                draw_line(layout, text, icon)
+            network_obstacle.draw_action(layout, view.obstacle, details)
         own_node.draw(layout, width, view)
         return
     if view.looking:
@@ -47,6 +54,8 @@ def _lines(view):
             "The whole farm is paused. Resume it on its page.",
         )
     lid, ready = view.unplugging, [one.name for one in view.workers if one.is_ready]
+    if view.obstacle is not None and not lid.is_problem:
+        yield network_obstacle.line_of(view.obstacle)
     rendering = [job for job in view.jobs if job.state == "rendering"]
     at_work = {name for job in rendering for name in job.at_work or ready}
     if at_work == {view.own_name} and not lid.is_problem:

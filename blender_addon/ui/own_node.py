@@ -12,7 +12,7 @@ from ..core.background import Background
 from ..core.errors import FarmError
 from ..core.farm_client import FarmClient
 from ..core.find_node import origin
-from ..core.own_node import NO_DOWNLOAD, start_node
+from ..core.own_node import NO_DOWNLOAD, describe_start, start_node
 from .session import preferences, session
 from .widgets import close_popups, draw_button, draw_text
 
@@ -86,14 +86,20 @@ def set_start_at_login(stored, is_on):
         _ask_autostart({"is_on": is_on})
 
 
-def _start(reporter, at_login, **named):
-    """`at_login`: None leaves it as it is."""
-    client = FarmClient(start_node(reporter, **named))
+def _start(reporter, at_login, blender, farm):
+    """Return the outcome for people. `at_login`: None leaves it as it is."""
+    client = FarmClient(start_node(reporter, blender=blender, farm=farm))
     try:
         if at_login is not None and client.autostart() != at_login:  # a start at boot stays
             client.autostart({"is_on": at_login})
     except FarmError as error:
         raise FarmError("The node runs, but Start at Login has failed.", str(error)) from error
+    return describe_start(client, reporter, farm)
+
+
+def _remove(_reporter, lose_results):
+    own_program.remove(os.environ, lose_results=lose_results)
+    return "The node is removed"
 
 
 def _ask_autostart(change):
@@ -106,16 +112,11 @@ def _ask_autostart(change):
     current.run_in_background("autostart", lambda: client.autostart(change), show)
 
 
-def _change_node(operator, text, work, outcome):
-    """Do one change at a time. The timer shows `text` and `outcome`; without a window, wait."""
-
-    def run(reporter):
-        work(reporter)
-        return outcome
-
+def _change_node(operator, text, work):
+    """Do one change at a time. The timer shows `text` and the result; without a window, wait."""
     close_popups()
     if (current := session()).starting is None:
-        current.starting = Background("changes the node", run, text)
+        current.starting = Background("changes the node", work, text)
         current.start_error, current.stale = None, True
     if bpy.app.background:
         done, current.starting = current.starting, None
@@ -129,7 +130,8 @@ class FLAMENCO_P2P_OT_start_node(bpy.types.Operator):
     """Let this machine render for the farm, also after Blender is closed. It joins the farm \
 of this network, or founds one.
 Unless the farm is locked, everyone on the network can send it jobs, which run programs as you.
-If the firewall asks, allow private networks. To undo this, see the add-on's preferences"""
+If Windows asks about “Python”, allow public and private networks.
+To undo this, see the add-on's preferences"""
 
     bl_idname = "flamenco_p2p.start_node"
     bl_label = "Render on This Machine"
@@ -141,7 +143,7 @@ If the firewall asks, allow private networks. To undo this, see the add-on's pre
         named = {"blender": bpy.app.binary_path, "farm": farm}
         stored = preferences() if self.has_checkbox else None
         work = functools.partial(_start, at_login=stored and stored.start_at_login, **named)
-        return _change_node(self, "Starting the node", work, "This machine renders for the farm")
+        return _change_node(self, "Starting the node", work)
 
 
 class FLAMENCO_P2P_OT_get_node(bpy.types.Operator):
@@ -179,5 +181,5 @@ class FLAMENCO_P2P_OT_remove_node(bpy.types.Operator):
             column.label(text="Results that have not arrived yet may be lost.", icon="ERROR")
 
     def execute(self, _context):
-        remove = functools.partial(own_program.remove, os.environ, lose_results=self.lose_results)
-        return _change_node(self, "Removing the node", lambda _: remove(), "The node is removed")
+        remove = functools.partial(_remove, lose_results=self.lose_results)
+        return _change_node(self, "Removing the node", remove)

@@ -148,3 +148,51 @@ def test_two_machines_render_together_are_updated_and_leave_only_frames_and_scen
     left = [one for one in files_of(anna) if not one.endswith((".mp4", ".blend1"))]
     assert left == [*frames, "shot.blend"]
     studio.wait(lambda: {*carl.cluster().roles} == {"bert", "carl"}, "anna has left")
+
+
+@pytest.mark.blender
+@pytest.mark.parametrize("start", ["first click", "next login", "second click"])
+def test_an_addon_that_was_passed_on_joins_the_machine_that_was_visited(
+    make_studio: Callable[..., Studio], tmp_path: Path, start: str
+) -> None:
+    """Only carl has the download, and only anna can be dialled. Nobody announces the farm."""
+    studio = make_studio(3)
+    anna, bert, carl = studio.machines
+    for machine in (bert, carl):
+        studio.lan.firewall(machine.number)
+    own_copy = install_as_pipx_does(tmp_path / "without") / "distribution/own_copy.py"
+    source = own_copy.read_text()
+    own_copy.unlink()  # it may be a link into a cache
+    own_copy.write_text(f"{source}\ncan_be_copied = lambda: False\n")
+    pipx_node(anna, tmp_path / "without", "--no-discovery")
+    studio.wait_one_farm([anna])
+    pipx_node(carl, tmp_path / "pipx", "--no-discovery", "--join", anna.address)
+    studio.wait_one_farm([anna, carl])
+
+    def links() -> list[str]:
+        return re.findall(
+            r'"(/get/[^"]+-addon.zip)"', download(studio, bert, anna, "/get").decode()
+        )
+
+    desktop, blender = with_blender(bert, tmp_path / "home")
+    desktop.environ |= {"XDG_CURRENT_DESKTOP": "XFCE", "TMPDIR": str(tmp_path)}
+    (link,) = studio.wait(links, "anna offers carl's download")
+    (addon := tmp_path / "addon.zip").write_bytes(download(studio, bert, anna, link))
+    script = tmp_path / "steps/with_its_node.py"
+    in_blender = f"{blender} -b --python-exit-code 1 --python {script} --"
+    if start != "first click":
+        studio.lan.isolate(bert.number)
+    desktop.run(f"{in_blender} install={addon} click")
+    if start != "first click":
+        desktop.run("~/.local/bin/flamenco-p2p stop")
+        studio.lan.heal()
+    if start == "next login":
+        entry = (desktop.home / ".config/autostart/flamenco-p2p.desktop").read_text()
+        (command,) = re.findall(r"(?m)^Exec=(.*)", entry)
+        desktop.run(f"{command} >/dev/null 2>&1 &")
+    if start == "second click":
+        desktop.run(f"{in_blender} click")
+    studio.wait(lambda: "bert" in anna.cluster().online, "bert joins", LONG_S)
+    if start == "first click":
+        desktop.run(f"{in_blender} remove")
+        studio.wait(lambda: "bert" not in anna.cluster().online, "bert has left")

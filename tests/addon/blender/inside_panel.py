@@ -4,6 +4,7 @@ import re
 import time
 from contextlib import contextmanager
 from dataclasses import replace
+from types import SimpleNamespace
 from unittest.mock import patch
 
 import bpy
@@ -50,6 +51,28 @@ def viewed():
     return panel().texts
 
 
+def obstacle(action="trust", button="Trust This Network"):
+    words = {"line": "Closed to strangers on this network", "details": "Why.", "remedy": "How."}
+    return SimpleNamespace(action=action, button=button, fingerprints=("a router",), **words)
+
+
+def test_an_obstacle_has_one_line_and_a_button_that_reaches_the_node():
+    current = module("session").session()
+    for action, request in (("trust", "trust_networks"), ("allow", "allow_connections")):
+        with view_with(obstacle=obstacle(action, "Press")):
+            assert panel().texts.count(obstacle().line) == 1
+            real = getattr(current.client, request)
+            with patch.object(type(current.client), request, wraps=real) as sent:
+                assert panel().click("Press") == {"FINISHED"}
+                work, _ = current.calls.pop()
+                work.wait()
+            assert (sent.call_count, work.error) == (1, None)
+    trust = module("network_obstacle").FLAMENCO_P2P_OT_trust_network
+    assert trust.description(None, obstacle()).endswith("café.\n\nWhy")
+    with view_with(obstacle=obstacle("explain", "Press")):
+        assert panel().button("Press") == {"text_in_full": "Why.\nHow."}
+
+
 def test_the_panel_has_45_words_and_10_controls_at_most_while_a_set_renders():
     scene, current = small_scene(24), module("session").session()
     for name in ("Front", "Side", "Top"):
@@ -70,6 +93,10 @@ def test_the_panel_has_45_words_and_10_controls_at_most_while_a_set_renders():
                 assert words_in(*shown.texts, *headers) <= 45, shown.texts
                 assert len(shown.controls) <= 10, shown.controls
                 assert max(map(words_in, shown.texts)) <= 10, shown.texts
+        with view_with(jobs=current.watch.view.jobs, obstacle=obstacle(), unplugging=lid):
+            shown = panel()
+            assert words_in(*shown.texts, *headers) <= 45, shown.texts
+            assert len(shown.controls) <= 10, shown.controls
     finally:
         for job in current.watch.view.jobs[0].members:
             current.client.delete_job(job.id)

@@ -9,6 +9,7 @@ import sys
 import tarfile
 import zipfile
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -16,6 +17,7 @@ from blender_addon.core import own_node, own_program, processes
 from blender_addon.core.background import ProgressReporter
 from blender_addon.core.errors import FarmError
 from blender_addon.core.own_node import NO_DOWNLOAD, read_setup, start_node
+from flamenco_p2p.cluster.membership import LEFT_FARMS
 from flamenco_p2p.system.blender_variables import remembered_blenders
 from flamenco_p2p.system.node_search import user_folder
 from flamenco_p2p.worker.programs import blender_candidates
@@ -149,13 +151,25 @@ def test_an_installed_program_comes_first(home) -> None:
     assert calls() == ["installed", "0.3.0/1"]
 
 
-def test_only_a_new_node_is_told_to_join(home, monkeypatch) -> None:
+def test_a_node_is_told_to_join_until_it_has_left_its_farm(home, monkeypatch) -> None:
     monkeypatch.setenv("FLAMENCO_P2P_DATA_DIR", str(home))
     carry("0.3.0")
     click(farm="http://10.0.0.7:8080/as/secret")
     (home / "node.json").touch()
     click(farm="http://10.0.0.7:8080")
-    assert calls() == ["0.3.0/1 --join 10.0.0.7:8080", "0.3.0/1"]
+    (home / LEFT_FARMS).touch()
+    click(farm="http://10.0.0.7:8080")
+    assert calls() == [*["0.3.0/1 --join 10.0.0.7:8080"] * 2, "0.3.0/1"]
+
+
+@pytest.mark.parametrize(
+    ("online", "farm", "is_alone"),
+    [([1], "", True), ([1] * 99, "http://anna", True), ([1, 1, 2], "http://anna", False)],
+)
+def test_a_start_tells_whether_the_machine_has_found_another(online, farm, is_alone) -> None:
+    answers = [{"manager": "bert", "nodes": [{"online": True}] * count} for count in online]
+    said = own_node.describe_start(Mock(cluster=Mock(side_effect=answers)), Mock(), farm)
+    assert ("alone" in said, "for the farm" in said) == (is_alone, not is_alone)
 
 
 def test_blenders_variables_reach_that_blender_but_not_the_node(home, monkeypatch) -> None:
