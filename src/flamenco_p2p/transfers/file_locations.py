@@ -75,6 +75,7 @@ class FileLocations:
         now_s = clock.steady_s()
         members = [each for each in self._members() if not self.is_suspended(each)]
         answers: dict[NodeId, list[AvailableParts]] = {}
+        answer_times_s = [0.0]
 
         async def ask(member: Peer) -> None:
             try:
@@ -86,6 +87,7 @@ class FileLocations:
                 return
             self._busy[member.id] = offer.busy
             answers[member.id] = offer.available
+            answer_times_s.append(clock.steady_s() - now_s)
 
         async with asyncio.TaskGroup() as group:
             for member in members:
@@ -93,7 +95,9 @@ class FileLocations:
         answered_s = clock.steady_s()
         for number, blob in enumerate(blobs):
             available = {node: parts[number] for node, parts in answers.items() if parts[number]}
-            self._known[blob] = _Answers(answered_s, answered_s - now_s, available)
+            # A silent member must not delay the next question while there is no other source.
+            took_s = answered_s - now_s if True in available.values() else answer_times_s[-1]
+            self._known[blob] = _Answers(answered_s, took_s, available)
         return all(member.id in answers for member in self._members())
 
     async def refresh(self, blobs: Sequence[Blob], *, after_failure: bool) -> None:
