@@ -8,7 +8,7 @@ from itertools import takewhile
 from typing import Any, TypeVar
 
 from flamenco_p2p.farm.notices import jobs as codes
-from flamenco_p2p.rules.jobs.plain_views import view_of
+from flamenco_p2p.rules.jobs.plain_views import ALMOST_FULL, view_of
 from flamenco_p2p.submit.following import FINAL_STATUSES, job_title
 
 PAUSE_TASK_TYPE = "pause"  # the task that waits for approval
@@ -171,7 +171,13 @@ class Job:
 
     @property
     def share(self) -> float:
-        return (self.done + self.frame_done) / max(1, self.total)
+        share = (self.done + self.frame_done) / max(1, self.total)
+        return min(share, ALMOST_FULL) if self.undelivered and share >= 1 else share
+
+    @property
+    def awaits_delivery(self) -> bool:
+        """Whether the job is rendered, but its results are late."""
+        return self.status == "completed" and self.state == "waiting"
 
     @property
     def awaits_approval(self) -> bool:

@@ -77,6 +77,8 @@ def job_text(job: Job) -> str:
     """Return a job's state and progress: "Rendering, 102 of 120 frames, 2 failed"."""
     if job.state == NO_CONNECTION:
         return f"No connection, last seen at {job.progress}"
+    if job.awaits_delivery and not job.members:
+        return job.progress  # it counts what is delivered, and leaves no room for the state
     return f"{job.state.capitalize()}{' (test)' if job.is_test else ''}, {job.progress}"
 
 
@@ -107,7 +109,7 @@ def ended_text(job: Job) -> str:
         return f"{job.title} cannot go on. {job.cause.details}"
     if job.status == "failed":
         return f"{job.title} has failed: {job.cause.text or job.progress}"
-    if job.status == "completed":
+    if job.status == "completed" and not job.awaits_delivery:
         return f"{job.title} is {job.state or 'done'}"
     if job.deadline.is_in_danger:
         return f"{job.title} is behind schedule."
@@ -128,8 +130,8 @@ def current_job(jobs: Sequence[Job], submitted: str) -> Job | None:
 
 def status_bar_text(job: Job) -> str:
     """Return "Shot: Rendering, 102 of 120 frames. 4 min left", or why the job waits."""
-    if job.state == "waiting" and job.cause.details:
-        return f"{job.title}: Waiting. {job.cause.details}".removesuffix(".")
+    if job.state == "waiting" and (causes := job.about("failure", "waiting", "delivery")):
+        return f"{job.title}: Waiting. {causes[0].details}".removesuffix(".")
     rest = time_left_text(job) or ("Not delivered yet" if job.has_ended and job.undelivered else "")
     return ". ".join(filter(None, (f"{job.title}: {job_text(job)}", rest)))
 

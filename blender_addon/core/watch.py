@@ -343,6 +343,8 @@ def has_stopped(job: Job, known_job: Job | None) -> bool:
         return job.is_stuck
     if job.deadline.is_in_danger and job.deadline.warned_ms != known_job.deadline.warned_ms:
         return True
+    if job.has_ended and known_job.awaits_delivery:
+        return not job.awaits_delivery
     return (job.has_ended and not known_job.has_ended) or (job.is_stuck and not known_job.is_stuck)
 
 

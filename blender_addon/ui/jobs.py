@@ -90,7 +90,8 @@ def draw_row(layout, job, *, is_replaced):
 
 
 def _draw_name(layout, job, state, details=""):
-    row, status = layout.row(), "queued" if job.state == "waiting" else job.status
+    is_waiting = job.state == "waiting" or (job.status == "completed" and job.undelivered)
+    row, status = layout.row(), "queued" if is_waiting else job.status
     row.label(text=job.title, icon=STATUS_ICONS.get(status, "SORTTIME"), translate=False)
     right = row.row(align=True)
     right.alignment = "RIGHT"

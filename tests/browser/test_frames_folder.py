@@ -98,7 +98,7 @@ def test_a_finished_job_says_why_frames_are_missing_in_its_folder(
     job = deliver_frame(node, folder)
     page.goto(f"{node.url}/jobs/{job}?tab=problems")
     summary, problems = page.locator("job-header"), page.locator("job-problems")
-    expect(summary).to_contain_text("done")
+    expect(summary.locator(".chip")).to_have_text("waiting", timeout=30_000)
     expect(summary).to_contain_text("Results cannot be delivered: ")
     expect(problems).to_contain_text("Results cannot be delivered: ")
     expect(problems).to_contain_text("1 file is missing in the folder.")

@@ -47,7 +47,12 @@ async def get_version(request: web.Request, farm: Farm) -> wire.FlamencoVersion:
 async def get_farm_status(farm: Farm) -> wire.FarmStatusReport:
     manager = farm.manager
     headline, jobs = manager.live_state.overview()
-    return wire.FarmStatusReport(status=manager.housekeeping.status, headline=headline, jobs=jobs)
+    return wire.FarmStatusReport(
+        status=manager.housekeeping.status,
+        headline=headline,
+        jobs=jobs,
+        undelivered_jobs=manager.live_state.count_undelivered_jobs(),
+    )
 
 
 async def get_openapi() -> web.Response:

@@ -66,6 +66,7 @@ class _Status(Struct):
     cluster: Cluster
     jobs: dict[str, int]
     unfinished_jobs: dict[str, int]
+    undelivered_jobs: int
     machines: dict[str, int]
     unavailable_workers: list[WorkerSummary]
     waiting_jobs: list[_WaitingJob]
@@ -88,7 +89,9 @@ def status() -> None:
         print_lines(*f"{obstacle.details} {obstacle.remedy}".splitlines())
     print_lines(farm.cluster.disconnected, f"{farm.cluster.farm}: {farm.headline or farm.status}")
     ended = {str(word): farm.jobs.get(status, 0) for status, word in _ENDED.items()}
-    for noun, counts in (("Jobs", farm.unfinished_jobs | ended), ("Machines", farm.machines)):
+    ended[JobState.DONE] = max(0, ended[JobState.DONE] - farm.undelivered_jobs)
+    jobs = farm.unfinished_jobs | {"waiting for delivery": farm.undelivered_jobs} | ended
+    for noun, counts in (("Jobs", jobs), ("Machines", farm.machines)):
         counted = ", ".join(f"{number} {word}" for word, number in counts.items() if number)
         print_line(f"{noun}: {counted or 'none'}.")
     for one in farm.sets:
@@ -127,6 +130,7 @@ async def _collect_status(farm: FarmClient) -> AnyJson:
         "cluster": await farm.cluster(),
         "jobs": await farm.job_counts(),
         "unfinished_jobs": overview.jobs,
+        "undelivered_jobs": overview.undelivered_jobs,
         "workers": dict(Counter(worker.status for worker in workers)),
         "machines": dict(Counter(map(summary.state_of, workers))),
         "unavailable_workers": away[:_MAX_SHOWN],

@@ -65,12 +65,15 @@ def state_text(job: Job) -> str:
     """Return a job's state; its status if the node is too old to know it."""
     if job.delete_requested_at:
         return "being deleted permanently"
-    return "deleted" if job.binned_at else str(job.summary.state or job.status)
+    state = job.view.state if job.view else job.summary.state
+    return "deleted" if job.binned_at else str(state or job.status)
 
 
 def state_phrase(job: Job) -> str:
     """Return a job's state as it follows "is" in a sentence."""
     state = state_text(job)
+    if state == JobState.WAITING and job.status == JobStatus.COMPLETED:
+        return "waiting for delivery"
     return "waiting for approval" if state == JobState.APPROVAL else state
 
 
@@ -135,7 +138,9 @@ class StateFilter:
         self.is_exact = not states
 
     def fits(self, job: Job) -> bool:
-        return bool(self._words & {job.status, state_text(job)})
+        is_deleted = job.delete_requested_at or job.binned_at
+        state = state_text(job) if is_deleted else job.summary.state  # delivered or not
+        return bool(self._words & {job.status, state})
 
 
 def state_of(worker: WorkerSummary) -> str:

@@ -10,6 +10,7 @@ from msgspec import Struct
 from flamenco_p2p.farm.files import Checkout, ReplicaState
 from flamenco_p2p.farm.ids import AttemptId, FarmId, JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.farm.stalls import Stall
 from flamenco_p2p.farm.statuses import FarmStatus, JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.farm.workers import Tag, Worker
@@ -101,6 +102,19 @@ class ResultsUndelivered(Struct, frozen=True, kw_only=True):
     checkout: Checkout
 
 
+class StallsReported(Struct, frozen=True, kw_only=True):
+    """A node has told which of its downloads get no bytes at present."""
+
+    node: NodeId
+    stalls: tuple[Stall, ...]
+
+
+class AwaitedTransfersChanged(Struct, frozen=True, kw_only=True):
+    """A job waits for other transfers than before. For clients that show the farm's state."""
+
+    job: JobId
+
+
 class LastRendered(Struct, frozen=True, kw_only=True):
     """A job has a new preview picture."""
 
@@ -181,6 +195,8 @@ Event = (
     | TaskLogged
     | FileLocationChanged
     | ResultsUndelivered
+    | StallsReported
+    | AwaitedTransfersChanged
     | LastRendered
     | ThumbnailStored
     | ThumbnailsCopied

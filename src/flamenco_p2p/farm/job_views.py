@@ -109,7 +109,8 @@ class JobView(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """What to show of a job or a set. In lists and events, it has only notices that need no reads.
 
     `kind`: works, waits, paused, fails, done or over. `share`: from 0 to 1. `action`: the next one.
-    `main`: that, or else the usual one in its state.
+    `main`: that, or else the usual one in its state. While results of a completed job are late, its
+    `state` is waiting, and `done` counts what has arrived.
     `undelivered`: how many results are not in their folder yet. Of a set: `states`, such as
     "9 done, 2 failed"; `expected_until_ms`: until then, its missing jobs may still arrive.
     """

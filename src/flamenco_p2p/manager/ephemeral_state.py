@@ -44,6 +44,7 @@ LEASE_BYTES = 70
 START_RESOLUTION_MS = 2000
 LINE_BYTES = 60
 MAX_THUMBNAILS = 500
+STALL_BYTES = 220
 
 
 @dataclass
@@ -73,6 +74,7 @@ class EphemeralState(ManagerPart):
     _logged: list[events.TaskLogged] = field(default_factory=list)
     _rendered: dict[events.LastRendered, None] = field(default_factory=dict)
     _thumbnails: list[events.ThumbnailStored] = field(default_factory=list)
+    _stalls: dict[NodeId, events.StallsReported] = field(default_factory=dict)
     _thumbnails_to_resend: tuple[events.ThumbnailStored, ...] = ()
 
     async def run(self) -> None:
@@ -84,7 +86,11 @@ class EphemeralState(ManagerPart):
     # --- on the manager
 
     def on_event(
-        self, event: events.TaskLogged | events.LastRendered | events.ThumbnailStored
+        self,
+        event: events.TaskLogged
+        | events.LastRendered
+        | events.ThumbnailStored
+        | events.StallsReported,
     ) -> None:
         """Collect events that are not replicated."""
         match event:
@@ -97,6 +103,8 @@ class EphemeralState(ManagerPart):
                 self._rendered[event] = None
             case events.ThumbnailStored() if len(self._thumbnails) < MAX_THUMBNAILS:
                 self._thumbnails.append(event)
+            case events.StallsReported(node=node):
+                self._stalls[node] = event
             case _:
                 pass
 
@@ -133,6 +141,7 @@ class EphemeralState(ManagerPart):
                 availability.append((worker, present))
                 self._sent.availability[worker] = present
                 room -= AVAILABILITY_BYTES
+        stalls = self._take_stalls(room)
         logged, self._logged, self._log_bytes = tuple(self._logged), [], 0
         rendered, self._rendered = tuple(self._rendered), {}
         thumbnails = (*self._thumbnails_to_resend, *self._thumbnails)
@@ -143,6 +152,7 @@ class EphemeralState(ManagerPart):
         status, absent = self._housekeeping.status, dict(self._live_state.absent)
         if (
             not (leases or seen or logged or rendered or thumbnails or availability or gains)
+            and not stalls
             and status is self._sent.status
             and absent == self._sent_absent
         ):
@@ -159,8 +169,18 @@ class EphemeralState(ManagerPart):
                 tuple(availability),
                 gains=gains,
                 absent=absent,
+                stalls=stalls,
             )
         )
+
+    def _take_stalls(self, room: int) -> tuple[events.StallsReported, ...]:
+        """Remove and return the oldest reports that fit into so many bytes."""
+        taken = []
+        for node, report in list(self._stalls.items()):
+            room -= STALL_BYTES * (1 + len(report.stalls))
+            if room > 0:
+                taken.append(self._stalls.pop(node))
+        return tuple(taken)
 
     def wake(self, cards: tuple[NetworkCard, ...]) -> None:
         """Let all members wake the machines with these cards."""
@@ -184,7 +204,9 @@ class EphemeralState(ManagerPart):
             if self._live_state.update_availability(worker, present, clock.now_ms()):
                 self._bus.publish([events.AvailabilityChanged(worker=worker)])
         self._bus.publish(self._live_state.add_gains(message.gains))
-        self._bus.publish((*message.logged, *message.rendered, *message.thumbnails))
+        self._bus.publish(
+            (*message.logged, *message.rendered, *message.thumbnails, *message.stalls)
+        )
         self._housekeeping.publish_status(message.status)
         if message.wake:
             self._wake_machines(message.wake)

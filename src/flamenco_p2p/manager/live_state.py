@@ -23,6 +23,7 @@ from flamenco_p2p.farm.ids import JobId, NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState, JobSummary
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.power import WhenDone, down_text
+from flamenco_p2p.farm.stalls import AwaitedTransfers, LateResults
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.farm.workers import (
@@ -62,6 +63,7 @@ FAILURES_SHOWN_MS: Final = 24 * 3600 * 1000
 MAX_GAINS: Final = 50
 MAX_DEPARTED: Final = 1000
 MAX_LEFT_EARLY: Final = 200
+MAX_PAST_TRANSFERS: Final = 200
 
 BETWEEN_TASKS_MS: Final = 3000
 """For this long after its last task, a worker still counts as at work: it gets the next one soon.
@@ -92,6 +94,8 @@ class LiveState:
         self.jobs: dict[JobId, Job] = {}
         self.waiting_jobs = WaitingJobs(self.title)
         self.versions = JobVersions()
+        self.awaited_transfers: Mapping[JobId, AwaitedTransfers] = {}  # see `files/transfer_watch`
+        self.past_transfers = deque[JobId](maxlen=MAX_PAST_TRANSFERS)  # jobs that awaited some
         self.gains: dict[str, float] = {}  # of faster settings, by `scene_key`; the oldest first
         self._states = Counter[JobState]()  # of the jobs, as if nobody worked on them
         self._failed: dict[JobId, int] = {}  # jobs that need attention, and since when
@@ -217,6 +221,21 @@ class LiveState:
             return job
         return structs.replace(job, spec=structs.replace(job.spec, worker_tag=None))
 
+    def transfers_of(self, job: JobId) -> AwaitedTransfers:
+        return self.awaited_transfers.get(job) or AwaitedTransfers()
+
+    def stalled_workers(self, job: JobId) -> set[WorkerId]:
+        """Return the workers that cannot get a job's files."""
+        nodes = {one.node for one in self.transfers_of(job).machines}
+        return {one.id for one in self.workers.values() if one.node in nodes} if nodes else set()
+
+    def late_results(self) -> dict[JobId, LateResults]:
+        return {job: one.results for job, one in self.awaited_transfers.items() if one.results}
+
+    def count_undelivered_jobs(self) -> int:
+        """Return how many completed jobs wait for the delivery of their results."""
+        return sum(one.is_job_completed for one in self.late_results().values())
+
     # --- summaries for people
 
     def at_work(self, now_ms: int) -> dict[JobId, set[WorkerId]]:
@@ -231,6 +250,8 @@ class LiveState:
         for worker, (job, ended_ms) in self._last_task.items():
             if now_ms - ended_ms < BETWEEN_TASKS_MS and self.is_awake(worker):
                 at_work.setdefault(job, set()).add(worker)
+        for job in at_work.keys() & self.awaited_transfers.keys():
+            at_work[job] -= self.stalled_workers(job)
         return {job: there for job, all_ in at_work.items() if (there := all_ - self.absent.keys())}
 
     def left_by_workers(self, after_ms: int, until_ms: int) -> set[JobId]:
@@ -270,7 +291,15 @@ class LiveState:
             if summary.state in (JobState.APPROVAL, JobState.PAUSED):
                 reason = status_reason(job)
             reasons = [reason] if reason else []
-            yield JobFacts(job=job, summary=summary, reasons=reasons, had_machine=job.id in at_work)
+            transfers = self.transfers_of(job.id)
+            yield JobFacts(
+                job=job,
+                summary=summary,
+                reasons=reasons,
+                had_machine=job.id in at_work,
+                transfers=transfers,
+                undelivered=transfers.results.files if transfers.results else 0,
+            )
 
     def _obstacle(self, job: Job, machines: int) -> Obstacle | None:
         """Return why a job waits until somebody does something."""
@@ -300,6 +329,7 @@ class LiveState:
         text = headline(
             states, machines, failed, is_paused=self._is_paused(), checking=checking,
             finishing=len(pausing - machines - repeating),
+            undelivered=self.count_undelivered_jobs(),
             has_silent_machine=any(one.contact != Contact.ENDED for one in self.absent.values()),
         )  # fmt: skip
         return text, dict(+states)

@@ -27,6 +27,7 @@ from flamenco_p2p.manager.context import ManagerContext
 from flamenco_p2p.manager.ephemeral_state import EphemeralState
 from flamenco_p2p.manager.files.output_tracking import OutputTracking
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
+from flamenco_p2p.manager.files.transfer_watch import TransferWatch
 from flamenco_p2p.manager.housekeeping import Check, Housekeeping
 from flamenco_p2p.manager.jobs.control import JobControl, JobRemoval
 from flamenco_p2p.manager.jobs.kept_frames import Keeping
@@ -120,6 +121,7 @@ class Management:
         self.locations, self._use = FileLocations(context), WorkerAvailability(context)
         self.presence, self.worker_history = PresenceWatch(context), WorkerHistory(self.live_state)
         self.fair_queue = FairQueue(context)
+        self.transfer_watch = TransferWatch(context)
         self.housekeeping = Housekeeping(context)
         self._inherited: asyncio.TimerHandle | None = None  # releases the inherited jobs
         self._term_begun = asyncio.Event()
@@ -127,7 +129,8 @@ class Management:
         # Only the parts before `live_state` need an order: they compare events with its old state.
         listeners: tuple[_Listener, ...] = (
             settings, self._use, self.fair_queue, self.live_state, self.locations, self.presence,
-            self.worker_history, self.live_state.claims, self.housekeeping, self,
+            self.worker_history, self.live_state.claims, self.transfer_watch, self.housekeeping,
+            self,
         )  # fmt: skip
         for listener in listeners:
             self.bus.subscribe(listener.on_event)
@@ -165,6 +168,7 @@ class Management:
         await self._use.load()
         await self.fair_queue.load()
         self.worker_history.load()
+        self.transfer_watch.on_tables_replaced()
         held_back = self.manager.ready_tasks.held_back
         self._begin_term(is_elected=not self.wake_ups.is_suspended)
         self.manager.ready_tasks.held_back = held_back
@@ -225,6 +229,7 @@ class Manager:
         self.shaman, self.housekeeping = node.shaman, node.housekeeping
         self.fair_queue = queue = node.fair_queue
         self.worker_history = node.worker_history
+        self.transfer_watch = node.transfer_watch
 
         # Workers and their machines.
         self.workers = workers = CapableWorkers(context, node.locations)
@@ -299,8 +304,9 @@ class Manager:
 
     def checks(self) -> list[Check]:
         nodes = Check(self.workers.files.check, every_s=2)
+        transfers = Check(self.transfer_watch.check, rest=20)
         if not self._is_elected:
-            return [nodes]
+            return [nodes, transfers]
         return [
             nodes,
             Check(self.worker_sessions.fail_silent_workers),
@@ -327,6 +333,7 @@ class Manager:
             # These may read all undelivered results, which are many while the artists are away.
             Check(lambda _: self.output_tracking.check(clock.steady_s()), every_s=5, rest=10),
             Check(lambda _: self.machines.check(), every_s=15),
+            transfers,
         ]
 
     def take_over(self) -> None:

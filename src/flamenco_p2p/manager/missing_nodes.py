@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import Final
@@ -15,10 +16,10 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import Contact, NodeView, Unplugging
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.rules.cluster.network_interfaces import select_interfaces, why_unreachable
 from flamenco_p2p.rules.files.placement import OwnJob, awaited_machine_note, unplugging
+from flamenco_p2p.rules.jobs.awaited_transfers import stalled_delivery_note
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.files import FileReads
@@ -42,7 +43,6 @@ class MissingNodes:
     _files: FileReads
     _live_state: LiveState
     _host: str  # where this node listens
-    stranded: Mapping[JobId, str] = field(default_factory=dict)  # why own jobs lack results
     problem: str = ""  # a line for each node that results wait for
     unplugging: Unplugging = field(default_factory=Unplugging)
     _checked: tuple[float, Set[JobId]] = (-math.inf, frozenset())  # when, with which own jobs
@@ -75,9 +75,7 @@ class MissingNodes:
         missing = {node.id: node.name for node in others if node.contact in _GONE}
         is_alone = bool(missing) and not any(node.responds for node in others)
         self._live_state.is_disconnected = is_alone and await self._lacks_network()
-        self.stranded = await self._own_results_on(missing) if missing else {}
-        notes = await self._waiting_results(missing) if missing else []
-        self.problem = "\n".join([*notes, *self.stranded.values()])
+        self.problem = "\n".join(self._delivery_notes(missing))
         self.unplugging = await self._unplugging(others) if others else Unplugging()
 
     async def _unplugging(self, others: Sequence[NodeView]) -> Unplugging:
@@ -93,10 +91,11 @@ class MissingNodes:
 
     async def _stopped_but_undelivered(self) -> list[str]:
         """Return the titles of own jobs that do not render, and have results only elsewhere."""
+        stalled = {job for job, late in self._live_state.late_results().items() if late.holders}
         return [
             self._title(job)
             for job_id, node in (await self._files.jobs_to_deliver()).items()
-            if node == self._node and job_id not in self.stranded
+            if node == self._node and job_id not in stalled
             if (job := await self._reads.job(job_id)) and not job.is_deleted
             if not is_schedulable(job) and await self._files.awaited_results(job_id, most=1)
             if any(
@@ -117,27 +116,17 @@ class MissingNodes:
     def _title(self, job: Job) -> str:
         return self._live_state.title(job.id, job.spec.name)
 
-    async def _waiting_results(self, missing: Mapping[NodeId, str]) -> list[str]:
-        jobs: dict[str, dict[JobId, str]] = {}
-        for job_id, node in (await self._files.jobs_to_deliver()).items():
-            if node is None or node not in missing:
-                continue
-            if not await self._files.awaited_results(job_id, most=1):  # only parts of an image
-                continue
-            if (job := await self._reads.job(job_id)) and not job.is_deleted:
-                jobs.setdefault(missing[node], {})[job_id] = self._title(job)
-        return [awaited_machine_note(*one) for one in jobs.items()]
-
-    async def _own_results_on(self, missing: Mapping[NodeId, str]) -> dict[JobId, str]:
-        """Tell which jobs lack results in the folders here, as only missing nodes have them."""
-        holders: dict[JobId, set[str]] = {}
-        for results in await self._files.undelivered(None, submitting_node=self._node):
-            if results.holders and missing.keys() >= set(results.holders):
-                names = (missing[node] for node in results.holders)
-                holders.setdefault(results.task.job, set()).update(names)
-        return {
-            job_id: f"Some results of “{self._title(job)}” are not in their folder yet, "
-            f"as {join_names(sorted(names))} cannot be reached."
-            for job_id, names in holders.items()
-            if (job := await self._reads.job(job_id)) and not job.is_deleted
-        }
+    def _delivery_notes(self, missing: Mapping[NodeId, str]) -> list[str]:
+        """Return a line for each missing receiver of results, and for each stalled one."""
+        away = defaultdict[str, dict[JobId, str]](dict)
+        stalled = defaultdict[tuple[str, tuple[str, ...]], list[str]](list)
+        for job, late in self._live_state.late_results().items():
+            title = self._live_state.title(job, late.job_name)
+            if late.receiver in missing:
+                away[missing[late.receiver]][job] = title
+            elif late.holders:
+                stalled[late.receiver_name, late.holders].append(title)
+        return [
+            *(awaited_machine_note(machine, titles) for machine, titles in away.items()),
+            *(stalled_delivery_note(titles, *machines) for machines, titles in stalled.items()),
+        ]

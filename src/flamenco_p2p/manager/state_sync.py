@@ -61,7 +61,9 @@ class StateSync(ManagerPart):
             cells = await self._task_summaries.page(job, since=index, limit=MAX_TASK_SUMMARIES + 1)
             followed = self._followed_job(job, cells)
         renumbered = self._live_state.versions.renumbered_by({*changed, *gone})
-        jobs = await self._lists.jobs(list({*changed, *running, *renumbered}))
+        # Transfers stall and end without a change of their jobs' rows.
+        transfers = {*self._live_state.awaited_transfers, *self._live_state.past_transfers}
+        jobs = await self._lists.jobs(list({*changed, *running, *renumbered, *transfers}))
         sets = sets_of(jobs)
         if gone:  # their rows no longer tell their sets
             newest, _ = await self._lists.job_ids(JobQuery(order=JobOrder.NEWEST, limit=MAX_JOBS))
@@ -88,7 +90,9 @@ class StateSync(ManagerPart):
                 stills=[Still(one.frame, one.key.no, one.at_ms) for one in changes.thumbnails],
             )  # fmt: skip
         jobs = [*self._changed_jobs(changes)]
-        if others := (changes.renumbered | changes.worked_on) - {job.id for job in jobs}:
+        if others := (changes.renumbered | changes.worked_on | changes.transfers) - {
+            job.id for job in jobs
+        }:
             jobs += [job for job in await self._lists.jobs([*others]) if job.deleted_ms is None]
         sets = await self.set_views(changes.sets | sets_of(jobs))
         return News(
@@ -237,6 +241,7 @@ class ChangeSet:
         self.assignments: set[WorkerId] = set()
         self.worked_on: set[JobId] = set()
         self.renumbered: set[JobId] = set()
+        self.transfers: set[JobId] = set()  # that wait for other transfers now
         self.removed: set[JobId | WorkerId] = set()
         self.sets: set[str] = set()  # that have lost a job
         self.rendered: set[JobId] = set()
@@ -286,6 +291,8 @@ class ChangeSet:
             case events.AvailabilityChanged(worker=id_):
                 self.workers.add(id_)
                 self.assignments.add(id_)  # its tasks may wait now
+            case events.AwaitedTransfersChanged(job=id_):
+                self.transfers.add(id_)
             case events.AttemptsMerged():
                 self.merged, self.tasks_reset = True, self.job is not None
             case events.TagChanged():

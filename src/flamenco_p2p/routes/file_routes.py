@@ -6,7 +6,7 @@ import math
 
 from flamenco_p2p.farm.lock import Role
 from flamenco_p2p.wire import shots, submissions
-from flamenco_p2p.wire.files import artifacts, peers, transferred_files, uploads
+from flamenco_p2p.wire.files import artifacts, peers, stalls, transferred_files, uploads
 from flamenco_p2p.wire.route import MAX_LIMIT, Binary, JsonObject, Only, Route, Routing, Text
 
 # fmt: off
@@ -80,6 +80,11 @@ REPORT_FILE_LOCATIONS = Route[transferred_files.Holdings, None](
     "POST", "/api/p2p/v1/holdings", "files.transfer_status.report_file_locations",
     "Report which job files a node has, and which ones it no longer has.",
     Role.SUBMIT, Routing.MANAGER_WRITE, released_as="sayHeld", body_name="list of files")
+
+REPORT_STALLS = Route[stalls.StallReport, None](
+    "POST", "/api/p2p/v1/stalls", "files.transfer_status.report_stalls",
+    "Report which downloads of this node get no bytes.",
+    Role.SUBMIT, Routing.MANAGER_WRITE, body_name="list of stalls")
 
 # Uploads and submissions
 

@@ -25,6 +25,7 @@ from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.events import AttemptsMerged, JobChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import Blob, Checkout, FileLocation, OutputFile, ReplicaState
 from flamenco_p2p.farm.ids import JobId, TaskKey, format_id, short_id
+from flamenco_p2p.farm.stalls import Purpose
 from flamenco_p2p.files import output_folder
 from flamenco_p2p.files.output_folder import delete_video_frames, find_delivered, has_video_frames
 from flamenco_p2p.rules.files.file_names import delivered_path
@@ -37,6 +38,7 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.background import FailureLog
 from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.file_locations import NoSource
+from flamenco_p2p.transfers.stalls import Transfer
 
 log = logging.getLogger(__name__)
 
@@ -321,9 +323,7 @@ class Delivery(TransferPart):
 
     def _end_backoffs(self, job: JobId) -> None:
         """Retry all results of a job, as one of them was delivered after a failure."""
-        self._backoffs = {
-            task: one for task, one in self._backoffs.items() if task.job != job or not one.problem
-        }
+        self._backoffs = {task: one for task, one in self._backoffs.items() if task.job != job}
         self._logged_failure, self._check_all_at_s = "", 0.0
         self._wake_up.set()
 
@@ -343,7 +343,7 @@ class Delivery(TransferPart):
             return
         for results in group:
             task, epoch = results.task, results.epoch
-            if (backoff := self._backoffs.pop(task, None)) is not None and backoff.problem:
+            if self._backoffs.pop(task, None) is not None:
                 self._end_backoffs(task.job)
             self._delivered.add((task, epoch))
             self._report(FileLocation(task.job, task.no, epoch, ReplicaState.DELIVERED))
@@ -383,7 +383,13 @@ class Delivery(TransferPart):
             page = [one.file for one in results[at : at + PAGE]]
             unrecorded, is_stored = await in_folder(self._look_at, job, folder, disk, page)
             if not is_stored:
-                await self._download(page)
+                origins = {
+                    one.file.blob: one.task
+                    for one in results[at : at + PAGE]
+                    if not is_range_file(one.file.path)
+                }
+                with self._downloader.stalls.watching(Transfer(job, Purpose.DELIVERY), origins):
+                    await self._download(page)
             earlier = {path: await self._files.results_at(job, path) for path in unrecorded}
             rule = await self._files.if_taken(job)
             await in_folder(self._deliver_files, job, folder, disk, page, earlier, rule)

@@ -28,6 +28,7 @@ from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.files.blobs.staging import PartialBlob, ProgressCallback, as_storage_errors
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.transfers.file_locations import FileLocations, IncomingTraffic, NoSource, Peer
+from flamenco_p2p.transfers.stalls import StallDetector
 from flamenco_p2p.wire.files import peers as wire
 from flamenco_p2p.wire.files.peers import MAX_ASKED, MAX_BUNDLED_BYTES, SMALL_BYTES, AvailableParts
 
@@ -66,6 +67,7 @@ class Downloader:
     def __post_init__(self) -> None:
         self.slots = asyncio.Semaphore(AT_ONCE)
         self.incoming = IncomingTraffic()
+        self.stalls = StallDetector()
         self._in_progress: dict[Blob, asyncio.Event] = {}
         self.locations = FileLocations(self._peers, self._members)
         self.partials: dict[Blob, PartialBlob] = {}
@@ -170,6 +172,7 @@ class Downloader:
             for blob, _ in contents:
                 self.locations.forget(blob)
                 self.incoming.count(blob, blob.size)
+                self.stalls.note_progress(blob)
                 count(blob.size)
 
         arrived: list[Content] = []
@@ -370,7 +373,9 @@ class _BlobDownload:
         idle_s = now_s - self._last_progress_s
         if self._locations.is_source_busy(self._blob, part):
             self._last_progress_s = now_s
-        elif idle_s > context.idle_timeout_s or (
+            return
+        self._downloader.stalls.note_failure(self._blob, self._last_progress_s)
+        if idle_s > context.idle_timeout_s or (
             idle_s > STRANDED_TIMEOUT_S and context.is_stranded()
         ):
             raise NoSource(self._blob, len(context.queue))
@@ -399,4 +404,5 @@ class _BlobDownload:
     def _on_progress(self, size: int) -> None:
         self._last_progress_s = clock.steady_s()
         self._downloader.incoming.count(self._blob, size)
+        self._downloader.stalls.note_progress(self._blob)
         self._context.on_progress(size)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import AbstractContextManager, ExitStack, suppress
 from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
@@ -23,6 +23,7 @@ from flamenco_p2p.farm.files import (
     TaskFolders,
 )
 from flamenco_p2p.farm.ids import NodeId, TaskKey
+from flamenco_p2p.farm.stalls import Purpose
 from flamenco_p2p.files.blobs import workspaces
 from flamenco_p2p.files.blobs.staging import StorageError, StorageFull
 from flamenco_p2p.files.blobs.store import FileChanged
@@ -40,6 +41,7 @@ from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
 from flamenco_p2p.transfers.file_locations import NoSource
 from flamenco_p2p.transfers.shared_storage import SharedStorage
+from flamenco_p2p.transfers.stalls import Transfer
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 
 T = TypeVar("T")
@@ -127,6 +129,7 @@ class LocalTaskFiles(TransferPart):
         await self._fetch_inputs(request, on_progress)
         inputs = await self._add_awaited_results(request, on_progress)
         earlier_results = await self._fetch_earlier_results(request.task, on_progress)
+        self._downloader.stalls.forget(Transfer(request.task.job, Purpose.TASK))
         self._earlier_results[request.attempt] = earlier_results
         if request.chunk:
             facts = ascii((request.chunk, inputs.manifest, earlier_results))
@@ -159,10 +162,21 @@ class LocalTaskFiles(TransferPart):
         if await self._blobs.in_thread(self._has_inputs, manifest):  # as for all but the first task
             return
         holders = [await self._files.locations(request.task.job)]
-        await self._downloader.fetch([manifest], is_stranded=partial(self._are_off, holders))
+        origin = TaskKey(request.task.job, JOB_INPUTS)
+        with self._watching(request.task, {manifest: origin}):
+            await self._downloader.fetch([manifest], is_stranded=partial(self._are_off, holders))
         path = self._blobs.path(manifest)
         await self._blobs.in_thread(workspaces.check_manifest, path)
-        await self._fetch((file.blob for file in manifest_files(path)), on_progress, holders)
+        origins = await self._blobs.in_thread(
+            lambda: {file.blob: origin for file in manifest_files(path)}
+        )
+        with self._watching(request.task, origins):
+            await self._fetch(origins, on_progress, holders)
+
+    def _watching(
+        self, task: TaskKey, origins: Mapping[Blob, TaskKey]
+    ) -> AbstractContextManager[None]:
+        return self._downloader.stalls.watching(Transfer(task.job, Purpose.TASK), origins)
 
     def _are_off(self, holders: Iterable[Collection[NodeId]]) -> bool:
         """Return whether all nodes of one of these groups are off."""
@@ -239,6 +253,7 @@ class LocalTaskFiles(TransferPart):
         added: dict[str, Blob] = {}
         required: list[tuple[AwaitedFiles, bool]] = []
         holders: set[Holders] = set()
+        origins: dict[Blob, TaskKey] = {}
         is_shared = True
         for job in sorted({one.job for one in listed}):  # the newest last
             own, dependency = [one for one in listed if one.job == job], dependencies.get(job)
@@ -252,6 +267,7 @@ class LocalTaskFiles(TransferPart):
                 continue
             added |= place_results(own, [one.file for one in results.files])
             holders |= results.holders
+            origins |= {one.file.blob: one.task for one in results.files}
             is_shared &= results.is_done and not results.is_part
             if dependency is not None:  # else somebody has let it continue anyway
                 required += [(one, results.is_part) for one in own]
@@ -266,7 +282,8 @@ class LocalTaskFiles(TransferPart):
                 require_files(one, places, by_frame=is_part)
             return put_manifest(blobs, (ManifestFile(path, *blob) for path, blob in places.items()))
 
-        await self._fetch_results(added, on_progress, holders)
+        with self._watching(request.task, origins):
+            await self._fetch_results(added, on_progress, holders)
         return TaskInputs(await blobs.in_thread(combine), is_shared)
 
     async def available_versions(self, results: Sequence[JobResult]) -> list[OutputFile]:
@@ -296,7 +313,8 @@ class LocalTaskFiles(TransferPart):
         needed = {path: blob for path, blob in results.items() if not is_range_file(path)}
         if await self._blobs.in_thread(self._blobs.missing, needed.values()):
             holders = await self._files.holders_of_dependencies(task)
-            await self._fetch_results(needed, on_progress, holders)
+            with self._watching(task, {one.file.blob: one.task for one in made}):
+                await self._fetch_results(needed, on_progress, holders)
         await self._fetch(ranges, on_progress, are_ranges=True)
         lost = set(await self._blobs.in_thread(self._blobs.missing, ranges))
         return {path: blob for path, blob in results.items() if blob not in lost}

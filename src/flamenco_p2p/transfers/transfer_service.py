@@ -37,6 +37,7 @@ from flamenco_p2p.transfers.replication import Replicator
 from flamenco_p2p.transfers.result_recovery import ResultRecovery
 from flamenco_p2p.transfers.retention import RetentionFinder
 from flamenco_p2p.transfers.shared_storage import SharedStorage
+from flamenco_p2p.transfers.stall_reports import StallReporter
 from flamenco_p2p.transfers.uploads import Uploads
 
 log = logging.getLogger(__name__)
@@ -103,12 +104,14 @@ class TransferService:
         self.delivery = Delivery(context, settings.job_title)
         self.result_recovery = ResultRecovery(context, self.delivery)
         self.replicator = Replicator(context, upcoming, temporary, outside)
+        self.stall_reporter = StallReporter(context, settings.url)
         self.deleted_jobs = DeletedJobs(context, settings.jobs)
 
     def listen(self, bus: EventBus) -> None:
         bus.subscribe(self.delivery.on_event)
         bus.subscribe(self.result_recovery.on_event)
         bus.subscribe(self.replicator.on_event)
+        self.stall_reporter.publish = bus.publish
 
     def on_reconnected(self) -> None:
         self.delivery.check_soon()
@@ -119,7 +122,7 @@ class TransferService:
         async with asyncio.TaskGroup() as group:
             for part in (
                 self.location_reporter, self.delivery, self.result_recovery, self.replicator,
-                self.disk_cache, self.deleted_jobs, self.head_start,
+                self.disk_cache, self.deleted_jobs, self.head_start, self.stall_reporter,
             ):  # fmt: skip
                 group.create_task(part.run())
 

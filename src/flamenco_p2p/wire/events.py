@@ -203,6 +203,8 @@ def _no_message(
     | farm.SettingsChanged
     | farm.FileLocationChanged
     | farm.ResultsUndelivered
+    | farm.StallsReported
+    | farm.AwaitedTransfersChanged
     | farm.ThumbnailStored
     | farm.ThumbnailsCopied
     | farm.AvailabilityChanged,

@@ -27,15 +27,17 @@ class FlamencoVersion(Struct, frozen=True, kw_only=True):
     git: str
 
 
-class FarmStatusReport(Struct, frozen=True, kw_only=True):
+class FarmStatusReport(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The status of the farm. `headline`: what it does, in a sentence.
 
-    `jobs`: how many unfinished jobs are in each state.
+    `jobs`: how many unfinished jobs are in each state. `undelivered_jobs`: how many completed ones
+    wait for the delivery of their results.
     """
 
     status: FarmStatus
     headline: str
     jobs: dict[JobState, int]
+    undelivered_jobs: int = 0
 
 
 class Error(Struct, frozen=True, kw_only=True):

@@ -85,10 +85,11 @@ class Layout:
     """Keeps what is drawn: without a window, Blender has no layouts."""
 
     def __init__(self):
-        self.texts, self.controls = [], []
+        self.texts, self.controls, self.icons = [], [], []
 
     def __getattr__(self, name):
-        def add(*named, text="", placeholder="", **_):
+        def add(*named, text="", placeholder="", icon="", **_):
+            self.icons.append(icon)
             self.texts += filter(None, [text, placeholder])
             if name in ("operator", "prop", "menu", "popover"):
                 self.controls.append((text, named[-1], arguments := SimpleNamespace()))

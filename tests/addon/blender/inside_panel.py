@@ -205,6 +205,16 @@ def test_a_row_is_not_plainly_done_if_its_job_has_a_warning():
     assert {"Done", "It is dark"} <= {*row.texts}
 
 
+def test_a_card_has_no_tick_and_no_full_bar_while_files_have_not_arrived():
+    saved_scene()
+    done = replace(submit(), status="completed", state="done", done=3, total=3, undelivered=0)
+    shown = []
+    for job in (done, replace(done, undelivered=1)):
+        module("jobs").draw_newest(card := Layout(), 900, job)
+        shown.append(("CHECKMARK" in card.icons, job.share >= 1))
+    assert shown == [(True, True), (False, False)], shown
+
+
 def test_after_an_edit_the_button_keeps_the_frames_that_it_leaves_alone():
     versions = module("new_version")
 

@@ -27,6 +27,7 @@ PNG = {"Content-Type": "image/png"}
 STATUSES_ELSEWHERE = {"taskOutputProduced": {429}, "shamanFileStore": {507}}
 FIELDS_ELSEWHERE = {
     "Job": {"delete_requested_at"},
+    "FarmStatusReport": {"undelivered_jobs"},
     "JobDeletionInfo": {"undelivered"},
     "BlenderNeed": {"chosen"},
     "JobStorageInfo": {"files"},

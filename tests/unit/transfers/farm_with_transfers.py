@@ -237,6 +237,7 @@ def _app_of(member: Member) -> web.Application:
             transfers=member.transfers,
             blobs=member.blobs,
             manager=member.farm.manager,
+            bus=member.farm.manager.context.bus,
             transport=member,
             cluster=SimpleNamespace(is_member_address=lambda _: False),
         ),
@@ -247,6 +248,7 @@ def _app_of(member: Member) -> web.Application:
     add_route(app, routes.SERVE_SMALL_BLOBS)
     add_route(app, routes.SERVE_BLOB)
     add_route(app, routes.REPORT_FILE_LOCATIONS)
+    add_route(app, routes.REPORT_STALLS)
     add_route(app, routes.LIST_MISSING_FILES)
     add_route(app, routes.UPLOAD_FILE)
     add_route(app, routes.FETCH_JOB_OUTPUTS)

@@ -18,6 +18,7 @@ from flamenco_p2p.api.access import is_from_this_machine, is_local_user
 from flamenco_p2p.api.request_context import FARM, Farm, entry_node_of, request_id
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import NotAllowed, Unknown
+from flamenco_p2p.farm.events import StallsReported
 from flamenco_p2p.farm.ids import JobId, NodeId, format_id, parse_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.files.folders import open_folder
@@ -25,8 +26,10 @@ from flamenco_p2p.files.output_folder import folder_of_frames
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, local_path
 from flamenco_p2p.rules.frames.output_files import is_video
+from flamenco_p2p.rules.jobs.awaited_transfers import stalled_delivery_note
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.files import transferred_files as wire
+from flamenco_p2p.wire.files.stalls import StallReport, parse_stalls
 from flamenco_p2p.wire.json import BadBody
 
 _FOLDER_SETTING: Final = "folder"  # of job types that name no files
@@ -44,7 +47,7 @@ async def fetch_job_files(request: web.Request, farm: Farm, job_id: JobId) -> wi
     outputs = await farm.manager.files.count_results(job.id)
     trouble = farm.transfers.problem_of(job.id) if submitter == farm.node_id else ""
     if outputs.delivered < outputs.files:
-        trouble = trouble or farm.missing_nodes.stranded.get(job.id, "")
+        trouble = trouble or _stall_note(farm, job)
     return wire.JobFiles(
         way="peer",
         home=UNSET if submitter is None else _file_locations(farm, [submitter])[0],
@@ -58,6 +61,15 @@ async def fetch_job_files(request: web.Request, farm: Farm, job_id: JobId) -> wi
         outputs=outputs,
         trouble=trouble or UNSET,
     )
+
+
+def _stall_note(farm: Farm, job: Job) -> str:
+    state = farm.manager.live_state
+    late = state.transfers_of(job.id).results
+    if late is None or not late.holders:
+        return ""
+    title = state.title(job.id, job.spec.name)
+    return stalled_delivery_note([title], late.receiver_name, late.holders)
 
 
 def _file_locations(farm: Farm, nodes: Iterable[NodeId]) -> list[wire.Holder]:
@@ -112,6 +124,11 @@ async def report_file_locations(request: web.Request, farm: Farm, body: wire.Hol
         )
     held = tuple(wire.parse_held(location) for location in body.held)
     await farm.manager.output_tracking.record_locations(NodeId(node), held, request_id(request))
+
+
+async def report_stalls(request: web.Request, farm: Farm, body: StallReport) -> None:
+    if (node := entry_node_of(request)) is not None:
+        farm.bus.publish([StallsReported(node=NodeId(node), stalls=parse_stalls(body))])
 
 
 async def fetch_frames_folder(request: web.Request, job_id: JobId) -> wire.FramesFolder:

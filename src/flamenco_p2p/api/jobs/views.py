@@ -15,7 +15,7 @@ from typing import Final
 from aiohttp import web
 from msgspec.structs import replace
 
-from flamenco_p2p import clock, routes
+from flamenco_p2p import routes
 from flamenco_p2p.api.files.transfer_status import fetch_job_files
 from flamenco_p2p.api.jobs.reports import explain_waiting_job
 from flamenco_p2p.api.request_context import Farm
@@ -30,7 +30,6 @@ from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE
 from flamenco_p2p.wire.job_reports import JobDetails, read_waiting_reasons
 
 MANAGER_TIMEOUT_S: Final = 3.0
-USUAL_DELIVERY_MS: Final = 5000
 MAX_READ_JOBS: Final = 100  # of a set
 MAX_SET_NOTICES: Final = 20
 
@@ -68,15 +67,19 @@ async def _explained(
         queued = (one.priority for one in state.jobs.values() if one.status in SCHEDULABLE)
         top, awake = max(queued, default=0), state.awake_workers()
         facts = replace(facts, reasons=await _reasons(farm, job.id), top_priority=top, awake=awake)
+    return await _with_delivery(request, farm, facts)
+
+
+async def _with_delivery(request: web.Request, farm: Farm, facts: JobFacts) -> JobFacts:
+    """Add the present number of undelivered files, and what only this node knows about them."""
+    job = facts.job
     files = await fetch_job_files(request, farm, job.id)
-    is_done = job.status is JobStatus.COMPLETED
-    is_slow = clock.now_ms() - (job.ended_ms or job.updated_ms) > USUAL_DELIVERY_MS
-    return replace(
-        facts,
-        delivery=files.delivery_notice(format_id(job.id), is_done=is_done),
-        undelivered=files.undelivered,
-        is_delivery_late=is_slow or not all(node.online for node in farm.cluster.view().nodes),
-    )
+    delivery = files.delivery_notice(format_id(job.id), is_done=job.status is JobStatus.COMPLETED)
+    late = facts.transfers.results if files.undelivered else None
+    if late and not (late.receiver == farm.node_id and farm.transfers.problem_of(job.id)):
+        delivery = None  # it would repeat the notice of the late results
+    transfers = replace(facts.transfers, results=late)
+    return replace(facts, delivery=delivery, undelivered=files.undelivered, transfers=transfers)
 
 
 async def _reasons(farm: Farm, job: JobId) -> Sequence[Reason]:

@@ -54,6 +54,7 @@ class JobProgress:
     activities: dict[str, str] = field(default_factory=dict)  # by task
     totals: JobDetails | None = None  # for a job whose tasks are too many to follow each
     left_s: float | None = None  # the farm's estimate
+    delivered_share: float = 1.0  # less while the results of a completed job are late
     absent: set[str] = field(default_factory=set)  # workers that have gone with a task
 
     @property
@@ -201,7 +202,9 @@ class TerminalDisplay(Display):
 
     def _progress_bar(self, job: JobProgress) -> Text:
         bar = Text()
-        for status in job.step_statuses():
+        statuses = job.step_statuses()
+        arrived = int(len(statuses) * job.delivered_share)
+        for status in statuses[:arrived] + ["queued"] * (len(statuses) - arrived):
             bar.append(self._cells.get(status, self._empty), STYLES.get(status, "dim"))
         return bar
 

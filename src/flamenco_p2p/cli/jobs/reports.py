@@ -87,7 +87,9 @@ def why(*, what: str) -> None:
 
 def _leading(jobs: list[Job]) -> Job:
     """Return the first job whose state is that of the whole set."""
-    return min(jobs, key=lambda one: state_rank(one.summary.state))
+    return min(
+        jobs, key=lambda one: (state_rank(one.summary.state), state_rank(view_of(one).state))
+    )
 
 
 def _further_causes(job: Job, reasons: list[WaitingReason]) -> list[str]:
@@ -99,7 +101,9 @@ def _further_causes(job: Job, reasons: list[WaitingReason]) -> list[str]:
             machines = call(routes.FETCH_UPDATE).machines
             said = " ".join(worker.sentence for one in reasons for worker in one.workers)
             return [note for one in machines for note in one.notes if note not in said]
-    return [command_line(job.id, action)] if (action := view_of(job).action) else []
+    view = view_of(job)
+    command = [command_line(job.id, view.action)] if view.action else []
+    return [*notice_lines(job.id, view, Topic.DELIVERY), *command]
 
 
 @click.command()

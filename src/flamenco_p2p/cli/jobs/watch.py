@@ -21,7 +21,7 @@ from flamenco_p2p.cli.summary import (
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid, suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.errors import FarmError, single_error
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.job_views import Topic
 from flamenco_p2p.farm.statuses import JobStatus
@@ -30,8 +30,10 @@ from flamenco_p2p.library.results import wait_for_results
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.library.views import job_details, view_of
 from flamenco_p2p.rules.errors import cause_in
+from flamenco_p2p.rules.jobs.plain_views import progress_text
 from flamenco_p2p.rules.released_sentences import read_error
 from flamenco_p2p.submit.following import job_title
+from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.events import EventJobUpdate, EventTaskUpdate
 from flamenco_p2p.wire.job_reports import JobDetails
 from flamenco_p2p.wire.tasks import TaskSummary
@@ -39,6 +41,7 @@ from flamenco_p2p.wire.tasks import TaskSummary
 MAX_TASKS: Final = 2000  # each event and each redraw goes through all that are followed
 
 _MIDWAY_POLL_S: Final = 0.05
+_DELIVERY_POLL_S: Final = 1.0
 _WAIT_NOTICE_AFTER_S: Final = 5.0  # shorter waits, as after a merge, need no explanation
 _LOG_LINES: Final = 12
 _MAX_FAILURES_READ: Final = 30  # most failures of a job have the same cause
@@ -46,9 +49,7 @@ _MAX_FAILURES_READ: Final = 30  # most failures of a job have the same cause
 
 async def follow(target: Connectable, job: JobProgress, display: Display) -> None:
     """Keep a job's progress up to date, and display it, until the job ends."""
-    watcher = _Watcher(target, job, display)
-    async for _ in follow_job(target, job.id, watcher.poll, watcher.apply_events):
-        pass
+    await _Watcher(target, job, display).follow()
 
 
 async def follow_until_delivered(
@@ -56,9 +57,13 @@ async def follow_until_delivered(
 ) -> None:
     """Follow a job until it has ended and its results are in `output`, also if it is reopened."""
     while True:
-        await follow(members, job, display)
+        watcher = _Watcher(members, job, display)
+        await watcher.follow()
         members.current = members.named[0]  # only that node knows why it cannot deliver
-        await wait_for_results(members, job.id, output, display.notice, print_note)
+        with single_error():
+            async with background(watcher.follow_delivery()):
+                await wait_for_results(members, job.id, output, display.notice, print_note)
+        watcher.end_delivery()
         if not await has_other_status(members, job):
             return
 
@@ -89,6 +94,35 @@ class _Watcher:
         self._told: dict[Topic, object] = {}
         self._seen: set[tuple[str, str]] = set()  # failed tasks with their status
         self._causes: set[str] = set()
+        self._final_progress = ""  # once the job is done
+
+    async def follow(self) -> None:
+        async for _ in follow_job(self._target, self.job.id, self.poll, self.apply_events):
+            pass
+
+    async def follow_delivery(self) -> None:
+        """Display how much of an ended job has arrived, until this is cancelled."""
+        while True:
+            await asyncio.sleep(_DELIVERY_POLL_S)
+            with suppress(FarmError):  # `wait_for_results` explains it
+                async with self._target.connect() as farm:
+                    self._take_progress(await job_details(farm, self.job.id))
+            self._display.show(self.job, clock.steady_s() - self._started_s)
+
+    def end_delivery(self) -> None:
+        """Display that all has arrived. The farm may not know: this command can fetch results."""
+        job = self.job
+        if job.delivered_share < 1:
+            job.state, job.progress, job.delivered_share = JobState.DONE, self._final_progress, 1.0
+        self._display.notice("")
+        self._display.show(job, clock.steady_s() - self._started_s)
+
+    def _take_progress(self, details: JobDetails) -> None:
+        job, view = self.job, view_of(details)
+        job.state, job.progress = state_text(details), view.progress
+        is_late = details.status == JobStatus.COMPLETED and view.state == JobState.WAITING
+        job.delivered_share = view.share if is_late else 1.0
+        self._final_progress = progress_text(view.total, view.total, view.noun, "", JobState.DONE)
 
     async def poll(self) -> bool:
         """Load the job and its tasks from the farm; return whether the job has ended."""
@@ -112,7 +146,7 @@ class _Watcher:
         job.update_tasks(await self._load_tasks(farm, details))
         job.status = "deleted" if details.binned_at else details.status
         view = view_of(details)
-        job.state, job.progress = state_text(details), view.progress
+        self._take_progress(details)
         job.version = job_title("", details.summary.version, details.summary.scene)
         job.left_s = details.eta.likely_s if details.eta else None
         for task in job.tasks.values():

@@ -7,6 +7,9 @@ from flamenco_p2p.farm.notices.table import row
 _WAITS, _FAILS = "jobs#why-does-my-job-wait", "jobs#when-frames-fail"
 _RESULTS, _FASTER = "files#how-results-arrive", "jobs#make-a-job-faster"
 _UNDELIVERED = "{files} not delivered yet"
+_STALL_REMEDY = (
+    "Check that these machines are on, connected and up to date. The farm tries again by itself."
+)
 
 WAITING = {
     code: row(f"waits-{code}", line, section=_WAITS)
@@ -54,6 +57,14 @@ UNDELIVERED = row(
 FOLDER_AWAY = row(
     "folder-away", _UNDELIVERED,
     _UNDELIVERED + ", as far as is known: {machine} cannot be reached.", "{remedy}", _RESULTS,
+)  # fmt: skip
+DELIVERY_STALLED = row(
+    "delivery-stalled", "{machine} cannot reach the results on {holders}",
+    _UNDELIVERED + ": {machine} cannot reach the results on {holders}.", _STALL_REMEDY, _RESULTS,
+)  # fmt: skip
+FILES_STALLED = row(
+    "files-stalled", "{machines} cannot reach the files on {holders}",
+    "{machines} cannot reach the job's files on {holders}.", _STALL_REMEDY, _WAITS,
 )  # fmt: skip
 EARLIER_RESULTS = row(
     "earlier-results", "Some results lack its overrides", section="rendering#overrides"

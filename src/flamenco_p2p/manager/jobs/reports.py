@@ -173,7 +173,7 @@ class JobReports(ManagerPart):
         seconds = {id_: one.second_attempt for id_, one in state.availability.items()}
         repeat = (id_ for id_, task in seconds.items() if task is not None and task.job == job)
         running = (one.worker for one in self._running(job))
-        ids = {*running, *repeat} - state.absent.keys()
+        ids = {*running, *repeat} - state.absent.keys() - state.stalled_workers(job)
         workers = filter(None, map(self._live_state.workers.get, ids))
         return sorted(workers, key=lambda worker: (worker.name, worker.id))
 
@@ -245,6 +245,7 @@ class JobReports(ManagerPart):
             farm_is_paused=self._settings.now.is_paused,
             held_back=job.id in self._ready_tasks.held_back,
             missing_files_reason=self._workers.files.unavailable_reason(job),
+            stalled=state.transfers_of(job.id).machines,
             declined=self._workers.files.declined_by(job),
             presence={one.id: state.presence(one) for one in workers},
             in_use={

@@ -98,12 +98,13 @@ def job_state(job: Job, machines_at_work: int) -> JobState:
 
 def headline(
     jobs: Mapping[JobState, int], machines: Collection[WorkerId], failed: int, *,
-    is_paused: bool, checking: int, finishing: int, has_silent_machine: bool,
+    is_paused: bool, checking: int, finishing: int, has_silent_machine: bool, undelivered: int = 0,
 ) -> str:  # fmt: skip
     """Say what the farm does. `machines`: those at work; `failed`: jobs that need attention.
 
     `checking`: how many other machines render a frame again, as may follow its job's end.
-    `finishing`: how many others work on jobs that are pausing.
+    `finishing`: how many others work on jobs that are pausing. `undelivered`: how many completed
+    jobs wait for their results.
     """
     if is_paused and machines:
         finish = "finishes its" if len(machines) == 1 else "finish their"
@@ -128,6 +129,8 @@ def headline(
             verb = singular if count == 1 else plural
             rest = f", while {_count(checking, 'machine')} {check}" if checking else if_idle
             return f"{_count(count, 'job')} {verb}{rest}.".capitalize()
+    if undelivered:
+        return f"Results of {_count(undelivered, 'job')} are not delivered yet."
     if checking:
         return "Checking a finished frame by rendering it again."
     if failed:

@@ -36,12 +36,18 @@ from flamenco_p2p.farm.kept import KeptFrames
 from flamenco_p2p.farm.notices import Notice, said, words
 from flamenco_p2p.farm.notices import jobs as codes
 from flamenco_p2p.farm.notices.errors import SCRIPT, SCRIPT_TO_RUN
+from flamenco_p2p.farm.stalls import AwaitedTransfers
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import count_noun, end_sentence
 from flamenco_p2p.rules.errors import cause_in, needs_new_file, remedy_for, unrepeated
 from flamenco_p2p.rules.frames.kept import kept_notice
+from flamenco_p2p.rules.jobs.awaited_transfers import (
+    delivered_summary,
+    late_results_notice,
+    stalled_machines_notice,
+)
 from flamenco_p2p.rules.jobs.job_summary import stop_text
-from flamenco_p2p.rules.jobs.plain_views import KINDS, progress_text
+from flamenco_p2p.rules.jobs.plain_views import ALMOST_FULL, KINDS, progress_text
 from flamenco_p2p.rules.jobs.repairs import first_sentence
 from flamenco_p2p.rules.jobs.speed_ups import speed_ups
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE
@@ -71,12 +77,14 @@ _USUAL_ACTIONS: Final = {
 
 
 class JobFacts(Struct, frozen=True, kw_only=True):
-    """What is known about a job. Lists and events have the first four, which need no reads."""
+    """What is known about a job. Lists and events have the first six, which need no reads."""
 
     job: Job
     summary: JobSummary
     reasons: Sequence[Reason] = ()
     had_machine: bool = False  # now, or a moment ago; also if it has ended
+    transfers: AwaitedTransfers = AwaitedTransfers()
+    undelivered: int = 0  # files; lists only know of late ones
     errors: Sequence[tuple[ErrorGroup, str, Repair | None]] = ()  # with what has failed for good
     is_failing: bool = False  # its last attempts
     evaluating: int = 0  # frames for which Blender first evaluates earlier ones
@@ -86,12 +94,19 @@ class JobFacts(Struct, frozen=True, kw_only=True):
     kept: KeptFrames | None = None
     earlier_results: EarlierResults | None = None
     delivery: Notice | None = None
-    undelivered: int = 0
-    is_delivery_late: bool = False
     follows_failure: bool = False  # a job earlier in its chain has failed, or was canceled
     held_up: tuple[NamedJob, ...] = ()
     awake: Set[WorkerId] = frozenset()
     top_priority: int = MAX_PRIORITY  # in the queue
+
+    @property
+    def delivered(self) -> JobSummary | None:
+        """Its summary by what has arrived, if late results are all that keeps its bar from full."""
+        return delivered_summary(self.summary, self.transfers.results)
+
+    @property
+    def shown_state(self) -> JobState:
+        return (self.delivered or self.summary).state
 
 
 def job_view(facts: JobFacts) -> JobView:
@@ -101,7 +116,23 @@ def job_view(facts: JobFacts) -> JobView:
     actions = [*_retry(facts), *(one for notice in urging for one in notice.actions)]
     share = summary.done / max(1, summary.total)
     view = counted_view(job.status, summary, share, notices, next_action(actions))
+    if delivered := facts.delivered:
+        view = _with_delivered_counts(view, delivered)
     return replace(view, undelivered=facts.undelivered) if facts.undelivered else view
+
+
+def _with_delivered_counts(view: JobView, delivered: JobSummary) -> JobView:
+    done, total, state = delivered.done, delivered.total, delivered.state
+    progress = f"{done:,} of {count_noun(total, delivered.noun)} delivered"
+    return replace(
+        view,
+        state=state,
+        kind=KINDS[state],
+        done=done,
+        share=round(min(done / max(1, total), ALMOST_FULL), 4),
+        progress=", ".join(filter(None, (progress, delivered.failures))),
+        short_progress=f"{done:,} of {total:,}",
+    )
 
 
 def counted_view(
@@ -183,6 +214,9 @@ def _waiting(facts: JobFacts) -> Iterator[JobNotice]:
         notice = said(summary.failure, codes.UNRENDERABLE)
         yield shown(notice, Topic.FAILURE, Severity.ERROR, *_repairs(summary.repair))
         reasons = [one for one in reasons if not one.workers]  # it explains the machines
+    if stalled := facts.transfers.machines:
+        yield shown(stalled_machines_notice(stalled), Topic.WAITING, Severity.INFO)
+        reasons = [one for one in reasons if one.code is not Code.NO_FILES]
     for reason in reasons:
         if reason.code not in codes.WAITING or _is_usual(reason, is_rendering=is_rendering):
             continue
@@ -284,10 +318,17 @@ def _prospects(facts: JobFacts) -> Iterator[JobNotice]:
         yield shown(notice, Topic.SPEED_UP, severity, *switch)
 
 
-def _results(facts: JobFacts) -> Iterator[JobNotice]:
-    if (delivery := facts.delivery) is not None:
-        is_usual = delivery.code == codes.UNDELIVERED and not facts.is_delivery_late
+def _delivery(facts: JobFacts) -> Iterator[JobNotice]:
+    late, delivery = facts.transfers.results, facts.delivery
+    if late and (late.holders or (facts.delivered and delivery is None)):
+        yield shown(late_results_notice(facts.job.id, late), Topic.DELIVERY, Severity.ERROR)
+    if delivery is not None:
+        is_usual = delivery.code == codes.UNDELIVERED
         yield shown(delivery, Topic.DELIVERY, Severity.DETAIL if is_usual else Severity.ERROR)
+
+
+def _results(facts: JobFacts) -> Iterator[JobNotice]:
+    yield from _delivery(facts)
     if kept := facts.kept:
         too = Action(ActionKind.RENDER_FRAMES, "Render the kept frames, too", kept.frames)
         offers = [] if facts.job.status is JobStatus.CANCELED else [too]

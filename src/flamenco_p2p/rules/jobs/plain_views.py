@@ -18,6 +18,9 @@ KINDS: Final = {
 }  # fmt: skip
 """The kind of each state. A set has the first of these states that one of its jobs has."""
 
+ALMOST_FULL: Final = 0.95
+"""The fullest bar of a job whose results have not all arrived: people still see a gap."""
+
 _STATES_IN_0_1_0: Final = {"active": "rendering", "queued": "waiting", "completed": "done"}
 _TO_APPROVE_IN_0_1_0: Final = "Its test frames are there"  # how its activity begins
 

@@ -34,14 +34,19 @@ _WITHOUT_RESULTS: Final = (JobState.FAILED, JobState.CANCELED)
 
 def leading(members: Sequence[JobFacts]) -> JobFacts:
     """Return the oldest job whose state is that of the set."""
-    return min(members, key=lambda one: state_rank(one.summary.state))
+    # A job that only waits for its delivery hides no job that is unfinished or has failed.
+    return min(
+        members, key=lambda one: (state_rank(one.summary.state), state_rank(one.shown_state))
+    )
 
 
 def set_view(members: Sequence[JobFacts], arrived: Sequence[Job], most: int) -> JobView:
     """`arrived`: its jobs with the deleted ones; both are oldest first. `most`: notices to keep."""
-    lead, states = leading(members), [one.summary.state for one in members]
+    lead, states = leading(members), [one.shown_state for one in members]
     is_next = lead.summary.state is JobState.WAITING and not lead.summary.needs_attention
-    if is_next and any(one.had_machine for one in members):  # as a job does between its tasks
+    if (
+        is_next and not lead.transfers.machines and any(one.had_machine for one in members)
+    ):  # as a job does between its tasks
         going_on = replace(lead, summary=replace(lead.summary, state=JobState.RENDERING))
         members, lead = [going_on if one is lead else one for one in members], going_on
     total = max(len(members), lead.job.spec.in_set.size if lead.job.spec.in_set else 0)
@@ -49,7 +54,7 @@ def set_view(members: Sequence[JobFacts], arrived: Sequence[Job], most: int) -> 
     lost = () if {*states} == {JobState.CANCELED} else _WITHOUT_RESULTS
     failures = ", ".join(f"{states.count(one)} {one}" for one in lost if one in states)
     summary = JobSummary(
-        state=JobState.PARTLY_DONE if len(members) == done < total else lead.summary.state,
+        state=JobState.PARTLY_DONE if len(members) == done < total else lead.shown_state,
         done=done, total=total, noun="job", failures=failures,
         machines=sum(one.summary.machines for one in members),
         needs_attention=any(one.summary.needs_attention for one in members),
@@ -80,8 +85,12 @@ def set_view(members: Sequence[JobFacts], arrived: Sequence[Job], most: int) -> 
         )
     action = next_action(view.action for view in views.values() if view.action)
     share = sum(view.share for view in views.values()) / total
+    whole = counted_view(
+        lead.job.status, summary, share, tuple(notices), action and for_set(action)
+    )
     return replace(
-        counted_view(lead.job.status, summary, share, tuple(notices), action and for_set(action)),
+        whole,
+        main=whole.action or views[_named(lead.job)].main,
         undelivered=sum(one.undelivered for one in members),
         states=states_text(states, total),
         expected_until_ms=expected_until_ms(arrived, total),

@@ -18,9 +18,12 @@ from flamenco_p2p.farm.devices import feature_names
 from flamenco_p2p.farm.ids import JobId, TagId, WorkerId
 from flamenco_p2p.farm.job_reports import Code, JobState, Reason, WorkerCode, WorkerEligibility
 from flamenco_p2p.farm.jobs import Job, Task
+from flamenco_p2p.farm.notices import words
+from flamenco_p2p.farm.stalls import StalledMachine
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.farm.text import count_noun, end_sentence, join_names
 from flamenco_p2p.farm.workers import MachinePresence, MachineState, Worker
+from flamenco_p2p.rules.jobs.awaited_transfers import stalled_machines_notice
 from flamenco_p2p.rules.jobs.blender_needs import lacking_features, memory_fits, version_fits
 from flamenco_p2p.rules.jobs.job_summary import (
     job_state,
@@ -115,6 +118,7 @@ class FarmContext(Struct, frozen=True, kw_only=True):
     provider_trouble: str = ""
     held_back: bool = False  # the manager is new, and does not assign tasks of older jobs yet
     missing_files_reason: str = ""
+    stalled: tuple[StalledMachine, ...] = ()  # they cannot get the files of this job
     declined: Mapping[WorkerId, str] = {}  # why they returned a task of this job, and get none now
     is_disconnected: bool = False  # the manager's machine has no network
     is_locked_out: bool = False  # the other machines do not admit it
@@ -127,6 +131,9 @@ class FarmContext(Struct, frozen=True, kw_only=True):
     is_held: bool = False  # the condition keeps all its tasks from starting
     place: str = ""  # why other jobs come first
     presence: Mapping[WorkerId, MachinePresence] = {}
+
+    def is_stalled(self, worker: Worker) -> bool:
+        return any(one.node == worker.node for one in self.stalled)
 
     def presence_of(self, worker: Worker) -> MachinePresence:
         return self.presence.get(worker.id) or presence_of(worker)
@@ -146,14 +153,15 @@ def job_waiting_reasons(
         _at_work(worker, work, context)
         for worker in context.workers
         if (work := context.work.get(worker.id)) and work.job == job.id
+        if not context.is_stalled(worker)
     ]
     if (job_reason := _job_wide_reason(job, context)) is not None:
         stuck = [one for one in at_work if one.code is not WorkerCode.RUNNING]
         is_both = job_reason is context.condition and context.farm_is_paused
         paused = [_FARM_PAUSED] if is_both else []
         return (job_reason, *paused, *([_running_reason(stuck, context)] if stuck else ()))
-    reasons = []
-    if job.tally.active:
+    reasons = [_stall_reason(context.stalled)] if context.stalled else []
+    if job.tally.active and (at_work or not context.stalled):
         reasons.append(_running_reason(at_work, context))
         if job.tally.blocked and not job.tally.ready:
             steps = count_noun(job.tally.blocked, "later step")
@@ -164,7 +172,7 @@ def job_waiting_reasons(
                 )
             reasons.append(Reason(Code.DEPENDENCIES, sentence))
     of_workers = [_worker_reason(job, type_, failed_by, context) for type_ in ready_types]
-    reasons += _with_condition(of_workers, context)
+    reasons += _with_condition([one for one in of_workers if one not in reasons], context)
     return tuple(reasons) or (Reason(Code.SOON, "Its status is about to change."),)
 
 
@@ -181,6 +189,8 @@ def task_waiting_reasons(job: Job, facts: TaskFacts, context: FarmContext) -> tu
         return (Reason(Code.CANCELED, "The task was canceled.", "Requeue it."),)
     if task.status is TaskStatus.ACTIVE:
         workers = [one for one in context.workers if one.id == task.worker]
+        if any(map(context.is_stalled, workers)):
+            return (_stall_reason(context.stalled),)
         work = JobWork(job.id, (task.name,))
         return (_running_reason([_at_work(one, work, context) for one in workers], context),)
     if (job_reason := _job_wide_reason(job, context)) is not None:
@@ -189,6 +199,11 @@ def task_waiting_reasons(job: Job, facts: TaskFacts, context: FarmContext) -> tu
         return (_dependency_reason(facts),)
     reason = _worker_reason(job, task.type, facts.failed_by, context, facts.ahead_in_job)
     return tuple(_with_condition([reason], context))
+
+
+def _stall_reason(machines: Sequence[StalledMachine]) -> Reason:
+    said = words(stalled_machines_notice(machines))
+    return Reason(Code.NO_FILES, said.details, said.remedy)
 
 
 def _with_condition(reasons: list[Reason], context: FarmContext) -> list[Reason]:
@@ -318,8 +333,11 @@ def _worker_reason(
         if context.has_provider:
             remedy = "`flamenco-p2p provider` shows which machines the farm requests."
         return Reason(Code.NO_WORKERS, "No machine of the farm renders.", remedy)
-    workers = [worker_eligibility(job, task_type, failed_by, context, w) for w in context.workers]
+    others = (one for one in context.workers if not context.is_stalled(one))
+    workers = [worker_eligibility(job, task_type, failed_by, context, one) for one in others]
     codes = {one.code for one in workers}
+    if context.stalled and codes <= PERMANENT_OBSTACLES.keys():
+        return _stall_reason(context.stalled)
     # Machines that do not suit this job may be rendering others.
     work = "render this job" if task_type == BLENDER_TASK_TYPE else f"run its “{task_type}” steps"
     if failed_by and not codes & _CAN_RUN:  # then those that failed it try again

@@ -32,10 +32,12 @@ from flamenco_p2p.farm.ids import (
 )
 from flamenco_p2p.farm.jobs import JobDependency
 from flamenco_p2p.farm.statuses import TaskState
+from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.rules.frames.blender_arguments import FrameNames
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
 from flamenco_p2p.rules.frames.frame_state import FrameState, IfTaken, if_taken, oldest_first
 from flamenco_p2p.rules.graphs import reachable
+from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.queue.waiting import FrameMakers
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.farm_state import load_metadata
@@ -64,6 +66,14 @@ class UndeliveredResults(Struct, frozen=True):
     checkout: Checkout
     holders: tuple[NodeId, ...]
     ended: bool
+
+
+class UndeliveredCount(NamedTuple):
+    """How many files of a job are not delivered, and to how many frames and tasks they belong."""
+
+    files: int
+    frames: int
+    tasks: int
 
 
 class LostResults(Struct, frozen=True):
@@ -206,6 +216,16 @@ class FileReads(Reads):
             files=files, size_bytes=int(size), safe=safe + int(delivered), delivered=int(delivered),
             has_earlier=has_earlier or UNSET,
         )  # fmt: skip
+
+    @query
+    def count_undelivered(self, db: sqlite3.Connection, job: JobId) -> UndeliveredCount:
+        paths, frames, tasks = set(), set[int](), set()
+        for no, role, own_frames, path in with_roles(db, FILES["undelivered_files"], (job,)):
+            if role in (TaskRole.FRAME, TaskRole.ITEM) and no not in tasks:
+                frames.update(listed_frames(own_frames))
+            paths.add(path)
+            tasks.add(no)
+        return UndeliveredCount(len(paths), len(frames), len(tasks))
 
     @query
     def results_of(self, db: sqlite3.Connection, task: TaskKey) -> list[JobResult]:
@@ -374,6 +394,10 @@ class FileReads(Reads):
                 )
             )
         return jobs
+
+    async def is_unfinished(self, job_id: JobId) -> bool:
+        job = await self._reads.job(job_id)
+        return job is not None and job.status not in ENDED_STATUSES and not job.is_deleted
 
     async def if_taken(self, job_id: JobId) -> IfTaken:
         return if_taken(job) if (job := await self._reads.job(job_id)) else IfTaken.WITHHOLD

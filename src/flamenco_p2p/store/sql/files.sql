@@ -99,6 +99,12 @@ SELECT count(DISTINCT path) FROM @made JOIN tasks USING (job_id, task_no)
    AND 2 <= (SELECT count(*) FROM holdings
               WHERE holdings.job_id = ?1 AND holdings.task_no = made.task_no
                 AND holdings.epoch = made.epoch AND how > 0)
+-- name: undelivered_files
+SELECT tasks.task_no, tasks.role, tasks.frames, results.path
+  FROM tasks INDEXED BY tasks_away CROSS JOIN results
+    ON results.job_id = tasks.job_id AND results.task_no = tasks.task_no
+ WHERE tasks.job_id = ? AND away = 1 AND results.path NOT GLOB '.ranges/*'
+   AND results.attempt_id = (SELECT counted.attempt_id @counted_attempt)
 -- name: awaits_delivery
 -- Whether a job has undelivered results that a node still has.
 SELECT EXISTS (SELECT 1 FROM tasks INDEXED BY tasks_away JOIN holdings USING (job_id, task_no)

@@ -17,7 +17,7 @@ import { briefly, causeOf, fixButton, noticeLine, offerButtons } from '../elemen
 import { farm, now } from '../lib/farm/farm.js';
 import { isFarmPaused, pauseFarm } from '../lib/farm/settings.js';
 import { html, repeat } from '../vendor/lit-html.js';
-import { awaitsApproval, estimateOf, finishRange, finishTime, forecast, isInDanger, kindOf, lastActive, needsAttention, summaryOf, titleOf, versionOf } from '../lib/jobs/summary.js';
+import { awaitsApproval, awaitsDelivery, estimateOf, finishRange, finishTime, forecast, isInDanger, kindOf, lastActive, needsAttention, summaryOf, titleOf, versionOf } from '../lib/jobs/summary.js';
 import { about, viewOf, wholeView } from '../lib/jobs/views.js';
 import { END_PROBATION, activityText, isGone, listMachines, managerMark, presenceText, stateOf, statusOf } from '../lib/machines/machines.js';
 import { Component } from '../lib/component.js';
@@ -40,10 +40,10 @@ const MAX_EXPLAINED = 6; // failed jobs that name their frames; the farm is aske
 const NEXT_IN_LINE = ['waits-busy', 'waits-soon', 'waits-farm-paused'];
 
 /** @param {Job} job */
-const errorOf = (job) => viewOf(job).notices?.find(({ severity }) => severity === 'error');
+const errorOf = (job) => viewOf(job).notices?.find(({ severity, topic }) => severity === 'error' && topic !== 'delivery');
 
 /** @param {Job} job */
-const waitingLine = (job) => about(wholeView(job).notices, 'waiting').map((one) => noticeLine(one, offerButtons(job, (one.actions ?? []).filter(({ kind }) => kind !== 'start-now'))))[0];
+const waitingLine = (job) => about(wholeView(job).notices, 'waiting', 'delivery').map((one) => noticeLine(one, offerButtons(job, (one.actions ?? []).filter(({ kind }) => kind !== 'start-now'))))[0];
 
 /** @param {Job} a @param {Job} b */
 const byPriority = (a, b) => b.priority - a.priority || Date.parse(a.created) - Date.parse(b.created);
@@ -73,7 +73,7 @@ class FarmOverview extends Component {
     const toApprove = jobs.filter(awaitsApproval);
     const toRepair = jobs.filter((job) => kindOf(job) === 'waits' && !job.members && errorOf(job));
     const waiting = jobs.filter((job) => ['waits', 'paused'].includes(kindOf(job)) && !toApprove.includes(job) && !toRepair.includes(job));
-    const recent = jobs.filter((job) => (['done', 'fails'].includes(kindOf(job)) || (job.members && kindOf(job) === 'over')) && hasPicture(job));
+    const recent = jobs.filter((job) => (['done', 'fails'].includes(kindOf(job)) || awaitsDelivery(job) || (job.members && kindOf(job) === 'over')) && hasPicture(job));
     // Tasks of a running job may wait, too, although workers are idle.
     const idle = [...farm.workers.values()].some((worker) => ['awake', 'in-use'].includes(statusOf(worker)));
     const blocked = idle ? working.filter(({ tally, members }) => tally.ready && !members) : [];
@@ -155,7 +155,7 @@ function tile(job) {
   const eta = isRendered ? estimateOf(job) : undefined;
   const until = eta?.is_failing ? html`<span class="fails">frames keep failing</span>` : finishTime(eta);
   return html`<a class="tile" href=${`/jobs/${job.id}`} data-state=${state}>
-    ${job.members && (hasPicture(job) || kindOf(job) !== 'waits') ? pictureOf(job, 4) : kindOf(job) === 'waits' ? html`<span class="still next">${causeOf(job)?.details}</span>` : thumbnail(picture, picture ? `Frame ${picture.frame}` : '')}
+    ${job.members && (hasPicture(job) || kindOf(job) !== 'waits') ? pictureOf(job, 4) : kindOf(job) === 'waits' && !awaitsDelivery(job) ? html`<span class="still next">${causeOf(job)?.details}</span>` : thumbnail(picture, picture ? `Frame ${picture.frame}` : '')}
     <span class="caption">
       <strong><span class="ellipsis">${job.name}</span> ${versionOf(job)}</strong>
       <span class="small">${isRendered || state === 'done' ? '' : chip(state, state === 'failed' && failures ? '' : undefined)}

@@ -13,7 +13,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from flamenco_p2p.farm.cluster import NetworkCard
-from flamenco_p2p.farm.events import LastRendered, TaskLogged, ThumbnailStored
+from flamenco_p2p.farm.events import LastRendered, StallsReported, TaskLogged, ThumbnailStored
 from flamenco_p2p.farm.ids import AttemptId, FarmId, NodeId, WorkerId
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.statuses import FarmStatus
@@ -237,6 +237,7 @@ class EphemeralBatch(Struct, frozen=True, array_like=True):
     `seen`: when workers were last heard of, in ms since 1970. `availability`: for whom they render.
     `wake`: the machines that members on their networks are to wake. `gains`: of faster settings,
     by scene. `absent`: all workers that have gone without signing off; None from older managers.
+    `stalls`: the nodes' reports since the last message.
     """
 
     status: FarmStatus
@@ -249,6 +250,7 @@ class EphemeralBatch(Struct, frozen=True, array_like=True):
     wake: tuple[NetworkCard, ...] = ()
     gains: dict[str, float] = {}
     absent: dict[WorkerId, Absence] | None = None
+    stalls: tuple[StallsReported, ...] = ()
 
 
 _decoder = msgspec.msgpack.Decoder(EphemeralBatch)

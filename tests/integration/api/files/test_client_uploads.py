@@ -68,3 +68,11 @@ def test_a_node_can_only_report_its_own_files(node: NodeInAThread, own_farm: Far
     own, other = format_id(node.farm.node_id), "7c1f0a52-5d0e-4e3c-9d0b-2f1a4b6c8d90"
     own_farm.ask("POST", "/api/p2p/v1/holdings", {"node": own, "held": []}).says(204)
     own_farm.ask("POST", "/api/p2p/v1/holdings", {"node": other, "held": []}).says(403)
+
+
+def test_a_report_of_stalls_may_name_unknown_jobs_but_no_invalid_ids(own_farm: Farm) -> None:
+    unknown = "0d5c7f1a-0000-4000-8000-000000000003"
+    stall = {"job_id": unknown, "purpose": "task", "holders": [unknown]}
+    own_farm.ask("POST", "/api/p2p/v1/stalls", {"stalls": [stall]}).says(204)
+    for wrong in ({"job_id": "shot"}, {"holders": ["desk"]}, {"purpose": "other"}):
+        own_farm.ask("POST", "/api/p2p/v1/stalls", {"stalls": [stall | wrong]}).says(400)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import msgspec
 import pytest
@@ -28,6 +29,7 @@ from flamenco_p2p.farm.jobs import Assignment, JobSpec
 from flamenco_p2p.farm.levels import MEASURED_ATTEMPTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Availability, Takes
+from flamenco_p2p.manager.files import transfer_watch
 from flamenco_p2p.manager.jobs.rerendering import Rerendering
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
 from flamenco_p2p.manager.missing_nodes import MissingNodes
@@ -89,6 +91,11 @@ async def status(farm: SmallFarm, task: TaskKey) -> TaskStatus:
 async def run_checks(farm: SmallFarm, seconds: float) -> None:
     """Let the manager check for lost results as if so much time had passed."""
     await farm.manager.output_tracking.check(clock.steady_s() + seconds)
+
+
+async def find_late_results(farm: SmallFarm) -> None:
+    with patch.object(transfer_watch, "USUAL_DELIVERY_S", 0):
+        await farm.manager.transfer_watch.check(clock.now_ms())
 
 
 async def test_only_workers_that_fetch_files_get_a_job_with_files(farm: SmallFarm) -> None:
@@ -410,11 +417,12 @@ async def test_the_artists_machine_says_which_missing_machine_has_its_results(fa
     missing = MissingNodes(
         HOME, lambda: others, farm.reads, manager.files, manager.live_state, "127.0.0.1"
     )
+    up(farm, HOME, down=(THIRD,))
+    await find_late_results(farm)
     await missing._check()
     assert missing.problem == (
-        "Some results of “a job” are not in their folder yet, as third cannot be reached."
+        "Some results of “a job” are not in their folder yet, as laptop cannot reach them on third."
     )
-    assert list(missing.stranded.values()) == [missing.problem]
 
 
 async def test_the_artists_machine_says_whether_it_can_be_disconnected(farm):
@@ -461,6 +469,7 @@ async def test_parts_of_an_image_are_not_called_undelivered_results(farm, path, 
     missing = MissingNodes(
         THIRD, lambda: others, farm.reads, manager.files, manager.live_state, "127.0.0.1"
     )
+    await find_late_results(farm)
     await missing._check()
     assert ("are not delivered yet" in missing.problem) == is_result
 

@@ -10,13 +10,14 @@ from msgspec.structs import replace
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.holds import HoldSummary
-from flamenco_p2p.farm.ids import JobId, format_id
+from flamenco_p2p.farm.ids import JobId, NodeId, format_id
 from flamenco_p2p.farm.job_reports import Code, JobState, JobSummary, Reason, Repair, RepairKind
 from flamenco_p2p.farm.job_views import ActionKind, JobView, Severity
 from flamenco_p2p.farm.jobs import SetMember, Tally
 from flamenco_p2p.farm.kept import KeptFrames, KeptFrom
 from flamenco_p2p.farm.notices import Notice, errors, said
 from flamenco_p2p.farm.notices import jobs as codes
+from flamenco_p2p.farm.stalls import AwaitedTransfers, LateResults
 from flamenco_p2p.farm.statuses import JobStatus, WorkerStatus
 from flamenco_p2p.rules.jobs.job_sets import ARRIVAL_MS
 from flamenco_p2p.rules.jobs.job_summary import job_state
@@ -176,9 +177,37 @@ def test_what_failed_in_a_stopped_job_is_requeued_only_after_its_approval() -> N
     assert said_by(job_view(facts(TO_APPROVE, can_retry=True)))[1] == "approve"
 
 
+def with_late_frames(frames: int, the_job=DONE, done: int = 5) -> JobFacts:
+    late = LateResults(
+        job_name="shot", is_job_completed=the_job is DONE, files=frames + 1, frames=frames, tasks=1,
+        receiver=NodeId(bytes(16)), receiver_name="laptop", holders=("desk",),
+    )  # fmt: skip
+    return replace(facts(the_job, done=done), transfers=AwaitedTransfers(results=late))
+
+
+def test_no_bar_is_full_while_frames_or_only_the_video_are_late() -> None:
+    view = job_view(with_late_frames(2))
+    assert (view.state, view.share, view.progress) == ("waiting", 0.6, "3 of 5 frames delivered")
+    assert job_view(with_late_frames(0)).share < 1
+    assert job_view(with_late_frames(2, RUNNING)).share == 0.6
+
+
+def test_a_job_tells_of_a_stalled_delivery_while_it_still_renders() -> None:
+    view = job_view(with_late_frames(2, RUNNING, done=3))
+    assert (view.state, view.progress) == ("rendering", "3 of 5 frames")
+    assert view.notices[-1].line == "laptop cannot reach the results on desk"
+
+
+def test_a_set_waits_for_the_late_results_of_one_job_unless_another_has_failed() -> None:
+    view = whole(facts(DONE, done=5), with_late_frames(2))
+    assert (view.state, view.share, view.states) == ("waiting", 0.8, "1 done, 1 waiting")
+    assert (view.main.kind, view.notices[0].code) == ("open-folder", codes.DELIVERY_STALLED)
+    assert whole(with_late_frames(2), facts(FAILED)).state == "failed"
+
+
 def test_files_on_their_way_are_a_detail_until_they_are_late() -> None:
     usual = replace(facts(DONE), delivery=said("", codes.UNDELIVERED), undelivered=2)
-    views = [job_view(one) for one in (usual, replace(usual, is_delivery_late=True))]
+    views = [job_view(one) for one in (usual, with_late_frames(2))]
     assert [one.notices[0].severity for one in views] == [Severity.DETAIL, Severity.ERROR]
     assert whole(usual, usual).undelivered == 4
 

@@ -14,7 +14,7 @@ import { jobFilter } from './job-search.js';
 import { html } from '../../vendor/lit-html.js';
 import { mayHaveFolder, openFolder } from './jobs.js';
 import { findSet, foldSets, setIdOf } from './sets.js';
-import { isInDanger, titleOf } from './summary.js';
+import { awaitsDelivery, isInDanger, titleOf } from './summary.js';
 import { about, viewOf } from './views.js';
 import { me, saveMe } from '../browser/me.js';
 import { navigate } from '../browser/route.js';
@@ -58,7 +58,8 @@ export async function askToNotify() {
 
 /** Return all jobs and sets. A canceled job does not keep the results of its set from being announced. */
 const jobsAndSets = () => [...farm.jobs.values(), ...foldSets([...farm.jobs.values()].filter(setIdOf))
-  .map((set) => (set.status === 'canceled' && viewOf(set).done ? { ...set, status: 'completed' } : set))];
+  .map((set) => (set.status === 'canceled' && viewOf(set).done ? { ...set, status: 'completed' } : set))]
+  .map((job) => (awaitsDelivery(job) ? { ...job, status: 'active' } : job)); // it is announced when its results have arrived
 
 /** Whether a set that had ended has another status only because its failed jobs were deleted. @param {Job} job */
 const hasOnlyLostJobs = (job) => job.members && String(previous.get(job.id)) in ENDS && viewOf(job).done < viewOf(job).total;

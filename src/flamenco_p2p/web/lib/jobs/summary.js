@@ -57,6 +57,9 @@ export const isInDanger = (job) => ['offer', 'late'].includes(summaryOf(job).dea
 /** Whether a job has paused for the approval of its test frames. @param {Job} job */
 export const awaitsApproval = (job) => viewOf(job).state === 'to approve';
 
+/** Whether a job is rendered, but its results are late. @param {Job} job */
+export const awaitsDelivery = (job) => job.status === 'completed' && viewOf(job).state === 'waiting';
+
 /** Return when a job ended, or else when it last changed. @param {Job} job */
 export const lastActive = (job) => job.ended ?? job.updated;
 

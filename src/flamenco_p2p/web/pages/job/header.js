@@ -74,8 +74,9 @@ function notices(job) {
 function setNotices(set) {
   const all = noticesOf(set);
   const listed = about(all, 'failure', 'waiting').slice(1);
-  return html`${all.filter((one) => !listed.includes(one) && !(one.topic in FOLDED)).map((one) => noticeLine(one))}${Object.entries(FOLDED).map(([topic, text]) => {
-    const jobs = [...new Map(about(all, topic).flatMap((one) => one.jobs ?? []).map(({ id, name }) => [id, name]))];
+  const stall = all.find(({ code }) => code === 'delivery-stalled'); // it names the machines
+  return html`${all.filter((one) => one === stall || (!listed.includes(one) && !(one.topic in FOLDED))).map((one) => noticeLine(one))}${Object.entries(FOLDED).map(([topic, text]) => {
+    const jobs = [...new Map(about(all, topic).filter((one) => one !== stall).flatMap((one) => one.jobs ?? []).map(({ id, name }) => [id, name]))];
     return jobs.length ? html`<span class="notice warns">${text}:
       ${jobs.slice(0, MAX_WARNED).map(([id, name], at) => html`${at ? ', ' : ''}<a href=${`/jobs/${id}?tab=problems`}>${name}</a>`)}${jobs.length > MAX_WARNED ? ' and more' : ''}.</span>` : '';
   })}`;

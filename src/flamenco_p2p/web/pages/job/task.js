@@ -47,7 +47,7 @@ function taskDetails(job) {
   const took = isInPieces ? `${formatDuration(farm.tasks?.secondsAt(at) ?? 0)}, summed over its steps` : formatDuration(cell[SECONDS] / Math.max(1, frames));
   const kept = frame === null ? undefined : keptFrom(frame);
   const head = html`<h2>${frame === null ? cell[NAME] : `${isTest ? 'Test frame' : 'Frame'} ${frame}`}</h2>
-    <p>${chip(status)}${status === 'completed' && cell[SECONDS] ? html` in ${took}` : ''} <span>${status === 'active' ? interruption(workOn(id)) || frameText(workOn(id)) : ''}</span></p>
+    <p>${status === 'completed' && viewOf(job).undelivered ? chip('waiting', 'rendered') : chip(status)}${status === 'completed' && cell[SECONDS] ? html` in ${took}` : ''} <span>${status === 'active' ? interruption(workOn(id)) || frameText(workOn(id)) : ''}</span></p>
     ${kept ? html`<p class="dim small">Kept from <a href=${`/jobs/${kept.job_id}?frame=${frame}`}>${kept.name}</a></p>` : ''}`;
   if (followsNewest) return head;
   const listed = settled ? (polledGet(`/api/p2p/v1/tasks/${id}/attempts`, `${cell[STATUS]} ${cell[WORKER]} ${farm.taskResets}`).data?.attempts ?? []) : [];

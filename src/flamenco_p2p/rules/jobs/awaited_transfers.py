@@ -1,0 +1,52 @@
+"""Say which transfers a job waits for, and count only the results that have arrived."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from msgspec.structs import replace
+
+from flamenco_p2p.farm.files import FETCH_REMEDY
+from flamenco_p2p.farm.ids import JobId, format_id, short_id
+from flamenco_p2p.farm.job_reports import JobState, JobSummary
+from flamenco_p2p.farm.notices import Notice
+from flamenco_p2p.farm.notices import jobs as codes
+from flamenco_p2p.farm.stalls import LateResults, StalledMachine
+from flamenco_p2p.farm.text import count_noun, join_names
+
+
+def stalled_machines_notice(machines: Sequence[StalledMachine]) -> Notice:
+    names = sorted(one.name for one in machines)
+    holders = sorted({name for one in machines for name in one.holders})
+    return Notice(
+        codes.FILES_STALLED, {"machines": join_names(names, 3), "holders": join_names(holders, 3)}
+    )
+
+
+def late_results_notice(job: JobId, late: LateResults) -> Notice:
+    values = {"files": count_noun(late.files, "file"), "machine": late.receiver_name}
+    if late.holders:
+        return Notice(codes.DELIVERY_STALLED, {**values, "holders": join_names(late.holders, 3)})
+    if late.is_receiver_away:
+        remedy = FETCH_REMEDY.format(job=short_id(format_id(job)))
+        return Notice(codes.FOLDER_AWAY, {**values, "remedy": remedy})
+    return Notice(codes.UNDELIVERED, {**values})
+
+
+def stalled_delivery_note(titles: Iterable[str], receiver: str, holders: Sequence[str]) -> str:
+    """Return a sentence for places that are not about one job, such as the farm's status."""
+    jobs = join_names([f"“{title}”" for title in dict.fromkeys(titles)], 3)
+    return (
+        f"Some results of {jobs} are not in their folder yet, "
+        f"as {receiver} cannot reach them on {join_names(holders, 3)}."
+    )
+
+
+def delivered_summary(summary: JobSummary, late: LateResults | None) -> JobSummary | None:
+    """Return what has arrived of a job that would otherwise look finished; else None."""
+    is_done = summary.state is JobState.DONE
+    if late is None or not (is_done or summary.done >= summary.total):
+        return None
+    missing = late.frames if summary.noun == "frame" else late.tasks
+    state = JobState.WAITING if is_done else summary.state
+    return replace(summary, state=state, done=max(0, summary.done - missing))

@@ -1,0 +1,71 @@
+"""Notice which downloads of this node get no bytes, whatever the cause."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from typing import Final, NamedTuple
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.farm.ids import JobId, TaskKey
+from flamenco_p2p.farm.stalls import Purpose
+
+STALLED_AFTER_S: Final = 12.0  # enough for two more tries, and for a node to call back
+
+
+class Transfer(NamedTuple):
+    """All downloads of this node for one job and purpose."""
+
+    job: JobId
+    purpose: Purpose
+
+
+class _Failure(NamedTuple):
+    origin: TaskKey
+    since_s: float
+
+
+class StallDetector:
+    """Remembers failing downloads between their tries, so that a retry does not look like progress.
+
+    A blob's *origin* is the task that has made it, or `JOB_INPUTS` of its job.
+    """
+
+    def __init__(self) -> None:
+        self._waiting: list[tuple[Transfer, Mapping[Blob, TaskKey]]] = []
+        self._failures: dict[Transfer, dict[Blob, _Failure]] = {}
+
+    @contextmanager
+    def watching(self, transfer: Transfer, origins: Mapping[Blob, TaskKey]) -> Iterator[None]:
+        """Count failures of these blobs for a transfer, whichever part downloads them."""
+        self._waiting.append((transfer, origins))
+        try:
+            yield
+        finally:
+            self._waiting.remove((transfer, origins))
+
+    def note_failure(self, blob: Blob, since_s: float) -> None:
+        """Note that no node has sent a blob since then, nor was too busy to send it."""
+        for transfer, origins in self._waiting:
+            if blob in origins:
+                failures = self._failures.setdefault(transfer, {})
+                failures.setdefault(blob, _Failure(origins[blob], since_s))
+
+    def note_progress(self, blob: Blob) -> None:
+        """End the stalls that involve a blob; their other blobs may only wait for their turn."""
+        for transfer, failures in list(self._failures.items()):
+            if blob in failures:
+                self.forget(transfer)
+
+    def forget(self, transfer: Transfer) -> None:
+        self._failures.pop(transfer, None)
+
+    def stalled(self) -> dict[Transfer, set[TaskKey]]:
+        """Return the stalled transfers, each with the origins of the blobs that do not arrive."""
+        before_s = clock.steady_s() - STALLED_AFTER_S
+        return {
+            transfer: origins
+            for transfer, failures in self._failures.items()
+            if (origins := {one.origin for one in failures.values() if one.since_s <= before_s})
+        }
