@@ -8,6 +8,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import io
 import zipfile
 from contextlib import suppress
@@ -16,6 +17,7 @@ from pathlib import Path
 from flamenco_p2p.api.files import outputs
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import TaskKey
+from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.store.tables import state_hash
@@ -27,6 +29,9 @@ IN_FLIGHT_S = 0.1
 """A file that a machine has begun to write when it hears of a cancellation still arrives."""
 
 CLOCKS_DIFFER_S = 0.7
+STALL_TOLD_WITHIN_S = 30
+STALL_WATCHED_S = 90  # a worker gives up its download meanwhile, and begins it again
+STALL_LOOK_EVERY_S = 6
 RUNS, PAUSED, CANCELED = "done", "paused", "canceled"
 WISHES = {"pause": PAUSED, "resume": RUNS, "cancel": CANCELED, "requeue": RUNS}
 KEPT, FOR_GOOD = "not deleted", "deleted for good"
@@ -245,6 +250,50 @@ async def check_waiting_jobs(managers, record):
                     record.counts["jobs that waited while machines were away"] += 1
                     if not reasons:
                         raise Broken("4, a job waits without a reason", job.spec.name)
+
+
+async def check_stalled_jobs(nodes, walled, record):
+    """While a machine cannot be dialled: once nothing is rendered any more, all nodes say why."""
+    began_s, idle_s = now_s(), 0
+    while idle_s < STALL_WATCHED_S:
+        await asyncio.sleep(STALL_LOOK_EVERY_S)
+        idle_s = now_s() - max(began_s, record.worked_s)
+        for job in record.jobs.values() if idle_s >= STALL_TOLD_WITHIN_S else ():
+            await _check_stalled_job(nodes, walled, job, record)
+
+
+async def _check_stalled_job(nodes, walled, job, record):
+    artist = next(one for one in nodes if one.name == job.machine)
+    stored = await artist.reads.job(job.id)
+    if stored is None or stored.is_deleted:
+        return
+    if stored.status is JobStatus.COMPLETED and await _lacks_results(artist, job):
+        record.counts["looks at results that could not be delivered"] += 1
+        law = "4, a job hides that its results do not arrive"
+    elif stored.status not in ENDED | PAUSING and _has_waited_for_files(nodes, job):
+        record.counts["looks at jobs whose files a worker could not get"] += 1
+        law = "4, a job hides that a worker lacks its files"
+    else:
+        return
+    for node in nodes:
+        (listed,) = node.manager.state_sync.listed([stored])
+        view = listed.view
+        is_full = stored.status is JobStatus.COMPLETED and view.share == 1
+        names_machine = any(walled.name in one.details for one in view.notices)
+        if view.state is not JobState.WAITING or is_full or not names_machine:
+            raise Broken(law, f"{job.name} is {view.state} on {node.name}: {view.notices}")
+
+
+def _has_waited_for_files(nodes, job):
+    """A worker that has only just turned to a job cannot know yet that its files will not come."""
+    began_s = [one.fetching_s[job.id] for one in nodes if job.id in one.fetching_s]
+    return bool(began_s) and now_s() - max(began_s) >= STALL_TOLD_WITHIN_S
+
+
+async def _lacks_results(artist, job):
+    files = artist.manager.files
+    results = [one async for page in files.result_pages(job.id) for one in page]
+    return bool(artist.blobs.missing(one.file.blob for one in await files.newest(results)))
 
 
 async def _check_end(node, job, stored):

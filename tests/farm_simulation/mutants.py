@@ -12,10 +12,12 @@ from flamenco_p2p.farm.job_decisions import NoteSetRequest
 from flamenco_p2p.manager.work.lost_attempts import LostAttempts
 from flamenco_p2p.rules.frames.frame_count import FrameShares, frame_shares
 from flamenco_p2p.rules.frames.frame_state import IfTaken
+from flamenco_p2p.rules.jobs import job_views
 from flamenco_p2p.rules.jobs.status import job_status
 from flamenco_p2p.store import farm_state, frame_count, rows
 from flamenco_p2p.store.apply import tasks
 from flamenco_p2p.store.reads import files
+from flamenco_p2p.transfers.stalls import StallDetector
 
 
 class Mutant(NamedTuple):
@@ -66,4 +68,12 @@ MUTANTS = {
         lambda: patch.object(tasks, "input_pictures", lambda *_: b""), "3, page and video", 25
     ),
     "a merge leaves attempts open": Mutant(_without_closing_strays, "4, an attempt", 10),
+    "a job is done before its frames have arrived": Mutant(
+        lambda: patch.object(job_views, "delivered_summary", lambda *_: None),
+        "4, a job hides that its results", 23,
+    ),
+    "a job renders on a machine that cannot get its files": Mutant(
+        lambda: patch.object(StallDetector, "note_failure", lambda *_: None),
+        "4, a job hides that a worker", 19,
+    ),
 }  # fmt: skip

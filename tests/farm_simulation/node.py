@@ -58,10 +58,12 @@ class Node:
         self.machine, self.name, self.id = machine, machine.name, machine.id
         self.node_id, self.output_folders = machine.id, machine.output_folders
         self._network, self._record = machine.world.network, machine.world.record
+        self._firewalls = machine.world.firewalls
         self.process = Process(machine.hardware.ahead_ms, machine.hardware.thread_s)
         self.process.node = self
         self._part_changed, self._is_loaded = asyncio.Event(), asyncio.Event()
         self._managed = None  # the part that it manages
+        self.fetching_s = {}  # since when its worker tries to get the files of each job
         self._answers = {}  # for which it waits
 
         bus, storage = EventBus(), machine.folder / "storage"
@@ -81,13 +83,14 @@ class Node:
         )  # fmt: skip
         with patch.multiple(
             transfer_service, Downloader=stand_ins.Downloader, DiskCache=stand_ins.DiskCache,
-            LocationReporter=stand_ins.LocationReporter,
+            LocationReporter=stand_ins.LocationReporter, StallReporter=stand_ins.StallReporter,
         ):  # fmt: skip
             self.transfers = transfer_service.TransferService(
                 transfer_settings, self.blobs, self.output_folders, management.context.files,
                 self._members, lambda: management.manager.upcoming(self.id),
             )  # fmt: skip
         self.transfers.downloader.node = self.transfers.location_reporter.node = self
+        self.transfers.stall_reporter.node, self.bus = self, bus
         self.transfers.listen(bus)
         self.process.spawn(self._run())
 
@@ -108,7 +111,8 @@ class Node:
     def peers(self):
         """Return the other nodes that it really reaches."""
         others = (one for one in self.machine.world.machines if one is not self.machine)
-        return [one.node for one in others if self._network.reaches(self.machine, one)]
+        connected = (one for one in others if self._network.reaches(self.machine, one))
+        return [one.node for one in connected if self._firewalls.lets_through(self.machine, one)]
 
     async def _run(self):
         await self.management.reload()
@@ -165,7 +169,11 @@ class Node:
         """Return what a handler answers on the manager. Repeat it, as forwarding does."""
         while True:
             part = self.replica.part
-            if part is not None and part.leader.is_managing:
+            if (
+                part is not None
+                and part.leader.is_managing
+                and self._firewalls.lets_ask_manager(self.machine, part.leader.machine)
+            ):
                 self._answers[answer := asyncio.get_running_loop().create_future()] = None
                 part.leader.process.spawn(part.leader._serve(handler, answer))
                 try:

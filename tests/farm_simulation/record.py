@@ -79,6 +79,7 @@ class Record:
         self.lines = []  # with whether each is a detail
         self.failure = asyncio.get_running_loop().create_future()
         self.changed_s = 0.0
+        self.worked_s = 0.0  # when a worker has last begun or finished a picture
 
     def job(self, job_id):
         return next(one for one in self.jobs.values() if one.id == job_id)

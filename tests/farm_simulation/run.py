@@ -17,6 +17,7 @@ from unittest.mock import patch
 from flamenco_p2p import clock
 from tests.farm_simulation import laws, people
 from tests.farm_simulation.consensus import Network
+from tests.farm_simulation.firewalls import Firewalls
 from tests.farm_simulation.node import Machine
 from tests.farm_simulation.record import Broken, Record
 from tests.farm_simulation.scenario import FAULTS, Scenario
@@ -29,6 +30,7 @@ QUIET_S = 11.0  # delivery looks at everything again in this time
 LONG_QUIET_S = 65.0  # in each tenth run, for the checks that are rarer
 PATIENCE_S = 100.0  # without any change, until a law counts as broken
 LONGEST_S = 600.0
+UPDATE_S = 5.0
 
 
 class Outcome(NamedTuple):
@@ -51,6 +53,7 @@ class World:
         self.record, self.process = Record(), Process()
         self.machines = [Machine(self, one) for one in scenario.machines]
         self.network = Network(self.machines, self.record, self.process, scenario.seed)
+        self.firewalls = Firewalls(self.machines, self.network, self.record)
 
     async def run(self):
         self.network.change(lambda: [one.start() for one in self.machines])
@@ -69,7 +72,18 @@ class World:
             await asyncio.wait([request])
         self.network.change(lambda: [one.start() for one in self.machines if not one.node])
         self.network.join()
+        for machine in self.firewalls.lasting():
+            await laws.check_stalled_jobs([one.node for one in self.machines], machine, self.record)
+            await self._update(machine)
         await self._check_at_rest()
+
+    async def _update(self, machine):
+        """Restart a machine with a version that calls back."""
+        self.record.say("*", f"update on {machine.name}")
+        self.network.change(machine.crash)
+        await asyncio.sleep(UPDATE_S)
+        self.firewalls.walls[machine] = self.firewalls.walls[machine]._replace(calls_back=True)
+        self.network.change(machine.start)
 
     def _managers(self):
         return [one.node for one in self.machines if one.node and one.node.is_managing]
@@ -96,6 +110,8 @@ class World:
                 self.network.change(machine.crash)
             case "start":
                 self.network.change(machine.start)
+            case "wall":
+                self.firewalls.walls[machine] = step.value
             case "fail":
                 machine.fails_next = True
             case _:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 NAMES = ("laptop", "desk", "tower", "attic", "cellar")
 STATUS_REQUESTS = ("pause", "resume", "cancel", "requeue")
-FAULTS = ("split", "join", "crash", "start", "fail")  # "fail": the machine's next task
+FAULTS = ("split", "join", "crash", "start", "wall", "fail")  # "fail": the machine's next task
 
 
 class Hardware(NamedTuple):
@@ -34,10 +34,17 @@ class Plan(NamedTuple):
     folder: str = "out"
 
 
+class Wall(NamedTuple):
+    """A firewall that drops some machines' calls. An older node behind it never calls back."""
+
+    against: tuple[str, ...]
+    calls_back: bool
+
+
 class Step(NamedTuple):
     """After `wait_s`, a fault or a request on a machine. `target`: a job, or a set in capitals.
 
-    `value`: a `Plan`; frames; samples; for a split, the machines that leave together.
+    `value`: a `Plan`; a `Wall`; frames; samples; for a split, the machines that leave together.
     """
 
     wait_s: float
@@ -71,7 +78,22 @@ def derive(seed: int) -> Scenario:
     machines = [_hardware(rng, name) for name in NAMES[: rng.choice((2, 2, 2, 3, 3, 5))]]
     if rng.random() < 0.3:
         machines[0] = machines[0]._replace(frame_s=0)
-    return Scenario(seed, tuple(machines), _Author(rng, [one.name for one in machines]).write())
+    names = [one.name for one in machines]
+    steps = _Author(rng, names).write()
+    if seed % 4 == 3:
+        at = rng.choice((0, 0, rng.randrange(len(steps))))
+        steps = (*steps[:at], *_walls(rng, names), *steps[at:])
+    return Scenario(seed, tuple(machines), steps)
+
+
+def _walls(rng, names):
+    """Return the steps after which one machine cannot be dialled, or two that a third connects."""
+    first, *others = rng.sample(names, len(names))
+    if len(others) > 1 and rng.random() < 0.4:
+        pairs = (first, others[0]), (others[0], first)
+        return [Step(0, "wall", one, value=Wall((other,), calls_back=True)) for one, other in pairs]
+    against = others if rng.random() < 0.7 else others[:1]
+    return [Step(0, "wall", first, value=Wall(tuple(against), calls_back=rng.random() < 0.4))]
 
 
 def _hardware(rng, name):

@@ -14,9 +14,10 @@ from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.compiler import messages
 from flamenco_p2p.compiler.job_compiler import CompiledJob
 from flamenco_p2p.compiler.script_runner import ScriptRunner
+from flamenco_p2p.farm.events import StallsReported
 from flamenco_p2p.files.blobs.staging import set_integrity_mark
 from flamenco_p2p.rules.files.placement import DiskQuota
-from flamenco_p2p.transfers import disk_cache, download
+from flamenco_p2p.transfers import disk_cache, download, stall_reports
 from flamenco_p2p.transfers.file_locations import NoSource
 from tests.farm_simulation.virtual_time import now_s
 
@@ -87,7 +88,10 @@ class Downloader(download.Downloader):
             for blob in missing:
                 if source := self._source(blob):
                     store_blob(self.blobs, blob, source.blobs.read(blob, 0, blob.size))
-                elif now_s() - began_s > (5 if is_stranded() else idle_timeout_s):
+                    self.stalls.note_progress(blob)
+                    continue
+                self.stalls.note_failure(blob, began_s)
+                if now_s() - began_s > (5 if is_stranded() else idle_timeout_s):
                     raise NoSource(blob, 0)
 
     async def unavailable(self, blobs, *, if_silent=False):
@@ -123,3 +127,13 @@ class LocationReporter(disk_cache.LocationReporter):
             self._wake_up.clear()
             await self.send_pending()
             await asyncio.sleep(disk_cache.GATHER_S)
+
+
+class StallReporter(stall_reports.StallReporter):
+    node = None
+
+    async def _send(self, stalls):
+        async def handle(manager):
+            manager.bus.publish([StallsReported(node=self._node, stalls=stalls)])
+
+        await self.node.call(handle)

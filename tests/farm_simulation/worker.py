@@ -186,6 +186,7 @@ class Worker:
                 "cause": NO_FILES,
             }
             return
+        self._record.worked_s = now_s()
         if self._machine.fails_next:
             self._machine.fails_next, job.has_failed = False, True
             await asyncio.sleep(1)
@@ -206,8 +207,14 @@ class Worker:
         """Download what `LocalTaskFiles.open` does; return the results that the task uses."""
         files, job = self._node.transfers.task_files, task.task.job
         request = FilesRequest(task=task.task, attempt="", manifest=task.checkout.manifest)
-        await files._fetch_inputs(request, None)
-        results = await files._fetch_earlier_results(task.task, None)
+        self._node.fetching_s.setdefault(job, now_s())
+        try:
+            await files._fetch_inputs(request, None)
+            results = await files._fetch_earlier_results(task.task, None)
+        except asyncio.CancelledError:
+            self._node.fetching_s.pop(job, None)
+            raise
+        self._node.fetching_s.pop(job, None)
         if self._node.id not in await self._node.manager.files.locations(job):
             files._report(FileLocation(job, JOB_INPUTS, 0, ReplicaState.HELD))
         return results
@@ -223,7 +230,7 @@ class Worker:
 
     def _make(self, job, frame, samples, path):
         picture, content = self._record.new_picture(job, frame, samples, self._node.name)
-        picture.ended_s = now_s()
+        picture.ended_s = self._record.worked_s = now_s()
         file = OutputFile(path, hashlib.sha256(content).hexdigest(), len(content))
         store_blob(self._node.blobs, file.blob, content)
         self._record.say(self._node.name, f"has made {picture}")
