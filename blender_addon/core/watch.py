@@ -112,6 +112,7 @@ class Watch:
         self.fallback_address = ""  # the address from the preferences, used if no node runs here
         self.compared_s = float("-inf")  # when the node was last asked which jobs are out of date
         self._submitted: set[str] = set()
+        self._to_announce: set[str] = set()
         self._announced: set[str] = set()  # jobs whose end was in `ended_jobs`
         self._results = Results()
         self._viewed_s = self._refreshed_s = float("-inf")
@@ -275,6 +276,11 @@ class Watch:
             # A job of this Blender may end before it was ever listed as running.
             is_news = job.has_ended and job.id in self._submitted and job.id not in self._announced
             if is_news or has_stopped(job, before.job(job.id)):
+                self._to_announce.add(job.id)
+            elif not job.has_ended:  # it was reopened while its files were arriving
+                self._to_announce.discard(job.id)
+            if job.id in self._to_announce and not _is_arriving(job):
+                self._to_announce.remove(job.id)
                 self.ended_jobs.append(job)
                 if job.has_ended:
                     self._announced.add(job.id)
@@ -325,6 +331,11 @@ def _as_last_seen(job: Job) -> Job:
         return replace(job, state=NO_CONNECTION, notices=(), action=Action(), deadline=Deadline())
     unknown = Notice(topic="delivery", details="When last seen, not all its files had arrived.")
     return replace(job, undelivered=0, notices=(unknown,)) if job.undelivered else job
+
+
+def _is_arriving(job: Job) -> bool:
+    """Return whether the last files of a job are on their way, as is usual for a moment."""
+    return job.status == "completed" and job.undelivered > 0 and not job.about("delivery")
 
 
 def _matters(job: Job) -> bool:

@@ -33,6 +33,9 @@ def test_no_node_shows_a_job_as_done_before_its_results_have_arrived(page, tmp_p
         )
         with refusing(ben.farm.transfers):
             job = deliver_frame(anna, tmp_path / "renders", by=ben)
+            panel._submitted.add(job)
+            in_thread(panel.refresh)
+            assert all(one.awaits_delivery for one in panel.ended_jobs)
             for node in (anna, ben):
                 page.goto(f"{node.url}/jobs/{job}")
                 expect(header).to_contain_text(WHY, timeout=LIMIT_MS)
