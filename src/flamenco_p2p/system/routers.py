@@ -71,9 +71,9 @@ def _windows_table(function: str) -> bytes:
         while status == _ERROR_INSUFFICIENT_BUFFER:
             memory = ctypes.create_string_buffer(size.value)
             status = read(memory, ctypes.byref(size), 0)
+            table = memory.raw
         if status not in (0, _ERROR_NO_DATA):
             raise ctypes.WinError(status)
-        table = memory.raw
     return table
 
 

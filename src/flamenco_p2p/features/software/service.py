@@ -57,7 +57,7 @@ class SoftwareService:
     async def own_software(self) -> MachineSoftware:
         config, neighbours = self._context.config, self._context.neighbours()
         newest = max(neighbours, key=lambda one: version_numbers(one.version), default=None)
-        url = "http://MACHINE:8080" if newest is None else newest.url.rstrip("/")
+        url = updates.url_for_people(newest)
         build = await asyncio.to_thread(updates.running_build)
         by_hand = await asyncio.to_thread(updates.how_to_update, config, url)
         return MachineSoftware(

@@ -35,7 +35,8 @@ from flamenco_p2p.system.disk import read_json, write_atomically
 from flamenco_p2p.wire.older_nodes import version_numbers
 
 if TYPE_CHECKING:
-    from flamenco_p2p.config import Config
+    from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.config import Config
 
 FOLDER: Final = "updates"
 STATE_FILE: Final = "state.json"
@@ -198,6 +199,10 @@ def _id_of(files: dict[str, bytes]) -> str:
         if path.startswith(f"{PACKAGE.name}/") and not path.endswith(_NOT_OF_THE_BUILD):
             digest.update(f"{path}\0{len(content)}\0".encode() + content)
     return digest.hexdigest()[:16]
+
+
+def url_for_people(node: NodeView | None) -> str:
+    return node.public_url.rstrip("/") if node and node.public_url else "http://MACHINE:8080"
 
 
 def how_to_update(config: Config, url: str) -> str:
