@@ -32,6 +32,7 @@ from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.system import power
 from flamenco_p2p.system.disk import read_ids, write_ids
 from flamenco_p2p.system.networks import NearbyNetworks
+from flamenco_p2p.system.node_search import LEFT_FARMS_FILE
 from flamenco_p2p.wire.cluster.announcements import DiscoveredNode
 from flamenco_p2p.wire.cluster.peer_protocol import MAX_CARDS, Address, Greeting
 
@@ -41,7 +42,6 @@ MAX_TOLD = 4  # of a node's own addresses; those that have worked need room, too
 REFUSAL_VALID_S = 5.0
 TEMPORARY_KEPT_S = 10.0  # longer than a handshake
 
-LEFT_FARMS = "left-farms"
 FARMS_TO_REJOIN = "returns-to"  # written by version 0.1.0 before it deleted its data
 
 
@@ -105,7 +105,7 @@ class Membership(NetworkPolicy):
         self.address_book.forget_absent(self.nodes.keys(), self.removed)
         self.farm_level = await self.replica.reads.level()
         self.level = await asyncio.to_thread(newest_level)
-        self._left = await asyncio.to_thread(read_ids, self.folder / LEFT_FARMS)
+        self._left = await asyncio.to_thread(read_ids, self.folder / LEFT_FARMS_FILE)
         self._to_rejoin = await asyncio.to_thread(read_ids, self.folder / FARMS_TO_REJOIN)
         self._report_farm_identity()
         self.transport.retry_rejected()  # they may belong to this farm now
@@ -116,7 +116,7 @@ class Membership(NetworkPolicy):
 
     def record_farm_left(self) -> None:
         """Remember, over restarts, not to join this farm again unless asked. Blocks."""
-        write_ids(self.folder / LEFT_FARMS, self._left.union(self.farms))
+        write_ids(self.folder / LEFT_FARMS_FILE, self._left.union(self.farms))
 
     def _farms_left(self) -> frozenset[bytes]:
         return self._left.difference(self.farms)

@@ -17,9 +17,8 @@ from blender_addon.core import own_node, own_program, processes
 from blender_addon.core.background import ProgressReporter
 from blender_addon.core.errors import FarmError
 from blender_addon.core.own_node import NO_DOWNLOAD, read_setup, start_node
-from flamenco_p2p.cluster.membership import LEFT_FARMS
 from flamenco_p2p.system.blender_variables import remembered_blenders
-from flamenco_p2p.system.node_search import user_folder
+from flamenco_p2p.system.node_search import LEFT_FARMS_FILE, user_folder
 from flamenco_p2p.worker.programs import blender_candidates
 
 pytestmark = pytest.mark.linux
@@ -157,7 +156,7 @@ def test_a_node_is_told_to_join_until_it_has_left_its_farm(home, monkeypatch) ->
     click(farm="http://10.0.0.7:8080/as/secret")
     (home / "node.json").touch()
     click(farm="http://10.0.0.7:8080")
-    (home / LEFT_FARMS).touch()
+    (home / LEFT_FARMS_FILE).touch()
     click(farm="http://10.0.0.7:8080")
     assert calls() == [*["0.3.0/1 --join 10.0.0.7:8080"] * 2, "0.3.0/1"]
 

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from flamenco_p2p.cluster import upkeep as departure_module
-from flamenco_p2p.cluster.membership import FARMS_TO_REJOIN, LEFT_FARMS, Membership
+from flamenco_p2p.cluster.membership import FARMS_TO_REJOIN, Membership
 from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
 from flamenco_p2p.cluster.upkeep import Departure
 from flamenco_p2p.config import Config
@@ -17,6 +17,7 @@ from flamenco_p2p.data_folder import Identity
 from flamenco_p2p.farm.errors import FarmError, NodeRestarting, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import FarmId
 from flamenco_p2p.raft import voter_selection
+from flamenco_p2p.system.node_search import LEFT_FARMS_FILE
 from tests.unit.cluster.replicas import Member, Network, alone, node_id, up
 
 FARM = FarmId(b"the farm" * 2)
@@ -70,7 +71,7 @@ async def test_leaving_removes_the_node_from_the_voters(tmp_path: Path, folder: 
         await network.voters(2)
         leaving_member = LeavingMember(b, folder)
         await leaving_member.departure.leave_farm(leaving_member.say_goodbye)
-        assert leaving_member.saved_files() == {LEFT_FARM_MARK, LEFT_FARMS}
+        assert leaving_member.saved_files() == {LEFT_FARM_MARK, LEFT_FARMS_FILE}
         assert [type(reason) for reason in leaving_member.errors] == [NodeRestarting]
         assert leaving_member.goodbyes == 1
         await network.voters(1)

@@ -7,15 +7,15 @@ from pathlib import Path
 from flamenco_p2p.cli.node.decommissioning import is_own
 from flamenco_p2p.cluster.lock import state as lock_state
 from flamenco_p2p.cluster.manager_role import LEVEL_WAIT_FILE
-from flamenco_p2p.cluster.membership import LEFT_FARMS
 from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
 from flamenco_p2p.farm.hooks import PROVIDER
 from flamenco_p2p.features.provider import service as requests
 from flamenco_p2p.integrations.executables import command_file
+from flamenco_p2p.system.node_search import LEFT_FARMS_FILE
 
 
 def test_the_marks_of_leaving_a_farm_are_deleted() -> None:
-    assert is_own(LEFT_FARMS)
+    assert is_own(LEFT_FARMS_FILE)
     assert is_own(LEVEL_WAIT_FILE)
     assert is_own(LEFT_FARM_MARK)
 
