@@ -6,7 +6,7 @@ import bpy
 from bpy.props import StringProperty
 
 from .session import session
-from .widgets import close_popups, draw_button, show_message
+from .widgets import DIALOG_WIDTH, close_popups, draw_button, show_message
 
 _OPERATORS = {
     "trust": "flamenco_p2p.trust_network",
@@ -54,12 +54,20 @@ class FLAMENCO_P2P_OT_trust_network(WithDetails, bpy.types.Operator):
     bl_idname = "flamenco_p2p.trust_network"
     bl_label = "Trust This Network"
 
+    def invoke(self, context, _event):
+        return context.window_manager.invoke_props_dialog(self, width=DIALOG_WIDTH)
+
+    def draw(self, _context):
+        column = self.layout.column(align=True)
+        column.label(text="Everybody on it could run programs on your machines.")
+        column.label(text="Trust only your own network, never a hotel's or a café's.")
+
     def execute(self, _context):
         obstacle = session().watch.view.obstacle
         if obstacle is None or not obstacle.fingerprints:
             return {"CANCELLED"}
         request = partial(session().client.trust_networks, obstacle.fingerprints)
-        return _send(request, "Everybody on this network can use the farm now")
+        return _send(request, "Everybody on that network can use the farm now")
 
 
 class FLAMENCO_P2P_OT_allow_connections(WithDetails, bpy.types.Operator):

@@ -172,6 +172,8 @@ class _Node:
             own_secrets=self.secrets,
         )  # fmt: skip
         cluster.membership.allows_caller = self.settings.allows_caller
+        networks = cluster.membership.networks
+        self.settings.listen(lambda: networks.distrust(self.settings.distrusted_networks()))
         # If the farm has no shared storage, Shaman and the file transfers use the same store here.
         self.blobs = BlobStore(
             self.own_storage / "file-store", self.id.hex(), self._threads(FILE_THREADS, "files")

@@ -107,16 +107,20 @@ def test_own_jobs_are_found_without_typing_a_name(
     )
 
 
-def test_a_network_is_offered_for_trust_until_it_is_trusted(
+def test_a_network_can_be_trusted_and_that_can_be_taken_back(
     page: Page, node: NodeInAThread, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     Farm(node.url).ask("POST", "/api/p2p/v1/cluster/homes", {"fingerprints": ["old"]}).says(204)
     seen = ((Interface("eth0", "192.0.2.7", 24), "a new router"),)
-    monkeypatch.setattr(networks, "find_nearby_networks", lambda *_: networks.NearbyNetworks(seen))
+    monkeypatch.setattr(networks, "find_nearby_networks", lambda **_: networks.NearbyNetworks(seen))
+    monkeypatch.setattr(type(node.farm.cluster.networks), "may_close", True)
     page.goto(f"{node.url}/settings")
     row = page.locator("farm-networks li")
     row.get_by_role("button", name="Trust This Network").click()
+    row.get_by_role("button", name="Yes").click()
     expect(row).to_have_text(re.compile(r"192.0.2.0/24 eth0\s*trusted"))
+    row.get_by_role("button", name="Stop trusting").press("Enter")
+    expect(row.get_by_role("button", name="Trust This Network")).to_be_visible()
 
 
 def test_one_click_allows_the_network_of_a_refused_member(page: Page, node: NodeInAThread) -> None:

@@ -17,17 +17,21 @@ from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm
 
 
-def test_one_click_trusts_a_foreign_network(page: Page, node: NodeInAThread, monkeypatch) -> None:
+def test_a_foreign_network_is_trusted_after_a_warning(
+    page: Page, node: NodeInAThread, monkeypatch
+) -> None:
     network = ForeignNetwork("Wi-Fi", "192.0.2.0/24", "a new router")
     foreign = property(
-        lambda networks: () if networks.trusts(network.fingerprint) else (network,), lambda *_: None
+        lambda known: () if known.trusts(network.fingerprint) else (network,), lambda *_: None
     )
     monkeypatch.setattr(type(node.farm.cluster.networks), "foreign", foreign, raising=False)
     page.goto(node.url)
     line = page.locator("network-obstacle")
-    expect(line).to_have_text("Closed to strangers on this network Trust This Network")
+    expect(line.get_by_role("status")).to_have_text("Closed to strangers on Wi-Fi")
     assert not serious_violations(page)
-    line.get_by_role("button").click()
+    line.get_by_role("button", name="Trust This Network").click()
+    expect(line.get_by_text("run programs on your machines")).to_be_visible()
+    line.get_by_role("button", name="Yes").click()
     expect(line).to_be_empty()
 
 

@@ -325,6 +325,7 @@ class Network:
             contact = Contact.RESPONDS
         role = "leader" if part and part.leader.machine is other else "voter"
         return NodeView(
-            id=other.id, name=other.name, url=other.name, role=role, contact=contact,
+            id=other.id, name=other.name, url=other.name, public_url=other.name,
+            role=role, contact=contact,
             online=contact is Contact.RESPONDS,
         )  # fmt: skip

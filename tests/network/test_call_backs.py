@@ -9,7 +9,7 @@ from itertools import combinations, permutations
 import pytest
 
 from flamenco_p2p.bundled_files import bundled_folder
-from tests.network.lab.machine import Machine
+from tests.network.lab.machine import PORT, Machine
 from tests.network.lab.scripted_jobs import P2P, stand_in_for_blender, start, submit
 from tests.network.lab.studio import LONG_S, Studio
 from tests.network.test_artists_away import SKIPPED
@@ -114,6 +114,7 @@ def test_a_new_machine_finds_the_farm_from_behind_its_firewall(make_studio: Stud
     render_on_all(studio, laptop)
     assert relayed_at(laptop) == [desk.name]
     assert relayed_at(desk) == []
+    assert desk.get(f"{P2P}/node/networks")["url"] == f"http://{laptop.address}:{PORT}"
     studio.lan.firewall(desk.number, allowed=None)
     studio.wait(lambda: not relayed_at(laptop), "the desk is dialled again")
 

@@ -120,6 +120,28 @@ def test_a_guests_stream_ends_in_the_cafe_and_the_farm_is_open_again_at_home(
     travel.wait_status(200)
 
 
+def test_a_vpn_that_replaces_the_default_route_hides_no_router(travel: Travel) -> None:
+    routes = [f"route add 10.99.0.1/32 via {travel.cafe.address}", "route delete default"]
+    run("ip", "-n", travel.lan.namespaces[0], "-batch", "-", stdin=routes)
+    travel.laptop.kill()
+    travel.laptop.start()
+    assert travel.first_status() == 401
+
+
+def test_trust_can_be_taken_back_and_given_again(travel: Travel) -> None:
+    laptop = travel.laptop
+    (network,) = laptop.get(routes.FETCH_NETWORKS.path)["networks"]
+    body = {"fingerprints": [network["fingerprint"]]}
+    assert laptop.ask("POST", routes.DISTRUST_NETWORKS.path, body).status == 204
+    assert travel.first_status() == 401
+    laptop.kill()
+    laptop.start()
+    assert travel.first_status() == 401
+    travel.studio.wait_one_farm([laptop])
+    laptop.run("home")
+    assert travel.first_status() == 200
+
+
 def test_the_link_local_address_is_no_back_door(travel: Travel) -> None:
     listed = run("ip", "-n", travel.lan.namespaces[0], "-6", "address", "show", "dev", "eth0")
     host = re.search(r"fe80:[0-9a-f:]+", listed)[0]

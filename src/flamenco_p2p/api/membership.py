@@ -17,6 +17,7 @@ from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.cluster import ForeignFarmView, NodeView, Unplugging
 from flamenco_p2p.farm.errors import FarmError, NotAllowed, Refused
 from flamenco_p2p.farm.ids import FarmId, NodeId, RequestId, format_id, parse_id
+from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
 from flamenco_p2p.rules.network_obstacles import for_foreign_networks
 from flamenco_p2p.system import drives, networks
@@ -119,20 +120,35 @@ async def add_trusted_networks(farm: Farm, body: wire.HomeNetworks, key: Request
     await farm.manager.job_control.trust_networks(body.fingerprints, key)
 
 
+async def distrust_networks(farm: Farm, body: wire.HomeNetworks, key: RequestId) -> None:
+    if DIRECT_LINK in body.fingerprints:
+        raise Refused("A network without a router is always trusted.", remedy="Lock the farm.")
+    await farm.manager.job_control.distrust_networks(body.fingerprints, key)
+
+
 async def fetch_networks(farm: Farm) -> wire.Networks:
     nearby = await asyncio.to_thread(networks.find_nearby_networks)
     return wire.Networks(
-        url=await asyncio.to_thread(networks.url_for_others, farm.config.host, farm.url()),
+        url=await _url_for_new_machines(farm),
         networks=tuple(
             wire.Network(
                 interface=interface.name, address=interface.address,
                 network=str(interface.network), fingerprint=fingerprint,
                 is_trusted=farm.cluster.trusts(fingerprint),
+                can_close=fingerprint != DIRECT_LINK and farm.cluster.networks.may_close,
             )
             for interface, fingerprint in nearby.seen
             if not interface.network.is_loopback
         )
     )  # fmt: skip
+
+
+async def _url_for_new_machines(farm: Farm) -> str:
+    if farm.cluster.view().is_reachable is False:
+        for node in farm.cluster.other_nodes():
+            if node.responds and not (node.relayed or node.temporary):
+                return node.public_url
+    return await asyncio.to_thread(networks.url_for_others, farm.config.host, farm.url())
 
 
 async def stop_node(farm: Farm) -> None:

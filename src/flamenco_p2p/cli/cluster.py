@@ -135,3 +135,4 @@ def home() -> None:
     exit_if_json(answer)
     for network in added:
         print_line(f"New machines can join on {network.network} ({network.interface}).")
+    print_line("Unless the farm is locked, everybody there can use it.")

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Literal
+from typing import Final, Literal
 
 from msgspec import Struct
 
 from flamenco_p2p.farm.ids import FarmId, NodeId
 from flamenco_p2p.farm.power import NO_PLAN, PowerPlan
+
+DISTRUSTED_PREFIX: Final = "distrusted."
+"""Before a network's fingerprint in the table of settings; that of trusted networks only grows."""
 
 NodeRole = Literal["leader", "voter", "standby", "observer", "guest"]
 Verdict = Literal["ok", "warning", "problem"]

@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 
 import msgspec
 
+from flamenco_p2p.farm.cluster import DISTRUSTED_PREFIX
 from flamenco_p2p.farm.decisions import ChangeSettings, Proposer
 from flamenco_p2p.farm.events import SettingsChanged
 from flamenco_p2p.farm.hooks import HOOK_PREFIX, PROVIDER
@@ -151,6 +152,9 @@ class Settings:
 
     def set_variables(self) -> frozenset[str]:
         return frozenset(self.stored_below(VARIABLES_PREFIX))
+
+    def distrusted_networks(self) -> frozenset[str]:
+        return frozenset(self.stored_below(DISTRUSTED_PREFIX))
 
     def allows_caller(self, address: str) -> bool:
         ip = parse_ip(address)

@@ -167,6 +167,10 @@ ADD_TRUSTED_NETWORKS = Route[farm_info.HomeNetworks, None](
     "POST", "/api/p2p/v1/cluster/homes", "membership.add_trusted_networks",
     "Add trusted networks; there, everybody can use an open farm, and new nodes join it.",
     Role.EVERYTHING, Routing.MANAGER_WRITE, released_as="addHomes", body_name="list of networks")
+DISTRUST_NETWORKS = Route[farm_info.HomeNetworks, None](
+    "POST", "/api/p2p/v1/cluster/distrust", "membership.distrust_networks",
+    "Stop trusting networks. Machines that have joined there stay in the farm.",
+    Role.EVERYTHING, Routing.MANAGER_WRITE, body_name="list of networks")
 FETCH_NETWORKS = Route[None, farm_info.Networks](
     "GET", "/api/p2p/v1/node/networks", "membership.fetch_networks",
     "List the networks that this node is on.",

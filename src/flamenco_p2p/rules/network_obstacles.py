@@ -26,7 +26,8 @@ def for_foreign_networks(foreign: Sequence[ForeignNetwork]) -> NetworkObstacle |
         return None
     names = join_names([f"{one.network} ({one.interface})" for one in offered])
     fingerprints = tuple(sorted({one.fingerprint for one in offered}))
-    return _obstacle(Notice(network.FOREIGN_NETWORK, {"networks": names}), "trust", fingerprints)
+    notice = Notice(network.FOREIGN_NETWORK, {"networks": names, "adapter": offered[0].interface})
+    return _obstacle(notice, "trust", fingerprints)
 
 
 def for_local_network() -> NetworkObstacle:

@@ -131,7 +131,9 @@ class NearbyNetworks(Struct, frozen=True):
         ip = rules.parse_ip(host)
         if ip.is_loopback or any(str(ip) == each.address for each, _ in self.seen):
             return DIRECT_LINK
-        return next((fingerprint for each, fingerprint in self.seen if ip in each.network), None)
+        # The links include the networks of this machine's VMs, which it does not search.
+        known = (*self.seen, *((link.interface, link.fingerprint) for link in self.links()))
+        return next((fingerprint for each, fingerprint in known if ip in each.network), None)
 
 
 def find_nearby_networks(host: str = "", silent: Set[Router] = frozenset()) -> NearbyNetworks:

@@ -46,7 +46,7 @@ def find_routers(interfaces: Iterable[Interface], silent: Set[Router]) -> Hardwa
 
 
 def _read_routes(names: dict[str, str]) -> tuple[list[Router], Callable[[], HardwareAddresses]]:
-    """Return the default routes, and a function that reads the ARP table."""
+    """Return the routers, and a function that reads the ARP table."""
     if runs_on("win32"):
         indices = tables.windows_interfaces(_windows_table("GetIpAddrTable"), names)
         routers = tables.windows_routers(_windows_table("GetIpForwardTable"), indices)

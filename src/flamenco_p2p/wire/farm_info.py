@@ -161,19 +161,24 @@ class HomeNetworks(Struct, frozen=True, kw_only=True):
 
 
 class Network(Struct, frozen=True, kw_only=True):
-    """A network of the answering node. `fingerprint`: how the farm recognises the network."""
+    """A network of the answering node. `fingerprint`: how the farm recognises the network.
+
+    `can_close`: this node refuses strangers there if the network is not trusted.
+    """
 
     interface: str
     address: str
     network: str
     fingerprint: str
     is_trusted: bool = False
+    can_close: bool = False
 
 
 class Networks(Struct, frozen=True, kw_only=True):
     """The networks on which the answering node searches for other nodes.
 
     `url`: its best address for other machines; without a network, one of the machine itself.
+    If no machine can dial this node, it is that of another member.
     """
 
     networks: tuple[Network, ...]

@@ -52,7 +52,7 @@ def viewed():
 
 
 def obstacle(action="trust", button="Trust This Network"):
-    words = {"line": "Closed to strangers on this network", "details": "Why.", "remedy": "How."}
+    words = {"line": "Closed to strangers on Wi-Fi", "details": "Why.", "remedy": "How."}
     return SimpleNamespace(action=action, button=button, fingerprints=("a router",), **words)
 
 
@@ -68,6 +68,8 @@ def test_an_obstacle_has_one_line_and_a_button_that_reaches_the_node():
                 work.wait()
             assert (sent.call_count, work.error) == (1, None)
     trust = module("network_obstacle").FLAMENCO_P2P_OT_trust_network
+    trust.draw(dialog := SimpleNamespace(layout=Layout()), None)
+    assert "run programs" in dialog.layout.texts[0]
     assert trust.description(None, obstacle()).endswith("café.\n\nWhy")
     with view_with(obstacle=obstacle("explain", "Press")):
         assert panel().button("Press") == {"text_in_full": "Why.\nHow."}

@@ -10,6 +10,7 @@ import pytest
 
 from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
+from flamenco_p2p.rules.cluster.network_trust import describe_adapters
 from flamenco_p2p.system.networks import (
     NearbyNetworks,
     Networks,
@@ -105,6 +106,12 @@ def test_the_network_of_an_address_is_found() -> None:
     assert nearby.fingerprint_for("192.168.7.20") == DIRECT_LINK  # this machine itself
     assert nearby.fingerprint_for("8.8.8.8") is None
     assert nearby.fingerprint_for("fe80::1%eth0") is None
+
+
+def test_the_network_of_a_vm_is_a_direct_link_though_it_is_not_searched() -> None:
+    adapters = describe_adapters([Interface("virbr0", "192.168.122.1", 24)], {})
+    nearby = NearbyNetworks(((WIRE, "studio"),), adapters=adapters)
+    assert nearby.fingerprint_for("192.168.122.9") == DIRECT_LINK
 
 
 def test_the_networks_nearby_this_machine_are_found() -> None:

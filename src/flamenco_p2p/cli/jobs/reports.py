@@ -70,7 +70,10 @@ def why(*, what: str) -> None:
             job = call(routes.FETCH_JOB, job.id)
         headline = f"{label(job)} {is_or_has(state_phrase(job))}."
         notes = _further_causes(job, answer.reasons)
-    print_lines(call(routes.GET_CLUSTER).disconnected, headline)
+    cluster = call(routes.GET_CLUSTER)
+    print_lines(
+        cluster.obstacle.details if cluster.obstacle else "", cluster.disconnected, headline
+    )
     listed = set()
     for reason in answer.reasons:
         print_line(f"{reason.sentence} {reason.remedy or ''}".rstrip())

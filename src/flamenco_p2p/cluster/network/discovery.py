@@ -40,7 +40,7 @@ MAX_ANSWERED_PER_S: Final = 20
 ECHO_S: Final = 0.5  # a node hears its own broadcast by then, unless a firewall drops it
 SWEEP_PREFIX: Final = 24
 SWEEP_STEP_S: Final = 0.002
-SWEEP_EVERY_ROUNDS: Final = 3
+SWEEP_EVERY_ROUNDS: Final = 3  # of the frequent ones
 
 SERVICE: Final = "_flamenco-p2p._tcp.local."
 MDNS_REFRESH_S: Final = 45.0
@@ -171,7 +171,8 @@ class BroadcastDiscovery(_Method):
         if (sender := self._sender) is None:
             return
         asks = self._sent < ASKING_ROUNDS or self._is_alone()
-        may_sweep = asks and self._sent % SWEEP_EVERY_ROUNDS == 0 and self._listener is not None
+        is_due = self._sent % SWEEP_EVERY_ROUNDS == 0 or self._sent >= FREQUENT_ROUNDS
+        may_sweep = asks and is_due and self._listener is not None
         data, interfaces = wire.to_datagram(announcement, asks=asks), self._interfaces
         self._heard_itself.clear()
         for address in sorted({each.broadcast for each in interfaces if each.broadcast}):

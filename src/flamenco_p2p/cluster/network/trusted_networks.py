@@ -33,7 +33,8 @@ FRESH_S: Final = 1.0  # no machine enters another network faster
 class TrustedNetworks:
     """A node trusts the networks in its farm's tables, and those of its own first start.
 
-    It lists its own addresses that are safe. So an address that it has only just got is foreign.
+    People can withdraw the trust in both. The node lists its own addresses that are safe, so an
+    address that it has only just got is foreign.
     """
 
     def __init__(self, config: Config, folder: Path) -> None:
@@ -42,6 +43,7 @@ class TrustedNetworks:
         self.nearby = NearbyNetworks(())
         self.foreign: tuple[ForeignNetwork, ...] = ()
         self.of_farm = frozenset[str]()
+        self._distrusted = frozenset[str]()
         self._first: frozenset[str] | None = None
         self._member_addresses: Set[str] = frozenset()
         self._hosting = rules.Hosting()
@@ -52,6 +54,11 @@ class TrustedNetworks:
         self._looked_s = -math.inf
         self._looking = asyncio.Lock()
         self._listeners: list[Callable[[], None]] = []
+
+    @property
+    def may_close(self) -> bool:
+        """Whether this node closes on foreign networks at all; a server does not."""
+        return self._hosting.may_travel
 
     def listen(self, listener: Callable[[], None]) -> None:
         """Call `listener` when the networks or their trust change; it must be quick."""
@@ -76,6 +83,13 @@ class TrustedNetworks:
             return
         if self._hosting.has_battery:
             links = [*rules.networks_in_use(links, self.of_farm, self._member_addresses)]
+        for link in links:
+            if link.fingerprint not in self.of_farm:
+                log.warning(
+                    "The farm stays open on %s. If that network is not yours, press "
+                    "“Stop trusting” under Settings on the farm's page.",
+                    link.interface.network,
+                )
         await self._keep_as_first(links)
 
     async def _keep_as_first(self, links: Iterable[rules.Link]) -> None:
@@ -88,11 +102,15 @@ class TrustedNetworks:
         self.of_farm = frozenset(fingerprints)
         self._update(self.nearby)
 
+    def distrust(self, fingerprints: Iterable[str]) -> None:
+        self._distrusted = frozenset(fingerprints)
+        self._update(self.nearby)
+
     def trusts(self, fingerprint: str | None) -> bool:
         return is_trusted_network(fingerprint, self._trusted())
 
     def _trusted(self) -> frozenset[str]:
-        return self.of_farm.union(self._first or ())
+        return self.of_farm.union(self._first or ()) - self._distrusted
 
     def is_safe(self, own_address: str) -> bool:
         """Return whether this machine has an address on a trusted network."""

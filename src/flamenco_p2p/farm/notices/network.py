@@ -10,8 +10,8 @@ _MISSING = "farm#a-machine-does-not-show-up"
 
 FOREIGN_NETWORK: Final = row(
     "foreign-network",
-    "Closed to strangers on this network",
-    "The farm does not trust {networks}, so only its own machines can use it there. On a trusted "
+    "Closed to strangers on {adapter}",
+    "The farm does not trust {networks}, so this machine refuses strangers there. On a trusted "
     "network, everybody can see the jobs and run programs on the farm's machines.",
     "If it is your own network, trust it: `flamenco-p2p home`",
     "farm#use-the-farm-on-another-network",

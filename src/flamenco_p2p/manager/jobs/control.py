@@ -18,7 +18,14 @@ from msgspec import UNSET
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.decisions import AcceptFarmMerge, AddTrustedNetwork, AnyDecision, Proposer
+from flamenco_p2p.farm.cluster import DISTRUSTED_PREFIX
+from flamenco_p2p.farm.decisions import (
+    AcceptFarmMerge,
+    AddTrustedNetwork,
+    AnyDecision,
+    ChangeSettings,
+    Proposer,
+)
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict, FarmError, Refused, Unfitting, Unknown
 from flamenco_p2p.farm.ids import FarmId, JobId, RequestId, TagId, TaskKey, WorkerId
@@ -413,12 +420,20 @@ class JobControl(ManagerPart):
         await self._proposer.propose(AcceptFarmMerge(farm=farm, name=name), request=request)
 
     async def trust_networks(self, fingerprints: Iterable[str], request: RequestId) -> None:
-        """Let new nodes join by themselves on these networks."""
+        """Open the farm on these networks, and let new nodes join there by themselves."""
         for fingerprint in fingerprints:
             part_request = derive_request_id(request, fingerprint.encode())
             await self._proposer.propose(
                 AddTrustedNetwork(fingerprint=fingerprint), request=part_request
             )
+            if fingerprint in self._settings.distrusted_networks():
+                reset = ChangeSettings(values={DISTRUSTED_PREFIX + fingerprint: None})
+                await self._proposer.propose(reset, request=derive_request_id(part_request))
+
+    async def distrust_networks(self, fingerprints: Iterable[str], request: RequestId) -> None:
+        """Close an open farm on these networks again."""
+        change = ChangeSettings(values={DISTRUSTED_PREFIX + one: "true" for one in fingerprints})
+        await self._proposer.propose(change, request=request)
 
 
 @dataclass(eq=False)

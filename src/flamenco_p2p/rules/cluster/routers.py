@@ -1,4 +1,8 @@
-"""Read the default routes and the ARP table in the formats of Linux, Windows and macOS."""
+"""Read the routers and the ARP table in the formats of Linux, Windows and macOS.
+
+The routers of default routes come first. Those of routes to one host follow: a VPN may replace the
+default route, and keep only the route to its server.
+"""
 
 from __future__ import annotations
 
@@ -9,15 +13,20 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv6Address
 from typing import Any, Final, NamedTuple
 
+_MASKS: Final = (0, 0xFFFFFFFF)  # of a default route, and of a route to one host
+
 _LINUX_UP_AND_GATEWAY: Final = 0x3  # flags of a route
 _LINUX_COMPLETE: Final = 0x2  # flag of a neighbour
 
-_WINDOWS_ROUTE: Final = struct.Struct("<II4x4sI36x")  # MIB_IPFORWARDROW
+_WINDOWS_ROUTE: Final = struct.Struct("<4xI4x4sII32x")  # MIB_IPFORWARDROW
 _WINDOWS_NEIGHBOUR: Final = struct.Struct("<II8s4sI")  # MIB_IPNETROW
 _WINDOWS_ADDRESS: Final = struct.Struct("<4sI16x")  # MIB_IPADDRROW
+_WINDOWS_INDIRECT: Final = 4  # type of a route
 _WINDOWS_INVALID: Final = 2  # type of a neighbour
 
-_MACOS_ROUTE: Final = re.compile(r"(?m)^default +([\d.]+) +\w+ +(?:\d+ +)*(\w+)")
+_MACOS_ROUTE: Final = re.compile(
+    r"(?m)^(default|\d+(?:\.\d+){3}(?:/32)?) +([\d.]+) +\w*G\w* +(?:\d+ +)*(\w+)"
+)
 _MACOS_NEIGHBOUR: Final = re.compile(
     r"\(([\d.]+)\) at ((?:[0-9a-f]{1,2}:){5}[0-9a-f]{1,2}) on (\w+)"
 )
@@ -35,14 +44,14 @@ HardwareAddresses = dict[Router, str]
 
 def linux_routers(table: str) -> list[Router]:
     """Read `/proc/net/route`, whose numbers have the machine's byte order."""
-    routers = []
-    for line in table.splitlines()[1:]:
-        interface, target, gateway, flags, _, _, _, mask, *_ = line.split()
-        is_default = int(target, 16) == int(mask, 16) == 0
-        if is_default and int(flags, 16) & _LINUX_UP_AND_GATEWAY == _LINUX_UP_AND_GATEWAY:
-            packed = int(gateway, 16).to_bytes(4, sys.byteorder)
-            routers.append(Router(interface, str(IPv4Address(packed))))
-    return routers
+    rows = [line.split() for line in table.splitlines()[1:]]
+    return [
+        Router(interface, str(IPv4Address(int(gateway, 16).to_bytes(4, sys.byteorder))))
+        for wanted in _MASKS
+        for interface, _, gateway, flags, _, _, _, mask, *_ in rows
+        if int(mask, 16) == wanted
+        if int(flags, 16) & _LINUX_UP_AND_GATEWAY == _LINUX_UP_AND_GATEWAY
+    ]
 
 
 def linux_ipv6_routers(table: str) -> list[Router]:
@@ -75,8 +84,10 @@ def windows_routers(table: bytes, interfaces: dict[int, str]) -> list[Router]:
     """Read the answer of `GetIpForwardTable`."""
     return [
         Router(interfaces.get(index, ""), str(IPv4Address(gateway)))
-        for target, mask, gateway, index in _rows(table, _WINDOWS_ROUTE)
-        if target == mask == 0 and any(gateway)
+        for wanted in _MASKS
+        for mask, gateway, index, kind in _rows(table, _WINDOWS_ROUTE)
+        if mask == wanted and any(gateway)
+        if not mask or kind == _WINDOWS_INDIRECT  # a direct route names the own address
     ]
 
 
@@ -96,7 +107,8 @@ def _rows(table: bytes, row: struct.Struct) -> Iterator[tuple[Any, ...]]:
 
 def macos_routers(output: str) -> list[Router]:
     """Read the output of `netstat -rn -f inet`."""
-    return [Router(interface, ip) for ip, interface in _MACOS_ROUTE.findall(output)]
+    routes = sorted(_MACOS_ROUTE.findall(output), key=lambda route: route[0] != "default")
+    return [Router(interface, ip) for _, ip, interface in routes]
 
 
 def macos_neighbours(output: str) -> HardwareAddresses:

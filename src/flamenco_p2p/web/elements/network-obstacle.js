@@ -6,13 +6,29 @@ import { runAction } from '../lib/farm/actions.js';
 import { request } from '../lib/farm/api.js';
 import { farm } from '../lib/farm/farm.js';
 import { html } from '../vendor/lit-html.js';
+import { actionButton } from './action-button.js';
 import { menuButton } from './menu.js';
 
 /** @typedef {import('../lib/farm/farm.js').Obstacle} Obstacle */
 
-/** @param {string[]} fingerprints */
-export const trustNetworks = (fingerprints) =>
-  runAction([fingerprints], () => request('POST', '/api/p2p/v1/cluster/homes', { fingerprints }), () => 'Everybody on this network can use the farm now.');
+/** @param {'homes' | 'distrust'} route @param {string[]} fingerprints @param {string} outcome */
+const changeTrust = (route, fingerprints, outcome) =>
+  runAction([fingerprints], () => request('POST', `/api/p2p/v1/cluster/${route}`, { fingerprints }), () => outcome);
+
+/** @type {import('./action-button.js').Action<string>} */
+export const trustNetwork = {
+  name: 'Trust This Network',
+  fits: Boolean,
+  confirm: () => 'Everybody on it could run programs on your machines. Is it your own network?',
+  act: (fingerprints) => changeTrust('homes', fingerprints, 'Everybody on that network can use the farm now.'),
+};
+
+/** @type {import('./action-button.js').Action<string>} */
+export const distrustNetwork = {
+  name: 'Stop trusting',
+  fits: Boolean,
+  act: (fingerprints) => changeTrust('distrust', fingerprints, 'The farm is closed to strangers there. Machines that have joined stay in it.'),
+};
 
 /** @param {Obstacle} obstacle */
 function explanation({ details, remedy }) {
@@ -36,9 +52,10 @@ class NetworkObstacle extends Component {
   /** @param {Obstacle} obstacle */
   #button(obstacle) {
     const { action, button, details, fingerprints } = obstacle;
+    if (action === 'trust') return actionButton({ ...trustNetwork, title: details }, fingerprints);
     if (action === 'explain') return menuButton(button, () => explanation(obstacle), button);
     if (action === 'allow' && this.#isAsking) return html`<span class="dim">Answer the system’s question; it may wait in the taskbar.</span>`;
-    return html`<button title=${details} @click=${() => (action === 'trust' ? trustNetworks(fingerprints) : this.#allow(obstacle))}>${button}</button>`;
+    return html`<button title=${details} @click=${() => this.#allow(obstacle)}>${button}</button>`;
   }
 
   /** @param {Obstacle} obstacle */

@@ -25,7 +25,7 @@ def forgotten(farm: SmallFarm) -> list[NodeId]:
 @pytest.fixture
 async def old(farm: SmallFarm) -> WorkerId:
     """Return the worker of a machine that is off."""
-    farm.nodes.append(NodeView(id=OLD, name="anna", url=PLACE))
+    farm.nodes.append(NodeView(id=OLD, name="anna", public_url=PLACE))
     return await farm.worker("anna", node=OLD)
 
 
@@ -60,7 +60,7 @@ async def test_a_machine_that_was_set_up_anew_replaces_its_old_self(
     administration = farm.manager.worker_administration
     await administration.create_tag(GPU, clock.fresh_request_id())
     await administration.set_tags(old, [GPU.id], clock.fresh_request_id())
-    farm.nodes.append(NodeView(id=NEW, name="anna", url=PLACE, online=True))
+    farm.nodes.append(NodeView(id=NEW, name="anna", public_url=PLACE, online=True))
     await farm.manager.machines.check()  # its worker has not registered yet
     new = await farm.worker("anna", node=NEW)
     await farm.manager.machines.check()

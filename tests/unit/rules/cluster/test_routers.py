@@ -80,5 +80,8 @@ def test_macos_names_its_router_beside_a_vpn() -> None:
         "? (192.168.7.1) at 2:fc:0:0:0:5 on en0 ifscope [ethernet]\n"
         "? (192.168.7.9) at (incomplete) on en0 ifscope [ethernet]\n"
     )
-    assert routers.macos_routers(routes) == [Router("en0", "192.168.7.1")]
+    assert routers.macos_routers(routes) == [
+        Router("en0", "192.168.7.1"),
+        Router("en0", "192.168.7.2"),
+    ]
     assert routers.macos_neighbours(arp) == {Router("en0", "192.168.7.1"): HARDWARE}

@@ -6,7 +6,7 @@ import './settings-access.js';
 import './settings-job-types.js';
 import './settings-variables.js';
 import { Draft, saveBar, saveOnSubmit } from '../../lib/browser/drafts.js';
-import { trustNetworks } from '../../elements/network-obstacle.js';
+import { distrustNetwork, trustNetwork } from '../../elements/network-obstacle.js';
 import { actionButton } from '../../elements/action-button.js';
 import { runAction } from '../../lib/farm/actions.js';
 import { cachedGet, polledGet, request } from '../../lib/farm/api.js';
@@ -217,7 +217,7 @@ class FarmNetworks extends Component {
         ${actionButton(acceptFarm, [one])}</li>`)}</ul>` : ''}
       ${data?.networks.length ? html`<h2>Trusted networks</h2><p class="dim">There, everybody can use the farm, and new machines join. Elsewhere it is closed to strangers.</p>
         <ul class="rows">${repeat(data.networks, (/** @type {any} */ one) => one.fingerprint, (/** @type {any} */ one) => html`<li><span>${one.network} <span class="dim">${one.interface}</span></span>
-          ${one.is_trusted ? html`<span class="dim">trusted</span>` : html`<button @click=${() => trustNetworks([one.fingerprint])}>Trust This Network</button>`}</li>`)}</ul>` : ''}`;
+          ${one.is_trusted ? html`<span class="dim">trusted</span> ${actionButton(distrustNetwork, one.can_close ? [one.fingerprint] : [])}` : actionButton(trustNetwork, [one.fingerprint])}</li>`)}</ul>` : ''}`;
   }
 }
 
