@@ -257,6 +257,7 @@ def main() -> int:
     parser.add_argument("scenarios", nargs="*", default=everything)
     parser.add_argument("--before", default="HEAD~1", help="the commit with which the farm begins")
     parser.add_argument("--folder", type=Path, help="a new folder that keeps data and logs")
+    parser.add_argument("--firewalls", action="store_true", help="only one machine can be dialled")
     given = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the machines are removed
     if not can_make_networks():
@@ -267,6 +268,8 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="flamenco-p2p-software-") as temporary:
         (folder := given.folder or Path(temporary)).mkdir(exist_ok=True)
         with Studio(folder, 3) as studio:
+            for machine in (0, 2) if given.firewalls else ():
+                studio.lan.firewall(machine)
             scenarios = Scenarios(studio, given.before)
             for name in given.scenarios:
                 getattr(scenarios, name)()
