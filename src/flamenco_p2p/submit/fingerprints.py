@@ -35,8 +35,10 @@ from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.system.tools import NO_WINDOW
 
 _FOLDER: Final = "fingerprints"
+_COMMAND: Final = (sys.executable, "-P", "-m", "flamenco_p2p.submit.blend.fingerprint_child")
 _FIRST_FRAMES_S: Final = 5.0
 _LOW_NICE: Final = 10  # below the renders, but not starved by them: the file may be saved again
+_LOW_ON_WINDOWS: Final[int] = getattr(subprocess, "BELOW_NORMAL_PRIORITY_CLASS", 0)
 
 
 async def keep(sources: JobSources, source: JobSource, turn: asyncio.Lock | None) -> None:
@@ -50,8 +52,7 @@ async def keep(sources: JobSources, source: JobSource, turn: asyncio.Lock | None
         return
     if turn is None:
         await asyncio.to_thread(_forget_oldest, sources)
-        child = await asyncio.to_thread(_start, order, stderr=subprocess.DEVNULL)
-        threading.Thread(target=child.wait, daemon=True).start()
+        await asyncio.to_thread(_start_detached, order)
         return
     if len(source.copies) == len(kept):  # nobody can overwrite these
         await asyncio.sleep(_FIRST_FRAMES_S)
@@ -110,31 +111,58 @@ def _hash(value: object) -> str:
 
 
 async def _run(order: FingerprintOrder, sources: JobSources, source: JobSource) -> None:
-    child = await asyncio.to_thread(_start, order)
+    """Run the child to its end; with a low priority, unless somebody waits for its answer."""
+    child = await asyncio.create_subprocess_exec(
+        *_COMMAND,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.DEVNULL,
+        creationflags=NO_WINDOW | (0 if order.answer else _LOW_ON_WINDOWS),
+    )
     try:
-        file = source.wanted.blendfile
-        await drives.run(file, child.wait, step_s=math.inf, patience_s=PATIENCE_S)
+        if child.stdin is None:
+            raise AssertionError("started without a pipe")
+        if not order.answer:
+            _renice(child.pid)
+        child.stdin.write(msgspec.json.encode(order))
+        child.stdin.close()
+        while not await _ends_within(child, drives.ASK_EVERY_S):
+            await drives.require_answer(source.wanted.blendfile, PATIENCE_S)
     finally:
-        child.kill()
+        if child.returncode is None:
+            with suppress(ProcessLookupError):
+                child.kill()
+            await _ends_within(child, drives.STOP_S)  # a drive that hangs may hold the child
     await asyncio.to_thread(_forget_oldest, sources)
 
 
-def _start(order: FingerprintOrder, stderr: int | None = None) -> subprocess.Popen[bytes]:
-    """Start the child; with a low priority, unless somebody waits for its answer. Blocks."""
-    low = 0 if order.answer else getattr(subprocess, "BELOW_NORMAL_PRIORITY_CLASS", 0)
-    child = subprocess.Popen(
-        [sys.executable, "-P", "-m", "flamenco_p2p.submit.blend.fingerprint_child"],
-        stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=stderr,
-        creationflags=NO_WINDOW | low,
-    )  # fmt: skip
-    if sys.platform != "win32" and not order.answer:
-        with suppress(OSError):  # it is lower already
-            os.setpriority(os.PRIO_PROCESS, child.pid, _LOW_NICE)
+async def _ends_within(child: asyncio.subprocess.Process, limit_s: float) -> bool:
+    with suppress(TimeoutError):
+        async with asyncio.timeout(limit_s):
+            await child.wait()
+    return child.returncode is not None
+
+
+def _start_detached(order: FingerprintOrder) -> None:
+    """Start a child with a low priority, which may outlive this process. Blocks."""
+    child = subprocess.Popen(  # noqa: S603 -- this program
+        _COMMAND,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        creationflags=NO_WINDOW | _LOW_ON_WINDOWS,
+    )
+    _renice(child.pid)
+    threading.Thread(target=child.wait, daemon=True).start()
     if child.stdin is None:
         raise AssertionError("started without a pipe")
     with child.stdin:
         child.stdin.write(msgspec.json.encode(order))
-    return child
+
+
+def _renice(pid: int) -> None:
+    if sys.platform != "win32":
+        with suppress(OSError):  # the priority is lower already
+            os.setpriority(os.PRIO_PROCESS, pid, _LOW_NICE)
 
 
 def _forget_oldest(sources: JobSources) -> None:
