@@ -1,4 +1,4 @@
-"""A program that answers as `worker/blender/scripts/frame_server` does, and renders nothing.
+"""A program that answers as `in_blender/rendering/frame_server` does, and renders nothing.
 
 For tests of what the worker does with a Blender. Its file is JSON: the seconds of each frame. Each
 finished frame adds its number to the file `rendered` beside it.
@@ -17,7 +17,8 @@ def say(line: str) -> None:
     sys.stdout.flush()
 
 
-def render(request: dict) -> None:
+def render(message: dict) -> None:
+    request = message["render"]
     file = Path(request["file"])
     seconds, began_s, count = json.loads(file.read_text()), time.perf_counter(), 0
     for frame in request["frames"]:
@@ -32,16 +33,16 @@ def render(request: dict) -> None:
             say(f"This frame of the batch is finished: {json.dumps([path.name])}")
             if time.perf_counter() - began_s > limit_s:
                 break
-    say(f"{request['mark']} {json.dumps([count, time.perf_counter() - began_s, 0, 0])}")
+    say(f"{message['mark']} {json.dumps([count, time.perf_counter() - began_s, 0, 0, False])}")
 
 
 def read(requests: queue.SimpleQueue) -> None:
     last = {}
-    for request in map(json.loads, sys.stdin):
-        if "mark" in request:
-            requests.put(last := request)
+    for line in sys.stdin:
+        if line.startswith("{"):
+            requests.put(last := json.loads(line))
         else:
-            last.update(request)
+            last["render"]["batch_limit_s"] = 0
     requests.put(None)
 
 

@@ -40,8 +40,8 @@ SAFE = {
         "submit/job_settings.py: has no attribute", "wire/json.py: reason",
         "worker/blender/devices.py: _NO_DISPLAY",
         "blender_addon/core/processes.py: _LIBRARY_FAILED",
-        "worker/blender/scripts/picture_conversion.py",
-        "worker/blender/scripts/script_reads.py: warning.message",
+        "in_blender/pictures/conversion.py",
+        "in_blender/scripts/script_reads.py: warning.message",
     ),
     "reads a file's name, or a mark in a file": (
         "autostart/linux.py: LINGERING_MARK", "blender_addon/core/remote_node.py: VIDEO_FRAMES",
@@ -64,8 +64,8 @@ SAFE = {
     ),
     "compares two names of a thing": (
         "rules/jobs/job_sets.py: _OF_MEMBER", "web/lib/browser/theme.js: NAMES",
-        "worker/blender/scripts/held_overrides.py: _UNNAMED",
-        "worker/blender/scripts/range_rendering.py: _OTHER_DENOISER",
+        "in_blender/overrides/enforcement.py: _UNNAMED",
+        "in_blender/ranges/range_rendering.py: OTHER_DENOISER",
     ),
 }  # fmt: skip
 """What may match such text: a file, or those of its lines that contain the words after a colon."""

@@ -23,7 +23,11 @@ from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 
 from flamenco_p2p.files.output_mark import set_output_mark
-from flamenco_p2p.rules.files.windows_names import escaped
+from flamenco_p2p.in_blender import calls
+from flamenco_p2p.in_blender.formats.windows_names import escaped
+from flamenco_p2p.in_blender.loader import call_arguments
+from flamenco_p2p.in_blender.protocol.lines import NOT_PACKED
+from flamenco_p2p.in_blender.submission.scene_output import VIDEO_FRAMES
 
 from . import answers
 from .answers import Job, Notice
@@ -31,11 +35,9 @@ from .background import Background, ProgressReporter
 from .errors import FarmError, NodeUnreachable
 from .farm_client import FarmClient
 from .own_node import read_setup
-from .scene_output import VIDEO_FRAMES
 
 RESULTS_FOLDER = "output.folder"  # in a job's metadata: where this machine saves its results
 PACKING_LIMIT_S = 1800.0
-_SCRIPT = Path(__file__).parents[1] / "ui" / "packed_copy.py"
 _INVALID = re.compile(r'[<>:;"|?*\\{}\x00-\x1f\x7f]')
 Uploads = dict[str, tuple[str, dict[str, Any]]]  # by scene: its name on the farm, and the manifest
 
@@ -89,14 +91,14 @@ def _pack(blender: str, scene: str, target: Path) -> None:
     command = [blender, "-b", "--factory-startup", scene, "--python-exit-code", "1"]
     try:
         done = subprocess.run(  # noqa: S603 -- the artist's own Blender
-            [*command, "--python", str(_SCRIPT), "--", str(target)],
+            [*command, *call_arguments(calls.save_packed_copy, str(target))],
             capture_output=True, text=True, timeout=PACKING_LIMIT_S, check=True,
             encoding="utf-8", errors="replace",
         )  # fmt: skip
     except (OSError, subprocess.SubprocessError) as error:
         raise FarmError("Blender could not pack the scene.", _start_here(blender)) from error
-    listed = next(line for line in reversed(done.stdout.splitlines()) if line.startswith("["))
-    if outside := json.loads(listed):
+    listed = next(line for line in done.stdout.splitlines() if line.startswith(NOT_PACKED))
+    if outside := json.loads(listed.removeprefix(NOT_PACKED)):
         name = Path(outside[0]).name  # Blender lists a disk cache with an empty path
         what = f"“{name}”" if name else "The disk cache of a simulation"
         raise FarmError(f"{what} cannot be packed into the scene.", _start_here(blender))

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from flamenco_p2p.files.output_mark import has_output_mark
+from flamenco_p2p.in_blender.submission.scene_output import SceneOutput
 from flamenco_p2p.rules.frames.output_files import OutputFiles, output_files, without_existing
 from flamenco_p2p.rules.queue.typed_times import parse_deadline, read_time
 from flamenco_p2p.submit.following import RETRY_S, Retry, follow_submission
@@ -29,7 +30,6 @@ from .farm_client import FarmClient, submitter
 from .formatting import counted, join_names
 from .frames import frames_of, frames_text
 from .remote_node import Uploads, packed_job
-from .scene_output import SceneOutput
 
 POLL_S = 1  # a click on Cancel takes effect within this time
 RETRY_FOR_S = 20.0

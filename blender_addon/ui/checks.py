@@ -11,14 +11,14 @@ import bpy
 from bpy.props import EnumProperty
 
 from flamenco_p2p.farm.notices import warnings, words
+from flamenco_p2p.in_blender.scene.compositor import composed_scenes
+from flamenco_p2p.in_blender.submission.frame_order import order_settings
+from flamenco_p2p.in_blender.submission.scene_output import renders_sequencer
 from flamenco_p2p.rules.jobs.scene_warnings import SceneFacts, is_solved, scene_warnings
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
-from flamenco_p2p.worker.blender.scripts.compositor import composed_scenes
-from flamenco_p2p.worker.blender.scripts.earlier_frames import order_settings
 
 from ..core.formatting import join_names
 from ..core.growing_image import IMAGE_JOB_TYPE
-from ..core.scene_output import renders_sequencer
 from .session import session
 from .widgets import close_popups
 

@@ -11,9 +11,9 @@ from datetime import datetime
 import bpy
 from bpy.props import BoolProperty, EnumProperty, PointerProperty, StringProperty
 
+from flamenco_p2p.in_blender.submission.stored_variants import BadChoice, read_contents
 from flamenco_p2p.submit import variants
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE
-from flamenco_p2p.worker.blender.scripts.compositor import composed_layers
 
 from ..core.errors import FarmError
 from ..core.formatting import counted
@@ -143,7 +143,7 @@ def requests(shown, plain, request_for):
     if plain.settings.get("cameras"):
         raise FarmError("The options list cameras.", "Clear them, and tick the cameras instead.")
     variant_list.store_names()
-    contents, draft = variants.read_contents(bpy, composed_layers), shown.flamenco_p2p_set.draft
+    contents, draft = read_contents(bpy), shown.flamenco_p2p_set.draft
     choices = dict(_choices(shown))
     try:
         found = [
@@ -151,7 +151,7 @@ def requests(shown, plain, request_for):
             for scene, each in choices.items()
             for one in variants.combinations(contents | {"scene": scene.name}, each, draft=draft)
         ]
-    except variants.BadChoice as error:
+    except BadChoice as error:
         raise FarmError(*error.args) from None
     folders = variants.distinct_folders([one.folder for _, one in found])
     name, evaluated, made = plain.name, {}, []

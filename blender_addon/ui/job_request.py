@@ -4,7 +4,7 @@ from pathlib import Path
 
 import bpy
 
-from flamenco_p2p.worker.blender.scripts.earlier_frames import order_settings
+from flamenco_p2p.in_blender.submission.frame_order import order_settings
 
 from ..core.errors import FarmError
 from ..core.find_node import artists_blender

@@ -15,13 +15,13 @@ from zlib import crc32
 import bpy
 from bpy import props
 
+from flamenco_p2p.in_blender.submission.scene_output import NODE_FOLDERS, BadOutputPath, output_of
+from flamenco_p2p.in_blender.submission.setting_values import evaluate_all, names_for
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, default_output_root
 
 from ..core.errors import FarmError
 from ..core.frames import frames_of
 from ..core.growing_image import IMAGE_JOB_TYPE
-from ..core.scene_output import NODE_FOLDERS, BadOutputPath, output_of
-from ..core.setting_values import evaluate_all, names_for
 from .session import session
 
 NAME = "flamenco_p2p_settings"

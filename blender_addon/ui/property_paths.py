@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 import bpy
 
-from flamenco_p2p.worker.blender.scripts.held_overrides import with_moved_inputs
+from flamenco_p2p.in_blender.overrides.properties import with_moved_inputs
 
 from ..core.errors import FarmError
 from ..core.formatting import join_names

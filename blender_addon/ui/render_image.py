@@ -16,7 +16,7 @@ from pathlib import Path
 import bpy
 from bpy.props import StringProperty
 
-from flamenco_p2p.worker.blender.scripts import range_merging as merging
+from flamenco_p2p.in_blender.ranges import range_merging as merging
 
 from ..core.background import Background
 from ..core.errors import FarmError

@@ -8,13 +8,13 @@ from pathlib import Path
 import bpy
 from bpy.props import StringProperty
 
+from flamenco_p2p.in_blender.submission.used_addons import used_addons
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.system.blender_variables import chosen_colours
 
 from ..core.background import Background
 from ..core.formatting import counted
 from ..core.submission import NeedsConsent
-from ..core.used_addons import used_addons
 from .checks import Finding
 from .scene_properties import awaited_job
 from .session import has_unsaved_changes, preferences, session

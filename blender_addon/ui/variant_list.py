@@ -9,8 +9,13 @@ from contextlib import suppress
 import bpy
 from bpy.props import EnumProperty, StringProperty
 
+from flamenco_p2p.in_blender.overrides.obstacles import why_unseen
+from flamenco_p2p.in_blender.submission.stored_variants import (
+    BadChoice,
+    read_variants,
+    write_variants,
+)
 from flamenco_p2p.submit import variants
-from flamenco_p2p.worker.blender.scripts import held_overrides
 
 from ..core.errors import FarmError
 from .property_paths import (
@@ -52,8 +57,8 @@ def read(scene):
         return path
 
     try:
-        stored = variants.read_variants(bpy)
-    except variants.BadChoice as error:
+        stored = read_variants(bpy)
+    except BadChoice as error:
         raise FarmError(*error.args) from None
     seen = _seen.setdefault(str(stored), {})
     return {
@@ -63,7 +68,7 @@ def read(scene):
 
 
 def _write(found):
-    variants.write_variants(bpy, found)
+    write_variants(bpy, found)
     _seen.pop(str(found), None)
     read(bpy.context.scene)
 
@@ -142,7 +147,7 @@ class FLAMENCO_P2P_OT_edit_variant(bpy.types.Operator):
 
     def _value(self, variant, scene):
         value, found = present_value(self.path, scene), find(self.path, scene)
-        if why := held_overrides.why_unseen(found.owner, found.name, found.value, scene):
+        if why := why_unseen(found.owner, found.name, found.value, scene):
             raise FarmError(f"This would not change the picture: {why}.")
         self.report({"INFO"}, f"“{variant}” has {describe(self.path, value, scene)}")
         return {self.path: value}

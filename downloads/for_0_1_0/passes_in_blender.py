@@ -6,5 +6,5 @@ from pathlib import Path
 
 def save_beside_frames(outputs: str) -> None:
     """Save the files of File Output nodes next to the frames."""
-    script = Path(__file__).parent / "blender" / "scripts" / "render_outputs.py"
-    runpy.run_path(str(script))["follow_outputs"](outputs)
+    loader = Path(__file__).parents[1] / "in_blender" / "loader.py"
+    runpy.run_path(str(loader))["load"]().follow_outputs(outputs)

@@ -16,13 +16,12 @@ import tempfile
 import time
 from pathlib import Path
 
-from flamenco_p2p.worker.blender import scripts
+from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.bench.render import WAIT_S, pictures
 from tests.integration import terminal
 from tests.projects.blenders import HERE
 
 GOAL = 0.16
-EMBEDDED = Path(*scripts.__path__) / "embedded_blender.py"
 
 
 def output_of(*argv: object) -> bytes:
@@ -46,7 +45,7 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=2)
     parser.add_argument("--blender", help="5.0 or newer; default: the module bpy")
     size = parser.parse_args()
-    blender = [size.blender] if size.blender else [sys.executable, EMBEDDED]
+    blender = [size.blender] if size.blender else [sys.executable, EMBEDDED_SCRIPT]
     terminal.LIMIT_S = WAIT_S
     with tempfile.TemporaryDirectory() as temporary:
         farm, folder = terminal.Farm(Path(temporary)), Path(temporary)

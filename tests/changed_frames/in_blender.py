@@ -16,7 +16,9 @@ sys.path.insert(0, str(ROOT := Path(__file__).parents[2]))
 from tests.changed_frames import EDITS, in_place
 from tests.changed_frames.scenes import Shot
 
-METADATA = runpy.run_path(str(ROOT / "src/flamenco_p2p/files/image_metadata.py"))
+runpy.run_path(str(Path(__file__).parents[2] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
+
+from flamenco_p2p_in_blender.formats.image_metadata import edited_header  # noqa: E402
 
 
 def save(path, random):
@@ -73,7 +75,7 @@ def pictures(path):
     found = {}
     for one in sorted((path.parent / "render").rglob("*.*")):
         with one.open("rb") as file:
-            METADATA["edited_header"](file, lambda key, text: [(key, text)])
+            edited_header(file, lambda key, text: [(key, text)])
             frame = int(re.findall(r"\d+", one.stem)[-1])
             found[frame] = found.get(frame, "") + hashlib.sha256(file.read()).hexdigest()[:16]
     shutil.rmtree(path.parent / "render")

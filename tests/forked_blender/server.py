@@ -4,7 +4,6 @@ The last arguments are `PLAN` and the socket.
 """
 
 import ctypes
-import functools
 import json
 import os
 import re
@@ -95,13 +94,9 @@ def load_software_driver():
 
 
 def prepare_scripts():
-    """Import what the farm's scripts need of Python, and compile them: `runpy` keeps no code."""
+    """Import what the package `in_blender` needs of Python."""
     for name in ("pkgutil", "queue", "random", "shutil", "tempfile", "threading", "urllib.parse"):
         __import__(name)
-    runpy.compile = functools.cache(compile)  # by the text, so never out of date
-    package = Path(__file__).parents[2] / "src" / "flamenco_p2p"
-    for path in (*package.glob("worker/blender/scripts/*.py"), *package.glob("submit/read_*.py")):
-        runpy.compile(path.read_bytes(), str(path), "exec")
 
 
 def end_threads_of_openexr():

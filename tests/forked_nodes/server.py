@@ -27,7 +27,6 @@ LIBRARIES = (
     "nacl.signing", "nacl.secret", "rich.live", "rich.progress", "encodings.idna",
     "encodings.ascii", "cProfile", "mmap",
 )  # fmt: skip
-NOT_IMPORTED = ("__main__", "addon_in_blender")
 
 
 def prepare() -> None:
@@ -35,7 +34,7 @@ def prepare() -> None:
     for package in (api, cli):
         names += (one.name for one in walk_packages(package.__path__, f"{package.__name__}."))
     for name in names:
-        if not name.endswith(NOT_IMPORTED):
+        if not name.endswith("__main__"):
             import_module(name)
     Image.init()
     compile_patterns()

@@ -25,12 +25,9 @@ def make_footage(folder):
 def try_scenes(blender, folder, **wanted):
     """Return what `in_blender` finds for some `seeds`, or else for each part by itself."""
     make_footage(folder)
-    script, proof = (
-        Path(__file__).with_name("in_blender.py"),
-        EMBEDDED_SCRIPT.parent / "hold_proof.py",
-    )
+    script = Path(__file__).with_name("in_blender.py")
     options = ("-b", "--factory-startup", "-y", "-t", "1", "--python-exit-code", "3", "-P", script)
-    command = (*blender, *options, "--", proof, folder, json.dumps(wanted))
+    command = (*blender, *options, "--", folder, json.dumps(wanted))
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout[-1000:] + done.stderr[-3000:]
     return json.loads((folder / "results.json").read_text())

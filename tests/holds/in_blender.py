@@ -9,14 +9,15 @@ from random import Random
 
 import bpy
 
-proof_script, folder, wanted = sys.argv[sys.argv.index("--") + 1 :]
-HoldProof = runpy.run_path(proof_script)["HoldProof"]
+runpy.run_path(str(Path(__file__).parents[2] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
+
+from flamenco_p2p_in_blender.formats.image_metadata import edited_header  # noqa: E402
+from flamenco_p2p_in_blender.holds.hold_proof import HoldProof  # noqa: E402
+
+folder, wanted = sys.argv[sys.argv.index("--") + 1 :]
 scenes = runpy.run_path(str(Path(__file__).with_name("scenes.py")))
 PLAIN, TIMED, DRAWN = scenes["PLAIN"], scenes["TIMED"], scenes["DRAWN"]
 TYPES, SETTINGS = scenes["all_types"](), scenes["all_settings"]()
-METADATA = runpy.run_path(
-    str(Path(__file__).parents[2] / "src/flamenco_p2p/files/image_metadata.py")
-)
 FRAMES = range(1, scenes["FRAMES"] + 1)
 
 
@@ -28,7 +29,7 @@ def choose(seed, random, *, drawn):
 
 def picture(path):
     with path.open("rb") as file:
-        METADATA["edited_header"](file, lambda key, text: [(key, text)])
+        edited_header(file, lambda key, text: [(key, text)])
         return file.read()
 
 

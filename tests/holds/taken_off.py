@@ -1,6 +1,6 @@
 """Runs inside Blender: take words off the list of judged ones, as if they were new.
 
-Arguments: a copy of the scripts, and a file for the results.
+Arguments: the copy of `in_blender` that this Blender has loaded, and a file for the results.
 """
 
 import json
@@ -11,17 +11,16 @@ from pathlib import Path
 from random import Random
 
 import bpy
+from flamenco_p2p_in_blender.holds.hold_proof import HoldProof
+from flamenco_p2p_in_blender.ranges.range_limits import why_in_one_piece
+from flamenco_p2p_in_blender.scene import judged_settings as settings
 
-scripts, results = map(Path, sys.argv[sys.argv.index("--") + 1 :])
+package, results = map(Path, sys.argv[sys.argv.index("--") + 1 :])
 scenes, lane = (
     runpy.run_path(str(Path(__file__).with_name(f"{n}.py"))) for n in ("scenes", "unjudged")
 )
-LIST = scripts / "judged_settings.txt"
+LIST = package / "scene/judged_settings.txt"
 ALL = LIST.read_text("utf-8")
-HoldProof = runpy.run_path(str(scripts / "hold_proof.py"))["HoldProof"]
-why_in_one_piece = runpy.run_path(str(scripts / "range_rendering.py"))["why_in_one_piece"]
-bpy.app.handlers.render_stats.clear()  # the embedded Blender's own, which the copy does not know
-settings = lane["load"](scripts)
 
 # The type, its word, and how `shot` comes to use it.
 USES = (

@@ -1,7 +1,7 @@
 """`python -m tests.holds.unjudged`: print what this Blender has that nobody has judged.
 
 The lines have the form of `judged_settings.txt`, whose beginning says how to judge them.
-`--described` adds Blender's own descriptions; `--scripts FOLDER` reads another copy of the list.
+`--described` adds Blender's own descriptions.
 It also runs as a script in an installed Blender.
 """
 
@@ -17,12 +17,11 @@ from types import SimpleNamespace
 
 import bpy
 
-SCRIPTS = Path(__file__).parents[2] / "src/flamenco_p2p/worker/blender/scripts"
+runpy.run_path(str(Path(__file__).parents[2] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
+
+from flamenco_p2p_in_blender.scene import judged_settings  # noqa: E402
+
 TREES = ("Geometry", "Shader", "Compositor", "Texture")
-
-
-def load(scripts=SCRIPTS):
-    return SimpleNamespace(**runpy.run_path(str(scripts / "judged_settings.py")))
 
 
 def subtypes():
@@ -109,8 +108,7 @@ def lines(found, *, described=False):
 
 
 if __name__ == "__main__":
-    settings = load(Path(sys.argv[-1]) if "--scripts" in sys.argv else SCRIPTS)
-    with settings.Judged() as listed:
-        new = unjudged(settings, listed)
+    with judged_settings.Judged() as listed:
+        new = unjudged(judged_settings, listed)
     sys.stdout.writelines(f"{one}\n" for one in lines(new, described="--described" in sys.argv))
     sys.exit(1 if new else 0)

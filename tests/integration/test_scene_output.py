@@ -15,8 +15,8 @@ from blender_addon.core.answers import Submission
 from blender_addon.core.background import ProgressReporter
 from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import DATA_DIR, own_node
-from blender_addon.core.scene_output import SceneOutput
 from blender_addon.core.submission import JobRequest, request_for_missing, submit_scene
+from flamenco_p2p.in_blender.submission.scene_output import SceneOutput
 from tests.integration.api.requests import eventually
 from tests.integration.studio import NO_VIDEO, copy_known_blenders, patiently
 from tests.integration.terminal import LIMIT_S, Farm

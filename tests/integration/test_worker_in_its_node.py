@@ -203,7 +203,7 @@ def test_after_a_job_a_blender_waits_for_the_next_version(started: Farm, small_s
     def blenders() -> int:
         with suppress(psutil.NoSuchProcess):  # one has just ended
             children = psutil.Process(started.node.pid).children(recursive=True)
-            return sum("frame_server" in " ".join(child.cmdline()) for child in children)
+            return sum("serve_frames" in " ".join(child.cmdline()) for child in children)
         return 0
 
     started.run("submit", str(small_scene), "--frames", "1", "--set", "fps=0", "--wait")

@@ -7,19 +7,22 @@ with `alone` and `ranges` for the files, and with `made.txt`, which says of what
 from __future__ import annotations
 
 import contextlib
-import functools
 import io
 import runpy
 import sys
 from pathlib import Path
-from types import SimpleNamespace
 
 import bpy
 
 sys.path.insert(0, str(Path(__file__).parent))
 from in_blender import add_compositor, add_file_output
 
-SCRIPTS = Path(__file__).parents[2] / "src/flamenco_p2p/worker/blender/scripts"
+runpy.run_path(str(Path(__file__).parents[2] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
+
+from flamenco_p2p_in_blender.outputs import render_outputs  # noqa: E402
+from flamenco_p2p_in_blender.ranges import range_rendering  # noqa: E402
+from flamenco_p2p_in_blender.rendering import render_calls  # noqa: E402
+
 FRAME = 3
 SCENES = {}
 
@@ -270,21 +273,16 @@ def denoised_rows(scene):
     save_as(scene, "OPEN_EXR_MULTILAYER")
 
 
-@functools.cache
-def script(name):
-    return SimpleNamespace(**runpy.run_path(str(SCRIPTS / f"{name}.py")))
-
-
 def render_frame(folder):
     """Render the frame, with what File Output nodes save, into a folder."""
     scene = bpy.context.scene
     scene.render.filepath = f"{folder}/######"
-    script("render_outputs").follow_outputs(str(folder))
+    render_outputs.follow_outputs(str(folder))
     if scene.frame_subframe:  # as F12
         scene.render.filepath = f"{folder}/{FRAME:06}"
         bpy.ops.render.render(write_still=True)
     else:
-        script("render_calls").render_frames(scene, FRAME, FRAME)
+        render_calls.render_frames(scene, FRAME, FRAME)
 
 
 def compare(folder, name):
@@ -296,7 +294,7 @@ def compare(folder, name):
     # Two machines. Their ranges overlap, and nobody has rendered the last ones.
     for parts in ([(0, 0), (0, 1), (21, 40), (30, 33)], [(1, 21), (40, 57)]):
         bpy.ops.wm.open_mainfile(filepath=bpy.data.filepath)
-        session = script("range_rendering").ImageSession()
+        session = range_rendering.ImageSession()
         moment = FRAME, bpy.context.scene.frame_subframe
         session.open(bpy.context.scene, moment, folder / "parts", why_whole="")
         for first, end in parts:

@@ -5,9 +5,9 @@ Blender does not look for modules beside a script, so each script adds this fold
 
 from __future__ import annotations
 
-import importlib
 import json
-import sys
+import runpy
+from pathlib import Path
 from typing import Any
 
 import bpy
@@ -85,16 +85,16 @@ def add_file_output(tree: Any, source: Any, folder: str, name: str, file: str = 
     return node
 
 
-def evaluate_settings(
-    scene: Any, blendfile: str, core: str, settings: str
-) -> tuple[dict[str, Any], Any]:
+def evaluate_settings(scene: Any, blendfile: str, settings: str) -> tuple[dict[str, Any], Any]:
     """Return a job's settings for a scene, and error messages for those without a value.
 
-    `core`: the folder `blender_addon/core`; `settings`: the job type's settings as JSON.
+    `settings`: the job type's settings as JSON.
     """
-    if core not in sys.path:
-        sys.path.insert(0, core)
-    setting_values = importlib.import_module("setting_values")
+    runpy.run_path(str(Path(__file__).parents[2] / "src/flamenco_p2p/in_blender/loader.py"))[
+        "load"
+    ]()
+    from flamenco_p2p_in_blender.submission import setting_values
+
     bpy.context.window.scene = scene
     names = setting_values.names_for(bpy, blendfile, "job")
     given = {"blendfile": blendfile, "render_output_root": "//farm", "chunk_size": 1}

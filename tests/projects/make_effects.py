@@ -14,7 +14,10 @@ import bpy
 sys.path.append(str(Path(__file__).parent))
 from in_blender import add_camera, add_effect, add_file_output
 
-SCRIPT = Path(__file__).parents[2] / "src/flamenco_p2p/worker/blender/scripts/compositor.py"
+runpy.run_path(str(Path(__file__).parents[2] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
+
+from flamenco_p2p_in_blender.scene.compositor import composed_layers, composed_scenes  # noqa: E402
+
 rendered = []
 
 
@@ -95,7 +98,7 @@ bpy.ops.wm.read_factory_settings(use_empty=True)
 bpy.utils.register_class(Noting)
 bpy.ops.wm.save_as_mainfile(filepath=str(folder / "effects.blend"))
 new_scene("other")
-script, answers = runpy.run_path(str(SCRIPT)), {}
+answers = {}
 for make in (
     *(plain, only_other, other_first, other_between, other_turned_off, other_in_group),
     *(no_compositing, saving),
@@ -105,8 +108,8 @@ for make in (
     bpy.ops.render.render(scene=scene.name)
     answers[scene.name] = {
         "rendered": sorted({*rendered}),
-        "scenes": sorted(one.name for one in script["composed_scenes"](scene)),
-        "layers": sorted(script["composed_layers"](scene)),
+        "scenes": sorted(one.name for one in composed_scenes(scene)),
+        "layers": sorted(composed_layers(scene)),
     }
 bpy.ops.wm.save_mainfile()
 (folder / "effects.json").write_text(json.dumps(answers))

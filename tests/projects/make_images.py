@@ -1,6 +1,6 @@
 """Creates scenes for Single Image Render, and a file with their job settings. Runs in Blender.
 
-Arguments: the folder for both, the folder `blender_addon/core`, the job type's settings as JSON.
+Arguments: the folder for both, and the job type's settings as JSON.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import bpy
 sys.path.append(str(Path(__file__).parent))
 from in_blender import evaluate_settings
 
-FOLDER, CORE, SETTINGS = sys.argv[-3:]
+FOLDER, SETTINGS = sys.argv[-2:]
 
 
 def scene(name: str, **properties: Any) -> Any:
@@ -45,7 +45,7 @@ bpy.data.scenes.remove(bpy.data.scenes["Scene"])  # its engine takes minutes wit
 
 answers = {}
 for item in bpy.data.scenes:
-    answers[item.name], errors = evaluate_settings(item, f"{FOLDER}/images.blend", CORE, SETTINGS)
+    answers[item.name], errors = evaluate_settings(item, f"{FOLDER}/images.blend", SETTINGS)
     assert not errors, errors
 Path(FOLDER, "images.json").write_text(json.dumps(answers), encoding="utf-8")
 bpy.ops.wm.save_as_mainfile(filepath=f"{FOLDER}/images.blend")

@@ -142,7 +142,7 @@ def scenes() -> Iterator[tuple[Any, str]]:
             yield scene, f"{path}={getattr(value, 'name', value)}"
 
 
-def main(folder: Path, core: str, settings: str) -> None:
+def main(folder: Path, settings: str) -> None:
     """Save the scenes, and a file with their job settings for a job type with these `settings`."""
     blendfile = folder / "settings.blend"
     answers = []
@@ -150,11 +150,11 @@ def main(folder: Path, core: str, settings: str) -> None:
     bpy.ops.wm.save_as_mainfile(filepath=str(blendfile))  # some settings contain its name
     for number, (scene, changed) in enumerate(created):
         scene.name = f"{number}"
-        values, errors = evaluate_settings(scene, str(blendfile), core, settings)
+        values, errors = evaluate_settings(scene, str(blendfile), settings)
         answers.append({"changed": changed, "settings": values, "errors": errors})
     (folder / "settings.json").write_text(json.dumps(answers), encoding="utf-8")
     bpy.ops.wm.save_as_mainfile(filepath=str(blendfile))
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[-3]), *sys.argv[-2:])
+    main(Path(sys.argv[-2]), sys.argv[-1])

@@ -10,7 +10,10 @@ from pathlib import Path
 
 import bpy
 
-MODULE = Path(__file__).parents[2] / "src/flamenco_p2p/submit/variants.py"
+runpy.run_path(str(Path(__file__).parents[2] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
+
+from flamenco_p2p_in_blender.submission.stored_variants import write_variants  # noqa: E402
+
 VARIANTS = {
     "red": {'objects["Cube"].material_slots[0].material': 'materials["Red"]'},
     "night": {"world": "Night", "camera.data.lens": 30},
@@ -52,7 +55,7 @@ def make(file, pixels):
     props.objects.link(box)
     scene.collection.children.link(props)
     show_props(hidden=True)
-    runpy.run_path(str(MODULE))["write_variants"](bpy, VARIANTS)
+    write_variants(bpy, VARIANTS)
     bpy.ops.wm.save_as_mainfile(filepath=file)
 
 

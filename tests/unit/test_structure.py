@@ -44,3 +44,17 @@ def test_design_documents_name_modules_that_exist():
         )
     ]
     assert missing == []
+
+
+def test_only_the_loader_is_loaded_by_its_path():
+    by_path = re.compile(r'run_path|spec_from_file|SourceFileLoader|"(-P|--python)", str\(')
+    found = {
+        path.relative_to(ROOT).as_posix()
+        for folder in ("src", "blender_addon")
+        for path in (ROOT / folder).rglob("*.py")
+        if by_path.search(path.read_text("utf-8"))
+    }
+    assert found == {
+        "src/flamenco_p2p/in_blender/loader.py",
+        "src/flamenco_p2p/in_blender/embedded_blender.py",
+    }

@@ -5,6 +5,7 @@ _HOLDS = "tests/unit/worker/blender/test_held_frames.py"
 FILES = (
     "tests/addon/core",
     "tests/unit/files",
+    "tests/unit/in_blender/without_blender",
     "tests/unit/library",
     "tests/unit/rules/files",
     "tests/unit/store/test_output_folders.py",
@@ -30,7 +31,7 @@ FILES = (
     "tests/unit/transfers/test_output_delivery.py",
     "tests/unit/transfers/test_result_recovery.py",
     f"{_HOLDS}::test_copies_are_the_files_of_a_render[embedded-formats]",
-    "tests/unit/worker/blender/scripts/test_script_reads.py",
+    "tests/unit/in_blender/test_script_reads.py",
     "tests/unit/worker/blender/test_reads.py",
     "tests/unit/worker/commands/test_file_management.py",
 )

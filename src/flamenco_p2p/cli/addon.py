@@ -12,17 +12,18 @@ from typing import Final
 
 import click
 
-from flamenco_p2p.cli.addon_in_blender import NOT_INSTALLED
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cli.target import target_node
 from flamenco_p2p.distribution.archives import FOLDER, addon_archive
 from flamenco_p2p.farm.errors import InternalError, Refused
+from flamenco_p2p.in_blender import calls
+from flamenco_p2p.in_blender.loader import call_arguments
+from flamenco_p2p.in_blender.protocol.lines import ADDON_NOT_INSTALLED
 from flamenco_p2p.rules.errors import quote_error
 from flamenco_p2p.worker import programs
 
 MIN_VERSION: Final = (3, 1)
 INSTALL_TIMEOUT_S: Final = 120.0
-_SCRIPT: Final = Path(__file__).with_name("addon_in_blender.py")
 
 
 @click.group()
@@ -125,7 +126,7 @@ def _install_or_remove(blender: programs.BlenderProgram, archive: str) -> bool:
                 f"{name} is too old: the add-on needs {programs.format_version(MIN_VERSION)}."
             )
         return not archive
-    script = ("--python-exit-code", "1", "--python", str(_SCRIPT), "--", archive, FOLDER)
+    script = ("--python-exit-code", "1", *call_arguments(calls.change_addon, archive, FOLDER))
     environ = {key: text for key, text in os.environ.items() if not key.startswith("PYTHON")}
     try:
         result = subprocess.run(  # noqa: S603 -- a Blender of this user
@@ -139,8 +140,8 @@ def _install_or_remove(blender: programs.BlenderProgram, archive: str) -> bool:
     if result.returncode:
         print_note(f"{name} failed. {quote_error((result.stdout + result.stderr).splitlines())}")
         return False
-    if NOT_INSTALLED in result.stdout:
-        print_line(f"{NOT_INSTALLED} in {name}")
+    if ADDON_NOT_INSTALLED in result.stdout:
+        print_line(f"{ADDON_NOT_INSTALLED} in {name}")
     else:
         print_line(f"Installed into {name}" if archive else f"Removed from {name}")
     return True

@@ -26,6 +26,7 @@ from msgspec import Struct
 
 from flamenco_p2p import __version__
 from flamenco_p2p.bundled_files import bundled_folder
+from flamenco_p2p.in_blender import loader
 
 FOLDER: Final = "flamenco_p2p_addon"
 """The add-on's name in older Blenders. The program's own package may be installed beside `bpy`."""
@@ -122,10 +123,13 @@ def _addon_files(source: Path) -> dict[str, str]:
     """Return the texts of the add-on's files, by path.
 
     Blender does not have this program, so the add-on gets a copy of each module that it imports,
-    also indirectly, and imports them by relative names.
+    also indirectly, and imports them by relative names. It gets `in_blender` as a whole.
     """
     paths = (*source.rglob("*.py"), source / _MANIFEST)
     files = {path.relative_to(source).as_posix(): _with_version(path) for path in paths}
+    for path in loader.FOLDER.rglob("*"):
+        if path.suffix in (".py", ".txt"):
+            files[f"{_COPIES}/{path.relative_to(_PACKAGE).as_posix()}"] = path.read_text("utf-8")
     names = [*files]
     for name in names:  # grows meanwhile
         for module in _imported_modules(files[name]):

@@ -2,22 +2,14 @@
 
 from __future__ import annotations
 
-from enum import IntEnum
 from typing import Annotated
 
 from msgspec import Meta, Struct
 
+from flamenco_p2p.in_blender.protocol.frames import HoldFinding as HoldFinding
+
 _Count = Annotated[int, Meta(ge=0, le=1 << 31)]
 Spans = tuple[tuple[int, int], ...]  # first and last frames
-
-
-class HoldFinding(IntEnum):
-    """What workers have found out about a job's holds. The greatest one counts."""
-
-    NONE = 0
-    NEEDS_FIXED_SEED = 1  # only the animated seed keeps frames from being held
-    CHECKED = 2  # a held frame was rendered, and had the same picture
-    DIFFERS = 3  # it had another one, so no copy counts
 
 
 class HoldOrder(Struct, frozen=True, kw_only=True):

@@ -23,7 +23,7 @@ from uuid import uuid4
 
 from PIL import Image, UnidentifiedImageError
 
-from flamenco_p2p.files.image_metadata import (
+from flamenco_p2p.in_blender.formats.image_metadata import (
     EXR_MULTIPART,
     JPEG_METADATA,
     Change,

@@ -28,9 +28,9 @@ from flamenco_p2p.files.blobs.staging import blob_of, clear_integrity_mark, sha2
 from flamenco_p2p.files.blobs.store import Unreadable, copy_and_hash
 from flamenco_p2p.files.images import are_equal_pictures
 from flamenco_p2p.files.output_mark import has_output_mark
+from flamenco_p2p.in_blender.formats.windows_names import MAX_PATH
 from flamenco_p2p.rules.files import file_names
 from flamenco_p2p.rules.files.file_names import delivered_path, validate_file_path
-from flamenco_p2p.rules.files.windows_names import MAX_PATH
 from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES, backup_path
 from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.system import drives

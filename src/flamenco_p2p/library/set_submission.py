@@ -18,6 +18,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.jobs import Overrides
 from flamenco_p2p.farm.text import count_noun, normalize_name
+from flamenco_p2p.in_blender.protocol.scenes import Contents
+from flamenco_p2p.in_blender.submission.stored_variants import TEXT_NAME, BadChoice
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.job_builder import JobRequest
 from flamenco_p2p.library.node_submission import run_preflight
@@ -160,14 +162,14 @@ async def _plan_one(
     return [Planned(request, await submitter.build_job(request, scene))]
 
 
-def _combinations(contents: variants.Contents, request: JobRequest) -> list[variants.Combination]:
+def _combinations(contents: Contents, request: JobRequest) -> list[variants.Combination]:
     """Return all if possible, as their folders must differ; else those that are wanted."""
-    with suppress(variants.BadChoice):
+    with suppress(BadChoice):
         return variants.combinations(contents, request.each, draft=request.draft)
     each = variants.narrowed(request.each, request.only) if request.only else request.each
     try:
         return variants.combinations(contents, each, draft=request.draft)
-    except variants.BadChoice as error:
+    except BadChoice as error:
         raise Refused(error.problem, remedy=error.remedy) from None
 
 
@@ -238,5 +240,5 @@ def _overrides(combination: variants.Combination) -> Overrides:
     except msgspec.ValidationError:
         raise Refused(
             "The variant has a value that is no text, number, list of numbers, true or false.",
-            remedy=f"Correct the text “{variants.TEXT_NAME}” in Blender.",
+            remedy=f"Correct the text “{TEXT_NAME}” in Blender.",
         ) from None

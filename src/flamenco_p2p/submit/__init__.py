@@ -2,7 +2,7 @@
 
 Only the scene knows some settings, such as the frame range; job types give them as Python
 expressions. The add-on evaluates them in the artist's Blender. For commands and scripts,
-`job_settings` runs `read_scene` in a background Blender. That one saves nothing, and runs neither
+`job_settings` asks a background Blender about the scene. That one saves nothing, and runs neither
 scripts in the .blend nor add-ons: submitting a file must not be riskier than copying it. The
 expressions do run, with the user's rights: as in Flamenco, submitters trust those who install job
 types.

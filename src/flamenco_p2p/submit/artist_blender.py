@@ -19,12 +19,13 @@ import msgspec
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.files.folders import temporary_folder
-from flamenco_p2p.submit.job_settings import ADDON_CORE, running_blender
+from flamenco_p2p.in_blender import calls
+from flamenco_p2p.in_blender.loader import call_arguments
+from flamenco_p2p.submit.job_settings import running_blender
 from flamenco_p2p.system.blender_variables import chosen_colours
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.wire.submissions import BlenderProfile, UsedAddon
 
-_SCRIPT: Final = Path(__file__).with_name("read_profile.py")
 _IDLE_S: Final = 60.0
 _FOLDERS: Final = {
     "win32": "~/AppData/Roaming/Blender Foundation/Blender",
@@ -85,11 +86,11 @@ def _versioned_folders() -> list[Path]:
 
 
 async def _ask(blender: Sequence[str], blendfile: Path) -> tuple[UsedAddon, ...]:
-    argv = [*blender, "-b", str(blendfile), "--python", str(_SCRIPT), "--"]
+    argv = [*blender, "-b", str(blendfile)]
     try:
         async with temporary_folder() as folder:
             answer = folder / "answer.json"
-            argv += [str(answer), str(ADDON_CORE)]
+            argv += call_arguments(calls.write_used_addons, str(answer))
             async with (
                 running_blender(argv, folder / "log.txt") as process,
                 idle_timeout(_IDLE_S) as watch,

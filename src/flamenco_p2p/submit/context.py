@@ -18,6 +18,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import parse_id
+from flamenco_p2p.in_blender.protocol.scenes import AskBlender
 from flamenco_p2p.rules.files.awaited_results import (
     LIST_PLACE,
     OUTPUT_SETTINGS,
@@ -36,8 +37,6 @@ from flamenco_p2p.submit.blend.scan_messages import ANY_JOB, NeededFile
 from flamenco_p2p.submit.file_upload import FileUpload, OnStored, Progress
 from flamenco_p2p.submit.upload_targets import UploadTarget
 
-CallScript = Callable[[Path, str, Sequence[object]], Awaitable[None]]
-"""Calls a function of a script in Blender with these arguments."""
 HeadStart = Callable[[ExpectedJob], AbstractAsyncContextManager[OnStored]]
 
 
@@ -67,7 +66,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     digests: DigestCache
     folder: Path
     start_blender: Callable[[tuple[int, int], DeviceNeed], Awaitable[None]] = _start_nothing
-    waiting_blender: Callable[[Sequence[str]], CallScript | None] = lambda _: None
+    waiting_blender: Callable[[Sequence[str]], AskBlender | None] = lambda _: None
     head_start: HeadStart = lambda _: nullcontext(lambda _: None)
     find_output_folder: Callable[[str], Path | None] = lambda _: None
     sources: Path | None = None

@@ -1,6 +1,6 @@
 """Determine the values of a job's settings, from text that people typed and from the scene.
 
-`read_scene` is the part that runs inside Blender.
+`in_blender/submission` is the part that runs inside Blender.
 """
 
 from __future__ import annotations
@@ -20,27 +20,31 @@ from typing import Any, Final, TypeVar
 
 import msgspec
 
-from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.jobs import OverrideValue
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.folders import temporary_folder
+from flamenco_p2p.in_blender import calls
+from flamenco_p2p.in_blender.loader import call_arguments
+from flamenco_p2p.in_blender.protocol.scenes import (
+    Contents,
+    ContentsQuestion,
+    SceneAnswer,
+    SceneQuestion,
+    SettingsQuestion,
+)
 from flamenco_p2p.rules.errors import quote_error
 from flamenco_p2p.rules.files.transfer_mode import is_windows_path
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.frames.overrides import describe_overrides, override_script
 from flamenco_p2p.rules.units import describe_duration
-from flamenco_p2p.submit.variants import Contents
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import delete_file, read_when_free
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.wire.job_types import AvailableJobSetting, AvailableJobType
 
-READ_SCENE: Final = Path(__file__).with_name("read_scene.py")
-ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
-
 AskNode = Callable[[dict[str, Any]], Awaitable[bytes]]
-"""Returns the answer of `read_scene` in the Blender of this machine's node; b"": there is none."""
+"""Returns the answer of the Blender of this machine's node; b"": there is none."""
 
 IDLE_S: Final = 300.0
 
@@ -52,24 +56,6 @@ _LOG: Final = "log.txt"
 _STARTED: Final = "Blender has started."
 _TRUE_WORDS: Final = frozenset({"true", "yes", "on", "1"})
 _FALSE_WORDS: Final = frozenset({"false", "no", "off", "0"})
-
-
-class SceneSummary(msgspec.Struct, frozen=True):
-    name: str
-    overwrite: bool  # it replaces frames that exist
-    gpu: bool  # it is set to render with graphics cards
-    scenes: tuple[str, ...]  # the names of all scenes in its file
-    whole_shot_first: bool = False  # it is wanted
-
-
-class SceneAnswer(msgspec.Struct, frozen=True):
-    """The answer of `read_scene`. `values`: all settings for the submission, with their types."""
-
-    values: dict[str, Any]
-    errors: dict[str, str]
-    wrong_overrides: dict[str, str]
-    scene: SceneSummary
-    refusal: tuple[str, str] | None = None  # a problem with the scene's output, and its remedy
 
 
 def is_path_of_other_system(path: str) -> bool:
@@ -115,7 +101,7 @@ async def opened_scene(
         # The order matters: options apply to later arguments only.
         argv = [*blender_argv, "-b", "--factory-startup", "--disable-autoexec"]
         argv += ["--python-expr", f"import bpy; print({_STARTED!r}, flush=True)", str(blendfile)]
-        argv += ["--python", str(READ_SCENE), "--", str(folder / _ANSWER)]
+        argv += call_arguments(calls.answer_questions, str(folder / _ANSWER))
         blender = running_blender(argv, folder / _LOG)
         start = partial(stack.enter_async_context, blender)
         process = None if ask_node else await start()
@@ -163,7 +149,7 @@ class OpenScene:
 
     async def contents(self, idle_s: float, on_wait: Callable[[float], None]) -> Contents:
         """Return the file's scenes, cameras, view layers and variants. See `evaluate`."""
-        request = {"blendfile": str(self.blendfile), "contents": True}
+        request = ContentsQuestion(blendfile=str(self.blendfile), contents=True, stays=True)
         self.stays = True  # also an own Blender that takes over from the node's midway
         found = await self._ask_node(request, Contents)
         return found or await self._ask_blender(request, Contents, idle_s, on_wait)
@@ -198,7 +184,7 @@ class OpenScene:
         names = (given.get(one.key) for one in settings if one.eval == "C.scene.name")
         chosen = next((name for name in names if isinstance(name, str)), "")  # "": the active scene
         frames = parse_frames(str(given["frames"])) if scene_output and given.get("frames") else []
-        request = {
+        request: SettingsQuestion = {
             "job_name": job_name,
             "job_type": job_type.name,
             "scene": chosen,
@@ -208,7 +194,7 @@ class OpenScene:
             "overrides": {
                 name: override_script({name: value}) for name, value in overrides.items()
             },
-            "core": str(ADDON_CORE),
+            "stays": self.stays,
             "scene_output": scene_output,
             "ends": [*frames[:1], *frames[-1:]],
         }
@@ -237,14 +223,14 @@ class OpenScene:
             )
         return answer
 
-    async def _ask_node(self, request: dict[str, Any], kind: type[T]) -> T | None:
+    async def _ask_node(self, request: SceneQuestion, kind: type[T]) -> T | None:
         if self.ask_node is not None and self.process is None:
             with suppress(msgspec.DecodeError):
-                return msgspec.json.decode(await self.ask_node(request), type=kind)
+                return msgspec.json.decode(await self.ask_node({**request}), type=kind)
         return None
 
     async def _ask_blender(
-        self, request: dict[str, Any], kind: type[T], idle_s: float,
+        self, request: SceneQuestion, kind: type[T], idle_s: float,
         on_wait: Callable[[float], None],
     ) -> T:  # fmt: skip
         process = self.process = self.process or await self.start()
@@ -255,9 +241,7 @@ class OpenScene:
             async with idle_timeout(idle_s, on_wait) as watch:
                 watch(process.pid)
                 with suppress(ConnectionError):  # the status tells why it has ended
-                    process.stdin.write(
-                        msgspec.json.encode(request | {"stays": self.stays}) + b"\n"
-                    )
+                    process.stdin.write(msgspec.json.encode(request) + b"\n")
                     await process.stdin.drain()
                 while process.returncode is None and not await asyncio.to_thread(file.exists):
                     with suppress(TimeoutError):

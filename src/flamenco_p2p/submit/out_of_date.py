@@ -28,6 +28,8 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.completion import Read
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.text import is_or_has, join_names
+from flamenco_p2p.in_blender.protocol.scenes import Contents
+from flamenco_p2p.in_blender.submission.stored_variants import BadChoice
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUT_ROOT_SETTING,
@@ -159,8 +161,8 @@ class Comparison:
             return [{}]
         for source in earlier:
             if source.recipe.contents and await self._has_same_scene(source):
-                with suppress(variants.BadChoice, msgspec.ValidationError):
-                    contents = msgspec.convert(source.recipe.contents, variants.Contents)
+                with suppress(BadChoice, msgspec.ValidationError):
+                    contents = msgspec.convert(source.recipe.contents, Contents)
                     contents["scene"] = wanted.settings.get("scene") or contents["scene"]
                     found = variants.combinations(contents, wanted.each, draft=wanted.draft)
                     return [one.labels for one in found]

@@ -1,6 +1,6 @@
 """Prepares a job that saves where its scene says for machines that get copies of its files.
 
-The settings come from the add-on's `core/scene_output`.
+The settings come from `in_blender/submission/scene_output`.
 """
 
 from __future__ import annotations

@@ -11,14 +11,14 @@ import math
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, cast
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED
 from flamenco_p2p.farm.errors import Conflict, FarmError, TemporarilyUnavailable, Unknown
 from flamenco_p2p.files.folders import temporary_folder
+from flamenco_p2p.in_blender.protocol.scenes import SceneQuestion
 from flamenco_p2p.submit.context import SubmissionContext
-from flamenco_p2p.submit.job_settings import ADDON_CORE, READ_SCENE
 from flamenco_p2p.submit.preflight import checked_blend
 from flamenco_p2p.submit.shot_submissions import ShotsOrder, ShotsRun
 from flamenco_p2p.submit.submission_run import EarlyScan, SubmissionRun, prepare
@@ -108,11 +108,11 @@ class Submissions:
         return self._reading.locked() or self.context.waiting_blender(request.blender) is not None
 
     async def read_scene(self, question: wire.SceneQuestion) -> wire.SceneReply:
-        """Run `read_scene` in the waiting Blender; the reply is empty if anything goes wrong."""
+        """Ask the waiting Blender about a scene; the reply is empty if anything goes wrong."""
         async with self._reading, temporary_folder(self.context.folder) as folder:
-            if (call := self.context.waiting_blender(question.blender)) is not None:
-                file, request = folder / "answer.json", question.request | {"core": str(ADDON_CORE)}
-                await call(READ_SCENE, "answer_and_forget", [request, question.folder, str(file)])
+            if (ask := self.context.waiting_blender(question.blender)) is not None:
+                file = folder / "answer.json"
+                await ask(cast(SceneQuestion, question.request), question.folder, str(file))
                 with suppress(OSError):
                     return wire.SceneReply(answer=await asyncio.to_thread(file.read_text, "utf-8"))
         return wire.SceneReply()

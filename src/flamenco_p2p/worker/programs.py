@@ -20,6 +20,7 @@ from msgspec import Struct, field, structs
 from flamenco_p2p.data_folder import cache_folder
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed, RenderDevices
 from flamenco_p2p.farm.software import NO_MORE_PROGRAMS, MorePrograms
+from flamenco_p2p.in_blender import loader
 from flamenco_p2p.rules.errors import error_line
 from flamenco_p2p.system.blender_variables import remembered_blenders
 from flamenco_p2p.system.disk import real_path
@@ -31,8 +32,7 @@ from flamenco_p2p.worker.ffmpeg_arguments import H264
 BlenderKind = Literal["configured", "installed", "copied", "embedded"]  # in order of preference
 FfmpegKind = Literal["installed", "copied", "embedded"]
 
-SCRIPTS: Final = Path(__file__).parent / "blender" / "scripts"
-EMBEDDED_SCRIPT: Final = SCRIPTS / "embedded_blender.py"
+EMBEDDED_SCRIPT: Final = loader.FOLDER / "embedded_blender.py"
 
 # For a program that uses neither processor nor disk. A new one waits while another process checks
 # it: a virus scanner, or macOS itself.
@@ -262,18 +262,6 @@ async def why_not_working(kind: Literal["blender", "ffmpeg"], path: str) -> str:
     if _parse_version(lines) or any(line.startswith("ffmpeg version ") for line in lines):
         return ""
     return error_line(lines).replace(f"{path}: ", "") or "nothing"
-
-
-def script_call_arguments(
-    script: Path, function: str, *values: str, **flags: bool
-) -> tuple[str, str]:
-    """Return Blender's arguments to call one of `SCRIPTS`. Unlike `runpy`, they keep bytecode."""
-    arguments = ", ".join((*map(repr, values), *(f"{name}={on}" for name, on in flags.items())))
-    return (
-        "--python-expr",
-        f"import importlib.util as u; s = u.spec_from_file_location('script', {str(script)!r}); "
-        f"m = u.module_from_spec(s); s.loader.exec_module(m); m.{function}({arguments})",
-    )
 
 
 def format_version(version: tuple[int, ...]) -> str:

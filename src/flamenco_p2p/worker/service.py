@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -24,6 +24,7 @@ from flamenco_p2p.farm.files import TaskFileProvider
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.software import NO_MORE_PROGRAMS, MorePrograms
 from flamenco_p2p.farm.workers import TEMPORARY_MARK, UseSetting
+from flamenco_p2p.in_blender.protocol.scenes import AskBlender
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.settings.variables import VariableTable
 from flamenco_p2p.rules.units import parse_duration
@@ -122,10 +123,10 @@ class WorkerService:
         else:
             await self._worker.start_blender_early(argv, is_own=is_own)
 
-    def waiting_blender(self, program: Sequence[str]) -> Callable[..., Awaitable[None]] | None:
-        """Return `OpenBlender.call` of that Blender, if it is this program."""
+    def waiting_blender(self, program: Sequence[str]) -> AskBlender | None:
+        """Return `OpenBlender.ask` of that Blender, if it is this program."""
         blender = None if self._worker is None else self._worker.early_blender.waiting(program)
-        return None if blender is None else blender.call
+        return None if blender is None else blender.ask
 
     async def change_use(self, values: Mapping[str, Any]) -> None:
         """Change when this machine renders for others, also after restarts. Raises `Conflict`."""

@@ -3,7 +3,7 @@
 Each test starts with Blender's default scene. The results go to a file, which test_in_blender
 reads: Blender has no pytest. The modules `inside_*` have more tests.
 
-    blender -b --python inside.py -- test_a,test_b outcome.json addon.zip addon_in_blender.py folder
+    blender -b --python inside.py -- test_a,test_b outcome.json addon.zip loader.py folder
 """
 
 import json
@@ -61,7 +61,7 @@ def test_disabling_the_add_on_removes_everything_and_enabling_works_again():
 
 def test_the_add_on_can_be_uninstalled():
     (place,) = {Path(module("session").__file__).parents[1]}
-    runpy.run_path(str(INSTALL))["main"]("", "flamenco_p2p_addon")
+    runpy.run_path(str(INSTALL))["load"]().change_addon("", "flamenco_p2p_addon")
     assert not place.exists()
     assert not [one for one in bpy.context.preferences.addons if "flamenco_p2p" in one.module]
     assert not hasattr(bpy.context.scene, "flamenco_p2p")
@@ -69,7 +69,7 @@ def test_the_add_on_can_be_uninstalled():
 
 def main():
     """Run the named tests and write their results to the file."""
-    runpy.run_path(str(INSTALL))["main"](str(ARCHIVE), "flamenco_p2p_addon")
+    runpy.run_path(str(INSTALL))["load"]().change_addon(str(ARCHIVE), "flamenco_p2p_addon")
     outcome = {}
     others = [import_module(path.stem) for path in sorted(HERE.glob("inside_*.py"))]
     for name, test in [item for one in others for item in vars(one).items()] + [*globals().items()]:

@@ -84,7 +84,8 @@ def test_the_panel_has_45_words_and_10_controls_at_most_while_a_set_renders():
     bpy.data.texts.new("Farm Variants").write('{"Orange": {}, "Blue": {}}')
     saved_scene("bottle.blend")
     scene.flamenco_p2p_conditions.done_by = "10h"
-    panel().click(next(text for text in panel().texts if text.startswith("Render 6 Stills by")))
+    shown = panel()  # only once, as the time on the button changes each minute
+    shown.click(next(text for text in shown.texts if text.startswith("Render 6 Stills by")))
     try:
         until(lambda: current.watch.refresh().jobs[0].state == "rendering")
         lid = replace(current.watch.view.unplugging, line="Safe to disconnect this machine")

@@ -13,15 +13,15 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p import cli
 from flamenco_p2p.distribution.archives import addon_archive
+from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.conftest import leaving_nothing_behind
 from tests.integration.terminal import LIMIT_S, Farm
 
 HERE = Path(__file__).parent
 INSIDE = HERE / "inside.py"
-INSTALL = Path(cli.__file__).with_name("addon_in_blender.py")
+INSTALL = Path(loader.__file__)
 BLENDERS = {
     "installed": (shutil.which("blender") or "blender",),
     "embedded": (sys.executable, str(EMBEDDED_SCRIPT)),

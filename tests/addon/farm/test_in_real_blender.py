@@ -21,7 +21,7 @@ ARTIST = f"""
 import json, runpy, sys, bpy
 sys.path.append({str(HERE)!r})
 from artist import ARCHIVE, INSTALL, OUTCOME, module, saved_scene
-runpy.run_path(str(INSTALL))["main"](str(ARCHIVE), "flamenco_p2p_addon")
+runpy.run_path(str(INSTALL))["load"]().change_addon(str(ARCHIVE), "flamenco_p2p_addon")
 bpy.context.scene.frame_end, bpy.context.scene.flamenco_p2p.paused = 1, True
 path, session = saved_scene(), module("session").session()
 bpy.ops.flamenco_p2p.submit_files(directory=str(path.parent))

@@ -84,7 +84,7 @@ def test_the_core_and_the_copied_modules_import_only_the_standard_library() -> N
     imported = set()
     with zipfile.ZipFile(io.BytesIO(addon_archive().content)) as zipped:
         names = [name for name in zipped.namelist() if "/core/" in name or "/program/" in name]
-        texts = [zipped.read(name) for name in names if "/blender/scripts/" not in name]
+        texts = [zipped.read(name) for name in names if "/in_blender/" not in name]
     for text in texts:
         for node in ast.walk(ast.parse(text, feature_version=(3, 10))):
             if isinstance(node, ast.Import):

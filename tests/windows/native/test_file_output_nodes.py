@@ -6,12 +6,12 @@ import subprocess
 import sys
 from pathlib import Path
 
-from flamenco_p2p.rules.files.windows_names import without_stand_ins
-from flamenco_p2p.worker import blender
+from flamenco_p2p.in_blender import loader
+from flamenco_p2p.in_blender.formats.windows_names import without_stand_ins
 
 RENDER = """
 import os, runpy, sys, bpy
-scripts, outputs = sys.argv[1:]
+loader, outputs = sys.argv[1:]
 sys.stderr = sys.stdout  # under Wine, a pipe for errors stays open after the end
 scene = bpy.context.scene
 scene.render.resolution_x = scene.render.resolution_y = 8
@@ -26,21 +26,24 @@ node.file_output_items.new("RGBA", "c:d")
 image = tree.nodes.new("CompositorNodeRLayers").outputs[0]
 for target in (node, tree.nodes.new("NodeGroupOutput")):
     tree.links.new(image, target.inputs[0])
-runpy.run_path(scripts + "/render_outputs.py")["follow_outputs"](outputs)
+runpy.run_path(loader)["load"]().follow_outputs(outputs)
 bpy.ops.render.render(animation=True)
 assert (node.directory, node.file_name) == ("//why?/", "a|b_")
 
 scene.render.image_settings.media_type, scene.render.filepath = "VIDEO", "//cut?.mp4"
 scene.render.ffmpeg.format = "MPEG4"
-video_path = runpy.run_path(scripts + "/video_rendering.py")["video_path"]
-request = {"video": "scene", "named_for": (1, 1), "frames": [""], "folder": outputs}
-open(video_path(scene, scene.render, request), "wb").close()
+from flamenco_p2p_in_blender.protocol.videos import VideoRequest
+from flamenco_p2p_in_blender.video.video_rendering import video_path
+request = VideoRequest(
+    scene="", frames=[""], runs=[], named_for=(1, 1), per_second=24, video="scene", folder=outputs
+)
+open(video_path(scene, scene.render, request, ""), "wb").close()
 os._exit(0)
 """
 
 
 def test_passes_and_videos_keep_their_names(tmp_path: Path) -> None:
-    command = [sys.executable, "-c", RENDER, Path(blender.__file__).with_name("scripts"), tmp_path]
+    command = [sys.executable, "-c", RENDER, loader.__file__, tmp_path]
     done = subprocess.run(
         command, input=b"", stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False
     )

@@ -15,11 +15,11 @@ from pathlib import Path
 
 import pytest
 
-from blender_addon.core.setting_values import evaluate_all
 from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.files.blobs.checkouts import Checkouts
 from flamenco_p2p.files.blobs.staging import PartialBlob
 from flamenco_p2p.files.output_folder import DiskNotMounted, Unwritable
+from flamenco_p2p.in_blender.submission.setting_values import evaluate_all
 from flamenco_p2p.library.arguments import path_text
 from flamenco_p2p.library.script_submission import _request
 from flamenco_p2p.store.local import OutputFolders

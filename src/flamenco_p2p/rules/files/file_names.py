@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.text import truncate
-from flamenco_p2p.rules.files.windows_names import DEVICE, escaped, with_stand_ins
+from flamenco_p2p.in_blender.formats.windows_names import DEVICE, escaped, with_stand_ins
 
 MAX_PATH_LENGTH: Final = 160  # characters below the checkout; version 0.2.0 submits such paths
 LONG_PATHS_FOLDER: Final = "~long"

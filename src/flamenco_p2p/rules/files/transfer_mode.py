@@ -17,8 +17,8 @@ from typing import Any, Final, Literal, NamedTuple
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import FolderView
 from flamenco_p2p.farm.notices import Notice, errors
+from flamenco_p2p.in_blender.formats.windows_names import MAX_PATH, escaped, with_stand_ins
 from flamenco_p2p.rules.files.file_names import InvalidPath, validate_file_path
-from flamenco_p2p.rules.files.windows_names import MAX_PATH, escaped, with_stand_ins
 
 CHECKOUT_REFERENCE: Final = "{checkout}"
 OUTPUTS_REFERENCE: Final = "{outputs}"

@@ -17,10 +17,10 @@ import msgspec
 from flamenco_p2p.farm.holds import HoldFinding, HoldOrder, HoldReport, HoldSummary, Spans
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.in_blender.protocol.frames import KEPT_HOLDS
 from flamenco_p2p.rules.frames.frame_grammar import read_ranges
 
 JOB_TYPES: Final = ("simple-blender-render", "bake-then-render")  # they render frames of a scene
-_KEPT_HOLDS: Final = 3  # by each Blender
 _MOST_MISSES: Final = 3
 
 Position = tuple[int, int]  # of a task in the queue; it ends with its number
@@ -114,7 +114,7 @@ class HoldOwners:
         """Note that a Blender renders a task."""
         is_free = task in self._hold_of and not self.is_owned(task)
         if is_free and self._misses[lane.worker] < _MOST_MISSES:
-            self._owned[lane] = [*self._owned.get(lane, ()), self._hold_of[task]][-_KEPT_HOLDS:]
+            self._owned[lane] = [*self._owned.get(lane, ()), self._hold_of[task]][-KEPT_HOLDS:]
 
     def add_result(self, worker: WorkerId, task: int, report: HoldReport) -> None:
         """Take the holds from a worker that does not copy: it would render them all alone."""

@@ -1,7 +1,7 @@
 """The files that a job saves where its scene says, as far as their names are known beforehand.
 
 The add-on contains a copy of this file, so it uses only the standard library of Python 3.10. Its
-`core/scene_output` writes the settings that are read here.
+`in_blender/submission/scene_output` writes the settings that are read here.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 An override has one of the names below, or the path of any property as Blender's “Copy Data Path”
 gives it. Blender sets them with a script between opening the file and the first frame. The script
 consists of assignments only, so it is safe for any path and value, and works in every worker.
-Ours run it through `worker/blender/scripts/held_overrides`, which makes the values hold.
+Ours run it through `in_blender/overrides`, which makes the values hold.
 """
 
 from __future__ import annotations

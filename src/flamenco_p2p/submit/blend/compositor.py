@@ -1,4 +1,4 @@
-"""The compositor of a scene in a .blend, as `worker/blender/scripts/compositor` sees it."""
+"""The compositor of a scene in a .blend, as `in_blender/scene/compositor` sees it."""
 
 from __future__ import annotations
 

@@ -300,7 +300,7 @@ class FileReference(NamedTuple):
     sure: bool = True  # it certainly is a path; otherwise only if such a file exists
     needed: bool = True  # without the file, pictures would be wrong
     seen: bool = True  # its absence would be noticed at all
-    is_template: bool = False  # see `files/path_templates`
+    is_template: bool = False  # see `in_blender/formats/path_templates`
 
 
 class SceneWarning(StrEnum):

@@ -22,7 +22,7 @@ from flamenco_p2p.farm.devices import FILE_FEATURES, NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.notices import warnings
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.files.blend_file import missing_content
-from flamenco_p2p.files.path_templates import PathTemplates
+from flamenco_p2p.in_blender.formats.path_templates import PathTemplates
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
 from flamenco_p2p.rules.files.file_names import TILE_MARKS
 from flamenco_p2p.rules.graphs import reachable

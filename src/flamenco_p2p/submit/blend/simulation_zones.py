@@ -1,6 +1,6 @@
 """Find out whether a modifier needs a simulation zone: fur has one that a menu switches off.
 
-`worker/blender/scripts/earlier_frames` does the same inside Blender.
+`in_blender/scene/simulation_zones` does the same inside Blender.
 """
 
 from __future__ import annotations

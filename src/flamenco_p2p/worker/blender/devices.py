@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from itertools import starmap
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 import psutil
@@ -33,23 +33,24 @@ from flamenco_p2p.farm.devices import (
     RenderDevices,
 )
 from flamenco_p2p.farm.notices import Notice, errors
+from flamenco_p2p.in_blender import calls, loader
+from flamenco_p2p.in_blender.loader import call_arguments
+from flamenco_p2p.in_blender.protocol.devices import Card, DeviceFacts
+from flamenco_p2p.in_blender.protocol.lines import DEVICES
 from flamenco_p2p.rules.errors import quote_error
 from flamenco_p2p.system import hardware, resources
 from flamenco_p2p.system.hardware import GraphicsDrivers, card_memory_mib, graphics_drivers
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.programs import (
-    SCRIPTS,
     BlenderProgram,
     Programs,
     program_identity,
-    script_call_arguments,
 )
 
 log = logging.getLogger(__name__)
 
-SCRIPT: Final = SCRIPTS / "render_devices.py"
-_MARK: Final = "flamenco-p2p devices: "  # as in the script
+_PROBE: Final = loader.FOLDER / "devices" / "device_list.py"
 _IDLE_LIMIT_S: Final = 15.0
 _ANSWER_LIMIT_S: Final = 120.0
 _NO_DISPLAY: Final = re.compile(
@@ -63,13 +64,6 @@ class _CachedAnswer(msgspec.Struct, frozen=True):
 
     devices: RenderDevices
     boot_s: float = 0.0
-
-
-class _Line(msgspec.Struct, frozen=True):
-    missing_features: tuple[str, ...] = ()
-    cards: list[dict[str, str]] | None = None
-    outdated: dict[str, str] = {}  # by the name of a card: which driver it needs, if known
-    eevee: Drawing = Drawing.UNKNOWN
 
 
 def known_devices(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevices | None:
@@ -198,13 +192,13 @@ def _with_devices(programs: Programs, answers: Sequence[RenderDevices | None]) -
 
 async def _ask(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevices:
     types = ",".join(CARD_TYPES) if drivers.may_render else ""
-    call = script_call_arguments(SCRIPT, "list_devices", types, ",".join(FEATURES))
+    call = call_arguments(calls.list_devices, types, ",".join(FEATURES))
     lines: list[str] = []
-    answers: list[_Line] = []
+    facts: DeviceFacts = {}
 
     async def on_line(line: str) -> None:
-        if line.startswith(_MARK):
-            answers.append(msgspec.json.decode(line.removeprefix(_MARK), type=_Line))
+        if line.startswith(DEVICES):
+            facts.update(msgspec.json.decode(line.removeprefix(DEVICES), type=DeviceFacts))
         elif line.strip():
             lines.append(line.strip())
 
@@ -217,18 +211,18 @@ async def _ask(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevic
         pass
     except (process.CannotStart, msgspec.DecodeError) as error:
         lines.append(str(error))
-    return await asyncio.to_thread(_evaluate, answers, lines, status)
+    return await asyncio.to_thread(_evaluate, facts, lines, status)
 
 
-def _evaluate(answers: Sequence[_Line], lines: Sequence[str], status: int | None) -> RenderDevices:
+def _evaluate(facts: DeviceFacts, lines: Sequence[str], status: int | None) -> RenderDevices:
     """Return what Blender's output says. `status`: None if it gave no answer in time."""
-    cards = next((one.cards for one in answers if one.cards is not None), None)
+    cards = facts.get("cards")
     # A Blender that ended normally without an answer may be able to draw.
     silence = Drawing.IMPOSSIBLE if status != 0 else Drawing.UNKNOWN
-    eevee = next((one.eevee for one in answers if one.eevee), silence)
+    eevee = Drawing(facts.get("eevee", silence))
     failure = {None: "did not answer", 0: "gave no answer"}.get(status, "crashed")
-    missing = next((one.missing_features for one in answers if one.missing_features), ())
-    outdated = (card for one in answers for card in one.outdated.items())
+    missing = tuple(facts.get("missing_features", ()))
+    outdated = facts.get("outdated", {}).items()
     problem, eevee_problem = " ".join(starmap(_outdated_text, outdated)), ""
     if cards is None:
         problem = f"Blender {failure} when it looked for graphics cards. {quote_error(lines)}"
@@ -250,12 +244,12 @@ def _outdated_text(card: str, needed: str) -> str:
     return f"The driver of {card} is too old for this Blender{said}. Update the driver."
 
 
-def _with_memory(cards: Sequence[dict[str, str]]) -> tuple[GraphicsCard, ...]:
+def _with_memory(cards: Sequence[Card]) -> tuple[GraphicsCard, ...]:
     if not cards:
         return ()
     known = {card.name: card.memory_bytes for card in hardware.graphics()}
 
-    def memory_mib(card: dict[str, Any]) -> int:
+    def memory_mib(card: Card) -> int:
         if psutil.MACOS:  # the card uses the machine's memory
             return resources.MEMORY_BYTES >> 20
         size = known.get(card["name"])
@@ -281,6 +275,6 @@ def _cache_answer(
 def _cache_file(blender: BlenderProgram, drivers: GraphicsDrivers) -> Path:
     """Versions that probe in another way use another file. Raises `OSError` without the Blender."""
     program = program_identity(blender.argv[0])
-    probe = SCRIPT.read_bytes(), tuple(FEATURES)
+    probe = _PROBE.read_bytes(), tuple(FEATURES)
     identity = repr((program, blender.version, drivers.identity, probe))
     return cache_folder() / "devices" / hashlib.sha256(identity.encode()).hexdigest()[:32]

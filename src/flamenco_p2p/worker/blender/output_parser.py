@@ -19,6 +19,7 @@ from msgspec import Struct
 from flamenco_p2p.farm.devices import DENOISER, FEATURES
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.notices import Notice, errors, remarks, said
+from flamenco_p2p.in_blender.protocol import lines
 from flamenco_p2p.rules.errors import error_in, is_out_of_memory, quote_error
 
 # Blender 5 puts a time and a category before the message: `00:00.327  render           | Saved: …`.
@@ -26,15 +27,14 @@ _LINE_PREFIX: Final = r"(?:^\s*|render +\| +)"
 # It does so for errors, too, unless Python has caused them: `00:02.121  reports  | ERROR …`.
 _REPORT: Final = re.compile(r"^[\d:.]+ +reports +\| (ERROR|WARNING) ")
 _SAVED: Final = re.compile(_LINE_PREFIX + r"Saved: '(.+)'")
-_REMOVED: Final = "A script has removed: "  # by scripts/render_outputs
 _FRAME_TIME: Final = re.compile(
     _LINE_PREFIX + r"Time: ([0-9:]+[0-9.]*)(?: \(Saving: ([0-9:]+[0-9.]*)\))?"
 )
 _SKIPPED: Final = re.compile(_LINE_PREFIX + r"[sS]kipping existing frame(?: \"(.+)\")?")
 _APPENDED: Final = re.compile(_LINE_PREFIX + r"(?:Video a|A)ppend frame ")
 _NOTHING_TO_DO: Final = re.compile(r"No frames rendered, skipped to not overwrite")
-_STATISTICS: Final = re.compile(_LINE_PREFIX + r"Fra:|^Progress: ")  # or by scripts/frame_server
-_CARD_TYPE: Final = re.compile(r"^Cycles renders with (\w+): ")  # by scripts/render_devices
+_STATISTICS: Final = re.compile(_LINE_PREFIX + f"Fra:|^{lines.PROGRESS}")
+_CARD_TYPE: Final = re.compile(rf"^{lines.RENDERS_WITH}(\w+): ")
 _SAMPLES: Final = re.compile(r"(?:Sample|Rendering) (\d+) ?/ ?(\d+)")
 _SAMPLE_TIME: Final = re.compile(r"Time: ?((?:[0-9]+:)*[0-9]+\.?[0-9]*) .*\| Sample [0-9]")
 _TILES: Final = re.compile(r"Rendered (\d+)/(\d+) Tiles")
@@ -51,7 +51,8 @@ _PART_OF_TRACEBACK: Final = re.compile(
     r"^\s|^$|^During handling of the above|^The above exception was"
 )
 _ROUTINE: Final = re.compile(
-    r"The file is open|The frame itself|Holds: |Preparing: |Evaluating \d|Every frame is rendered"
+    f"{lines.FILE_IS_OPEN}|{lines.FILE_OPENS_AGAIN}|{lines.FRAME_BEGINS}|{lines.HOLDS}"
+    f"|{lines.PREPARING}|{lines.NO_HOLDS}|.*{lines.EVALUATES_END}"
     r"|Blender \d|Scene switch for render"
 )
 """Beginnings of lines that explain no failure."""
@@ -149,8 +150,8 @@ class BlenderOutput:
     def _parse_message(self, line: str) -> ParsedLine:
         if not _ROUTINE.match(line):
             self._last_lines.append(line)
-        if line.startswith(_REMOVED):
-            self.removed.add(line.removeprefix(_REMOVED))
+        if line.startswith(lines.REMOVED):
+            self.removed.add(line.removeprefix(lines.REMOVED))
         exception_issue = self._parse_traceback(line)
         issue = self._find_issue(line) or exception_issue
         self._remember_error(line, issue)
@@ -304,7 +305,7 @@ def _no_engine(match: re.Match[str]) -> Notice:
 
 
 _PATTERNS: Final = (
-    _ends_run(r"^Error: (?P<text>The override .+ does not hold: .+)", errors.OVERRIDE_FAILS),
+    _ends_run(f"^(?={lines.override_fails('.+', '.*')})Error: (?P<text>.+)", errors.OVERRIDE_FAILS),
     _ends_run(r"^Error: (?P<text>The override .+ was removed, .+)", errors.OVERRIDE_REMOVED),
     _ends_run(r"(?i:can't|cannot) find scene:? ['\"](?P<scene>.*?)['\"] in", errors.NO_SCENE),
     _ends_run(
@@ -373,23 +374,23 @@ _PATTERNS: Final = (
     ),
     _warning(r"^libpng error: .*Read error", _incomplete("A PNG picture is cut short.")),
     _warning(
-        r"^This Blender was built without OSL",
+        f"^{lines.WITHOUT_OSL}",
         _incomplete("This Blender ignores scripts in Open Shading Language."),
     ),
-    _warning(r"^Saved elsewhere: (?P<path>.+)", remarks.SAVED_ELSEWHERE),
-    _warning(r"^Saved beside the frames: (?P<path>.+)", remarks.SAVED_BESIDE),
-    _warning(r"^One file for all frames: (?P<path>.+)", remarks.FILE_OF_FRAMES),
-    _warning(r"^One file for all items: (?P<path>.+)", remarks.FILE_OF_ITEMS),
-    _warning(r"^Written at each opening: (?P<path>.+)", remarks.WRITTEN_AT_OPENING),
-    _warning(r"^A script has started: (?P<path>.+)", remarks.OTHER_PROGRAM),
-    _warning(r"^The note has a path", remarks.PATH_IN_NOTE),
-    _warning(r"^Frames in another folder: (?P<path>.+)", remarks.OTHER_FOLDER),
-    _warning(r"^Output path not used: (?P<path>.+)", remarks.PATH_NOT_USED),
+    _warning(f"^{lines.SAVED_ELSEWHERE}(?P<path>.+)", remarks.SAVED_ELSEWHERE),
+    _warning(f"^{lines.SAVED_BESIDE}(?P<path>.+)", remarks.SAVED_BESIDE),
+    _warning(f"^{lines.FILE_OF_FRAMES}(?P<path>.+)", remarks.FILE_OF_FRAMES),
+    _warning(f"^{lines.FILE_OF_ITEMS}(?P<path>.+)", remarks.FILE_OF_ITEMS),
+    _warning(f"^{lines.WRITTEN_AT_OPENING}(?P<path>.+)", remarks.WRITTEN_AT_OPENING),
+    _warning(f"^{lines.OTHER_PROGRAM}(?P<path>.+)", remarks.OTHER_PROGRAM),
+    _warning(f"^{lines.PATH_IN_NOTE}", remarks.PATH_IN_NOTE),
+    _warning(f"^{lines.OTHER_FOLDER}(?P<path>.+)", remarks.OTHER_FOLDER),
+    _warning(f"^{lines.PATH_NOT_USED}(?P<path>.+)", remarks.PATH_NOT_USED),
     _warning(r"Invalid path template in File Output node", remarks.NODE_SAVES_NOTHING),
-    _warning(r"^(?P<text>The files of the node (?P<what>.+) are not delivered: .+)", ""),
-    _warning(r"^The file name is stamped as a note", remarks.NAME_IN_NOTE),
+    _warning(f"^(?P<text>{lines.node_not_delivered('(?P<what>.+)', '.+')})", ""),
+    _warning(f"^{lines.NAME_IN_NOTE}", remarks.NAME_IN_NOTE),
     _missing_file(r"Image file '?(.+?)'? does not exist", "A texture"),
-    _missing_file(r"^A sequence lacks the picture (.+)", "A picture of a sequence"),
+    _missing_file(f"^{lines.SEQUENCE_GAP}(.+)", "A picture of a sequence"),
     _missing_file(
         r"(?:ERROR|WARNING|Error:|Warning:) Could not read (?:\w+ )?file from (.+)", "A file"
     ),
@@ -413,9 +414,9 @@ _PATTERNS: Final = (
         r'^TypeError: .* enum "(?P<what>OPTIX|CUDA|HIP|METAL|ONEAPI)" not found in',
         remarks.NO_DEVICE_TYPE,
     ),
-    _ends_run(r"^Error: No graphics card for Cycles", errors.NO_CARD),
-    _ends_run(r"^Error: No graphics card for OSL", errors.NO_OSL_CARD),
-    _warning(r"^No graphics card for Cycles: the processor renders", remarks.ON_PROCESSOR),
+    _ends_run(f"^{lines.NO_CARD}", errors.NO_CARD),
+    _ends_run(f"^{lines.NO_OSL_CARD}", errors.NO_OSL_CARD),
+    _warning(f"^{lines.ON_PROCESSOR}", remarks.ON_PROCESSOR),
     _fails_task(
         r"Failed to build OptiX acceleration structure|Failed to allocate .* for [BT]LAS|"
         r" in (?:CUDA|HIP|Metal) queue \w+|oneAPI kernel \".*\" got runtime exception|"

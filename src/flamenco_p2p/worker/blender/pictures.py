@@ -14,10 +14,18 @@ from flamenco_p2p.bundled_files import example_scene
 from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.files.images import pixel_digest
+from flamenco_p2p.in_blender import calls
+from flamenco_p2p.in_blender.loader import call_arguments
+from flamenco_p2p.in_blender.protocol.lines import SAME_PICTURES
+from flamenco_p2p.in_blender.protocol.pictures import (
+    ANSWER_FILE,
+    PICTURE_FILE,
+    REQUEST_FILE,
+    ConversionRequest,
+)
 from flamenco_p2p.rules.errors import error_line, quote_error
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.programs import (
-    SCRIPTS,
     BlenderProgram,
     NoBlender,
     Programs,
@@ -25,8 +33,6 @@ from flamenco_p2p.worker.programs import (
 )
 from flamenco_p2p.worker.tasks.task_files import make_thumbnail_and_preview
 
-_SCRIPT: Final = SCRIPTS / "picture_conversion.py"
-_SAME: Final = "The pictures are the same."
 _CONVERSION_LIMIT_S: Final = 120.0
 _LINEAR: Final = (".exr", ".hdr", ".dpx", ".cin")  # other files contain the view transform
 
@@ -43,14 +49,15 @@ class Conversion(NamedTuple):
 
 
 async def convert(blender: BlenderProgram, wanted: Conversion) -> tuple[bytes, str]:
-    """Return the PNG, and as JSON its `pass`, `view` and `note`, and the image's `passes`.
+    """Return the PNG, and its `ConversionAnswer` as JSON.
 
     Raises `Refused` if the image is at fault, else `TemporarilyUnavailable`.
     """
     async with temporary_folder() as folder:
         lines: list[str] = []
 
-        argv = (*blender.argv, "-b", "--factory-startup", "-P", str(_SCRIPT), "--", str(folder))
+        call = call_arguments(calls.convert_picture, str(folder))
+        argv = (*blender.argv, "-b", "--factory-startup", *call)
         try:
             await asyncio.to_thread(_write_request, folder, wanted)
             async with asyncio.timeout(_CONVERSION_LIMIT_S):
@@ -59,21 +66,21 @@ async def convert(blender: BlenderProgram, wanted: Conversion) -> tuple[bytes, s
             why = str(error) or "it takes too long"
             raise TemporarilyUnavailable(f"Blender cannot convert the image: {why}.") from None
         try:
-            answer = await asyncio.to_thread((folder / "answer.json").read_text, "ascii")
+            answer = await asyncio.to_thread((folder / ANSWER_FILE).read_text, "ascii")
         except FileNotFoundError:
             raise Refused(f"Blender cannot read “{wanted.name}”: {error_line(lines)}") from None
-        return await asyncio.to_thread((folder / "picture.png").read_bytes), answer
+        return await asyncio.to_thread((folder / PICTURE_FILE).read_bytes), answer
 
 
 def _write_request(folder: Path, wanted: Conversion) -> None:
-    request = {
+    request: ConversionRequest = {
         "path": str(wanted.path),
-        "pass": wanted.render_pass,
+        "render_pass": wanted.render_pass,
         "exposure": wanted.exposure,
         "view": wanted.view,
         "is_linear": wanted.name.lower().endswith(_LINEAR),
     }
-    (folder / "request.json").write_bytes(json.encode(request))
+    (folder / REQUEST_FILE).write_bytes(json.encode(request))
 
 
 async def have_same_pixels(
@@ -90,12 +97,12 @@ async def have_same_pixels(
     lines: list[str] = []
     async with temporary_folder() as folder:
         await asyncio.to_thread((folder / "pairs.json").write_bytes, json.encode(differing))
-        script = "-P", str(SCRIPTS / "same_pixels.py"), "--", str(folder / "pairs.json")
+        script = call_arguments(calls.compare_pictures, str(folder / "pairs.json"))
         try:
             await process.collect_output((*blender.argv, "-b", "--factory-startup", *script), lines)
         except process.CannotStart as error:
             raise OSError(str(error)) from error
-    return _SAME in lines
+    return SAME_PICTURES in lines
 
 
 class TestFrame(NamedTuple):

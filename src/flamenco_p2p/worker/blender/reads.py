@@ -1,4 +1,4 @@
-"""What scripts and nodes have looked for in a Blender, as `scripts/script_reads` tells."""
+"""What scripts and nodes have looked for, as `in_blender/scripts/script_reads` tells."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from msgspec import structs
 from flamenco_p2p.farm.completion import Read
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.notices import Notice, remarks
+from flamenco_p2p.in_blender.protocol.lines import OBSERVED, Observed
 from flamenco_p2p.rules.files.origins import Origins
 
-MARK: Final = "Observed by flamenco-p2p: "
 MAX_READS: Final = 20  # each completed task stores them in the farm's tables
 
 _IN_AN_ERROR: Final = re.compile(r"""['"]((?:/|[A-Za-z]:)[^'"]+)['"]|open file:? ([^'"].+)""")
@@ -41,20 +41,22 @@ class ObservedReads:
 
     def add(self, line: str) -> bool:
         """Take a line of Blender's; return whether it says nothing else."""
-        before, mark, facts = line.partition(MARK)  # Blender's own line may have been unfinished
+        before, mark, facts = line.partition(
+            OBSERVED
+        )  # Blender's own line may have been unfinished
         with suppress(ValueError):  # a script may print anything
             match json.loads(facts) if mark else None:
-                case ["opening"]:
+                case [Observed.OPENING]:
                     self.clear()
-                case ["opened", str(folder)]:
+                case [Observed.OPENED, str(folder)]:
                     self._folder = self._folder or folder  # a script may open other files
-                case ["read", str(path), str(pattern), int(size), bool(is_missing)]:
+                case [Observed.READ, str(path), str(pattern), int(size), bool(is_missing)]:
                     self.found[path, pattern] = Read(path, pattern, size, is_missing)
-                case ["written", str(path)]:
+                case [Observed.WRITTEN, str(path)]:
                     self.found.pop((path, ""), None)
-                case ["delivered", str(source), str(target)]:
+                case [Observed.DELIVERED, str(source), str(target)]:
                     self.delivered[os.path.normpath(source)] = os.path.normpath(target)
-                case ["node", str(user), str(message)]:
+                case [Observed.NODE, str(user), str(message)]:
                     remark = Notice(remarks.NODES_LACK_FILE, {"user": user, "why": message})
                     self.of_nodes = self.of_nodes or [remark]
                     self.add_errors(remark)

@@ -7,13 +7,21 @@ import json
 import math
 import os
 import secrets
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack
-from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.notices import Notice
+from flamenco_p2p.in_blender.protocol.frames import (
+    END_BATCH,
+    FAILED,
+    QuestionMessage,
+    RenderAnswer,
+    RenderMessage,
+    RenderRequest,
+)
+from flamenco_p2p.in_blender.protocol.scenes import SceneQuestion
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.system.resources import IdleCores
 from flamenco_p2p.worker import capacity, process
@@ -80,7 +88,7 @@ class ResidentBlender:
     def waiting_pids(self) -> set[int]:
         return {self.early.pid} if self._idle is None else {self.early.pid, self._idle.pid}
 
-    async def render(self, setup: Setup, request: Mapping[str, Any], on_line: OnLine) -> int:
+    async def render(self, setup: Setup, request: RenderRequest, on_line: OnLine) -> int:
         """Render frames in the open Blender, or in a new one that then stays open.
 
         Returns the exit status of a Blender that renders only these frames. Cancelling ends
@@ -162,7 +170,7 @@ def _measure_memory(pid: int) -> tuple[int, float, int]:
 
 
 class OpenBlender:
-    """A Blender that renders on request (`scripts/frame_server`)."""
+    """A Blender that renders on request (`in_blender/protocol/frames`)."""
 
     def __init__(self, setup: Setup, on_start: OnProcess, on_end: OnProcess) -> None:
         self.setup = setup
@@ -205,7 +213,7 @@ class OpenBlender:
             self._process = asyncio.create_task(self._run())  # noqa: TID251
             self._process.add_done_callback(lambda _: self._call_ended.set())
 
-    async def render(self, request: Mapping[str, Any], on_line: OnLine) -> int | None:
+    async def render(self, request: RenderRequest, on_line: OnLine) -> int | None:
         """Render frames. Return None if Blender stays open, else the status with which it ended.
 
         `on_line` gets Blender's output; if it raises, Blender is ended first. If the caller is
@@ -218,7 +226,7 @@ class OpenBlender:
             await on_line(line)
         self._first_lines.clear()
         self._on_line = on_line
-        self._send(json.dumps({"mark": self._mark, **request}).encode() + b"\n")
+        self._send(json.dumps(RenderMessage(mark=self._mark, render=request)))
         began_s = clock.steady_s()
         self.start()
         assert self._process is not None  # noqa: S101 -- just started
@@ -233,32 +241,35 @@ class OpenBlender:
         if not answer.done():
             return self._process.result()
         result = answer.result()
-        if result == "failed":
+        if result == FAILED:
             await self.close()
             return 0  # as a Blender that reports an error and ends
-        self.cost = _cost_per_frame(result) if self._has_rendered else None
-        self.can_reopen = json.loads(result)[4:] == [True]
+        rendered = RenderAnswer(*json.loads(result))
+        self.cost = _cost_per_frame(rendered) if self._has_rendered else None
+        self.can_reopen = rendered.can_reopen
         self._has_rendered = True
         self._slowest_s = max(self._slowest_s, clock.steady_s() - began_s)
         return None
 
     def end_batch(self) -> None:
         """Let the batch that is being rendered end after its present frame."""
-        self._send(b'{"batch_limit_s": 0}\n')
+        self._send(END_BATCH)
 
     @property
     def is_called(self) -> bool:
-        """Whether a `call` is not answered yet; perhaps it never is."""
+        """Whether a question is not answered yet; perhaps it never is."""
         return bool(self._call_mark) and not self._call_ended.is_set()
 
-    async def call(self, script: Path, function: str, arguments: Sequence[object]) -> None:
-        """Call a function of a script, unless Blender ends or is busy. Its output is lost."""
+    async def ask(self, question: SceneQuestion, folder: str, answer_path: str) -> None:
+        """Let Blender answer a `QuestionMessage`, unless it ends or is busy."""
         if not self.is_running or self.is_called:
             return
         self._call_mark = secrets.token_hex(16)
         self._call_ended.clear()
-        request = {"mark": self._call_mark, "call": [str(script), function, arguments]}
-        self._send(json.dumps(request).encode() + b"\n")
+        message = QuestionMessage(
+            mark=self._call_mark, question=question, folder=folder, answer_path=answer_path
+        )
+        self._send(json.dumps(message))
         await self._call_ended.wait()
 
     async def close(self) -> None:
@@ -287,7 +298,8 @@ class OpenBlender:
         self._stdin = stdin
         stdin.write(self._unsent)
 
-    def _send(self, line: bytes) -> None:
+    def _send(self, text: str) -> None:
+        line = f"{text}\n".encode()
         if self._stdin is None:
             self._unsent += line
         else:
@@ -310,10 +322,11 @@ class OpenBlender:
         self._first_lines.append(line)
 
 
-def _cost_per_frame(result: str) -> FrameCost | None:
+def _cost_per_frame(answer: RenderAnswer) -> FrameCost | None:
     """Return what a frame took, from Blender's answer; None if all frames existed already."""
-    frames, seconds, processor_s, cards, *_ = json.loads(result)
-    return FrameCost(seconds / frames, processor_s / frames, cards) if frames else None
+    if not (frames := answer.frames):
+        return None
+    return FrameCost(answer.seconds / frames, answer.processor_s / frames, answer.cards)
 
 
 async def _ignore_line(_: str) -> None:

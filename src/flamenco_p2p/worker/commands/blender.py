@@ -12,11 +12,13 @@ from itertools import pairwise
 from pathlib import Path, PurePosixPath, PureWindowsPath
 from typing import Any, Final, NamedTuple
 
-from msgspec import structs
-
 from flamenco_p2p.farm.devices import CUDA, FEATURES, NO_DEVICE_NEED, OPTIX, DeviceNeed
 from flamenco_p2p.farm.files import RANGES_FOLDER, TaskFolders
+from flamenco_p2p.farm.holds import HoldOrder
 from flamenco_p2p.farm.notices import Notice, errors, remarks
+from flamenco_p2p.in_blender import calls
+from flamenco_p2p.in_blender.loader import call_arguments
+from flamenco_p2p.in_blender.protocol.frames import HoldRequest, ImageRequest
 from flamenco_p2p.rules.frames.batches import BATCH_LIMIT_S
 from flamenco_p2p.rules.frames.blender_arguments import render_commands, split_at_script_arguments
 from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
@@ -42,16 +44,10 @@ from flamenco_p2p.worker.commands.context import (
     run_best_blender,
 )
 from flamenco_p2p.worker.programs import (
-    SCRIPTS,
     BlenderRequirement,
     Programs,
-    script_call_arguments,
 )
 
-_OUTPUTS_SCRIPT: Final = SCRIPTS / "render_outputs.py"
-_SCENE_SCRIPT: Final = SCRIPTS / "scene_settings.py"
-_OVERRIDES_SCRIPT: Final = SCRIPTS / "held_overrides.py"
-_SERVER_SCRIPT: Final = SCRIPTS / "frame_server.py"
 _OUTPUT: Final = ("-o", "--render-output")
 _FORMAT: Final = ("-F", "--render-format")
 _SCRIPTS_OF_JOBS: Final = frozenset(("-P", "--python", "--python-expr", "--python-text"))
@@ -190,7 +186,7 @@ async def _render(
             await run.alone(argv)
         return
     arguments = [*begin, *before, *file, *_portable_arguments(request.setup)]
-    serve = script_call_arguments(_SERVER_SCRIPT, "serve")
+    serve = call_arguments(calls.serve_frames)
 
     async def in_open_blender() -> None:
         await run.in_open_blender(
@@ -200,19 +196,19 @@ async def _render(
             [] if request.script_args else _without_file(program, [*begin, *before]),
             {
                 "file": blendfile,
-                "files_may_change": context.folders is None,  # copied files are always the same
+                "files_may_change": context.folders is None,
                 "arguments": arguments,
                 "output": request.output,
                 "frames": request.frames,
                 "frames_before": False,
                 "previews_all": context.is_repeated,
                 "batch_limit_s": BATCH_LIMIT_S if is_batch else None,
-                "outputs": None if context.folders is None else context.folders.outputs,
+                "outputs": "" if context.folders is None else context.folders.outputs,
                 "node_folders": node_folders,
-                "checkout": None if context.folders is None else context.folders.checkout,
+                "checkout": "" if context.folders is None else context.folders.checkout,
                 "output_rules": rules,
-                "holds": context.hold_order and structs.asdict(context.hold_order),
-                **_image_request(image, request.setup, context),
+                "holds": _hold_request(context.hold_order),
+                "image": _image_request(image, request.setup, context),
             },
             # Add-ons may remember anything, and Cycles reads its arguments only once.
             () if profile or request.script_args else [*file, *_without_choices(request.setup)],
@@ -257,25 +253,37 @@ def _file_arguments(
     checkout = "" if context.folders is None else context.folders.checkout
     if not blendfile or not (shown_file or device_choice or checkout):
         return [blendfile] if blendfile else []
-    file = [*script_call_arguments(_SCENE_SCRIPT, "prepare_blender", checkout), blendfile]
+    file = [*call_arguments(calls.prepare_blender, checkout), blendfile]
     if shown_file or renders:
         values = shown_file, checkout
-        file += script_call_arguments(_SCENE_SCRIPT, "prepare_scenes", *values, has_output=saves)
+        file += call_arguments(calls.prepare_scenes, *values, has_output=saves)
     if device_choice:
-        file += script_call_arguments(devices.SCRIPT, "use_best_device", *device_choice)
+        file += call_arguments(calls.use_best_device, *device_choice)
     return file
+
+
+def _hold_request(order: HoldOrder | None) -> HoldRequest | None:
+    if order is None:
+        return None
+    return HoldRequest(
+        round=order.round, frames=order.frames, known=order.known, is_checked=order.is_checked
+    )
 
 
 def _image_request(
     image: ImagePart | None, setup: Sequence[str], context: CommandContext
-) -> dict[str, Any]:
+) -> ImageRequest | None:
     """Ranges with other overrides get another folder, so they are never merged."""
     if image is None:
-        return {}
+        return None
     digest = hashlib.sha256(repr((image.name, setup)).encode()).hexdigest()[:12]
     outputs = "" if context.folders is None else context.folders.outputs
-    part = structs.replace(image, is_whole=image.is_whole or not outputs)
-    return {"image": structs.asdict(part) | {"folder": f"{outputs}/{RANGES_FOLDER}/{digest}"}}
+    return ImageRequest(
+        slices=image.slices,
+        subframe=image.subframe,
+        is_whole=image.is_whole or not outputs,
+        folder=f"{outputs}/{RANGES_FOLDER}/{digest}",
+    )
 
 
 def _command_line(program: Sequence[str], arguments: Sequence[str]) -> list[str]:
@@ -298,13 +306,13 @@ def artist_profile(folders: TaskFolders | None) -> tuple[Sequence[str], Mapping[
     colours = profile.colours
     if colours and "://" not in colours:
         colours = str(description.parent / colours)
-    call = script_call_arguments(SCRIPTS / "artist_profile.py", "use_profile", str(description))
+    call = call_arguments(calls.use_profile, str(description))
     return ("--factory-startup", *call), dict.fromkeys(COLOUR_VARIABLES, colours) if colours else {}
 
 
 def _without_file(program: Sequence[str], before: Sequence[str]) -> list[str]:
     """Return the command line of a Blender that opens a file with its first request."""
-    serve = script_call_arguments(_SERVER_SCRIPT, "serve_without_file")
+    serve = call_arguments(calls.serve_frames_without_file)
     return _command_line(program, [*before, *serve])
 
 
@@ -334,7 +342,7 @@ def _output_arguments(folders: TaskFolders | None, node_folders: str, rules: str
         return ()
     outputs, checkout = ("", "") if folders is None else (folders.outputs, folders.checkout)
     values = outputs, node_folders, checkout, rules
-    return script_call_arguments(_OUTPUTS_SCRIPT, "follow_outputs", *values)
+    return call_arguments(calls.follow_outputs, *values)
 
 
 def _portable_arguments(args: Sequence[str]) -> list[str]:
@@ -353,17 +361,17 @@ def _portable_arguments(args: Sequence[str]) -> list[str]:
         if value is None:
             portable.append(word)
         elif word == "--python-expr" and is_override_script(value):
-            portable += script_call_arguments(_OVERRIDES_SCRIPT, "hold", value)
+            portable += call_arguments(calls.hold_overrides, value)
         elif word == "--python-expr":
             may_fail = "compute_device_type" in value and _EXIT_CODE not in args
             script = word, value
             portable += (_EXIT_CODE, "0", *script, _EXIT_CODE, "1") if may_fail else script
         elif word in _FORMAT:
-            portable += script_call_arguments(_SCENE_SCRIPT, "set_format", value)
+            portable += call_arguments(calls.set_format, value)
         else:
             portable += (word, value)
             if not {"{", "}"}.isdisjoint(value):
-                portable += script_call_arguments(_SCENE_SCRIPT, "escape_output_path")
+                portable += call_arguments(calls.escape_output_path)
     return portable
 
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from glob import escape
 from itertools import takewhile
 from pathlib import Path, PurePath
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 
@@ -23,6 +23,8 @@ from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.notices import Notice, errors, remarks, said
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.images import name_artists_file
+from flamenco_p2p.in_blender.protocol import lines
+from flamenco_p2p.in_blender.protocol.frames import NO_REQUESTS_STATUS, RenderRequest
 from flamenco_p2p.rules.files.origins import ORIGINS_PLACE, Origins
 from flamenco_p2p.rules.frames.kept import COMPARED_FOLDER
 from flamenco_p2p.system import drives
@@ -45,26 +47,12 @@ from flamenco_p2p.worker.commands.context import (
 
 _KILL_SIGNALS: Final = (signal.SIGTERM, getattr(signal, "SIGKILL", signal.SIGTERM))
 _FIRST_CRASH_STATUS: Final = 0xC0000000  # of Windows
-_FILE_IS_OPEN: Final = "The file is open."  # printed by scripts/frame_server
-REPORT_OPEN_FILE: Final = ("--python-expr", f"print({_FILE_IS_OPEN!r}, flush=True)")
+REPORT_OPEN_FILE: Final = ("--python-expr", f"print({lines.FILE_IS_OPEN!r}, flush=True)")
 """Without this, the time of the file's handlers would count as Blender's start."""
-_FILE_OPENS_AGAIN: Final = "The file is opened again"  # begins a line of scripts/frame_server
-_NEEDS_FRAMES_BEFORE: Final = "This frame depends on the ones before."  # the same
-_EVALUATES: Final = " frames, as this one needs them."  # ends a line of scripts/frame_server
-_FRAME_BEGINS: Final = "The frame itself begins."  # the same
-_PREVIEW: Final = "Preview: "  # begins a line of scripts/render_calls
-_RANGE: Final = "Picture of a range: "  # scripts/range_rendering; its file and range follow as JSON
-_EMPTY_SLICES: Final = "The slices stay empty: "  # by the same
-_EARLIER_FRAME: Final = re.compile(r"Progress: begins earlier frame (-?\d+)")
-_PROGRESS: Final = "Progress: "  # begins a line of scripts/frame_server
-_FINISHED: Final = "This frame of the batch is finished: "  # by a Batch; its files follow as JSON
-_HOLDS: Final = "Holds: {"  # by scripts/held_frames
-_DENOISED: Final = re.compile(r"Denoised by the processor in at most (\d{1,8}\.\d+) s")
-_DENOISES_ON_CARD: Final = "Cycles denoises with the graphics card"
-_PREPARING: Final = "Preparing: "  # begins the lines of scripts/render_calls
+_EARLIER_FRAME: Final = re.compile(lines.EARLIER_FRAME_BEGINS + r"(-?\d+)")
+_DENOISED: Final = re.compile(lines.DENOISED + r"(\d{1,8}\.\d+) s")
 # Phases without samples show only in the log, and older managers look nowhere else for progress.
 _LOG_PROGRESS_EVERY_S: Final = 20.0
-_NO_REQUESTS_STATUS: Final = 75  # of scripts/frame_server, if it cannot read requests
 
 
 class OpenBlenderFailed(Failed):
@@ -125,7 +113,7 @@ class BlenderRun:
         argv: Sequence[str],
         server: Sequence[str],
         without_file: Sequence[str],
-        request: Mapping[str, Any],
+        request: RenderRequest,
         family: Sequence[str] = (),
     ) -> None:
         """Render frames in the open Blender, or in a new one that stays open.
@@ -157,19 +145,19 @@ class BlenderRun:
         async with self._without_doubtful_frames():
             was_started, status = await self._request(setup, request)
             if self._needs_frames_before:
-                again = {**request, "frames_before": True}
+                again: RenderRequest = {**request, "frames_before": True}
                 was_started, status = await self._request(setup, again)
             try:
                 await self._check_result(status)
             except CommandFailed as error:
                 await resident.close()  # a later try needs a new one
-                if status == _NO_REQUESTS_STATUS:
+                if status == NO_REQUESTS_STATUS:
                     raise CannotStayOpen.like(error) from error
                 if was_started and not error.has(*output_parser.LACKS_SOMETHING):
                     raise OpenBlenderFailed.like(error) from error
                 raise
 
-    async def _request_batch(self, setup: Setup, request: Mapping[str, Any]) -> None:
+    async def _request_batch(self, setup: Setup, request: RenderRequest) -> None:
         """Render frames of which each counts by itself; no other Blender may continue them."""
         try:
             _, status = await self._request(setup, request)
@@ -216,7 +204,7 @@ class BlenderRun:
             error.parts[:0] = await self._remarks_on_reads()
             raise
 
-    async def _request(self, setup: Setup, request: Mapping[str, Any]) -> tuple[bool, int]:
+    async def _request(self, setup: Setup, request: RenderRequest) -> tuple[bool, int]:
         """Return whether Blender was running before, and the exit status for these frames."""
         context, resident = self._context, self._context.resident_blender
         context.repeat_steps()
@@ -261,28 +249,31 @@ class BlenderRun:
     async def _handle_line(self, line: str) -> None:
         if self._reads.add(line) or self._time_preparation(line):
             return
-        if line.startswith(_FINISHED):
-            await self._finish_frame(json.loads(line.removeprefix(_FINISHED)))
+        if line.startswith(lines.FRAME_FINISHED):
+            await self._finish_frame(json.loads(line.removeprefix(lines.FRAME_FINISHED)))
             return
-        if line.startswith(_HOLDS) and self._context.hold_order:
+        if line.startswith(lines.HOLDS) and self._context.hold_order:
             with suppress(msgspec.DecodeError):  # a script of the file may print anything
-                self._context.holds += msgspec.json.decode(line.partition(" ")[2], type=HoldReport)
+                facts = line.removeprefix(lines.HOLDS)
+                self._context.holds += msgspec.json.decode(facts, type=HoldReport)
                 return
-        if line.startswith(_RANGE):
-            found = msgspec.json.decode(line.removeprefix(_RANGE), type=tuple[str, ShownRange])
+        if line.startswith(lines.RANGE_PICTURE):
+            found = msgspec.json.decode(
+                line.removeprefix(lines.RANGE_PICTURE), type=tuple[str, ShownRange]
+            )
             await self._context.show_range(*found)
             return
-        self._is_rendering = self._is_rendering or line == _FILE_IS_OPEN
+        self._is_rendering = self._is_rendering or line == lines.FILE_IS_OPEN
         self._time_opening(line)
-        self._needs_frames_before |= line == _NEEDS_FRAMES_BEFORE
-        self._context.is_undivided |= line.startswith(_EMPTY_SLICES)
+        self._needs_frames_before |= line == lines.NEEDS_FRAMES_BEFORE
+        self._context.is_undivided |= line.startswith(lines.EMPTY_SLICES)
         self._note_evaluating(line)
-        if line.startswith(_FILE_OPENS_AGAIN):
+        if line.startswith(lines.FILE_OPENS_AGAIN):
             self._is_rendering = False
             self._context.resident_blender.warnings_of_file.clear()
-        if line.startswith(_PREVIEW) and self._output.saved:
-            await self._context.preview(line.removeprefix(_PREVIEW), self._output.saved[-1])
-        if line.startswith(_PROGRESS):
+        if line.startswith(lines.PREVIEW) and self._output.saved:
+            await self._context.preview(line.removeprefix(lines.PREVIEW), self._output.saved[-1])
+        if line.startswith(lines.PROGRESS):
             if steady_s() - self._progress_logged_s < _LOG_PROGRESS_EVERY_S:
                 await self._parse_line(line)
                 return
@@ -295,7 +286,7 @@ class BlenderRun:
     def _note_evaluating(self, line: str) -> None:
         if earlier := _EARLIER_FRAME.fullmatch(line):
             self._earlier_frame = int(earlier[1])
-        if not (is_evaluating := line.endswith(_EVALUATES)) and line != _FRAME_BEGINS:
+        if not (is_evaluating := line.endswith(lines.EVALUATES_END)) and line != lines.FRAME_BEGINS:
             return
         if is_evaluating != self._is_evaluating:
             self._context.frame_progress(FrameProgress(0.0, is_evaluating=is_evaluating))
@@ -304,11 +295,11 @@ class BlenderRun:
 
     def _time_opening(self, line: str) -> None:
         stopwatch = self._context.stopwatch
-        if line in (_FILE_IS_OPEN, _FRAME_BEGINS):
+        if line in (lines.FILE_IS_OPEN, lines.FRAME_BEGINS):
             stopwatch.end_opening()
-        elif line.endswith(_EVALUATES):
+        elif line.endswith(lines.EVALUATES_END):
             stopwatch.continue_opening()
-        elif line.startswith(_FILE_OPENS_AGAIN):
+        elif line.startswith(lines.FILE_OPENS_AGAIN):
             stopwatch.begin_opening("reopening")
 
     def _time_preparation(self, line: str) -> bool:
@@ -316,7 +307,7 @@ class BlenderRun:
         if denoised := _DENOISED.fullmatch(line):
             self._context.stopwatch.add_denoising(float(denoised[1]))
             return True
-        is_own = line.startswith(_PREPARING)
+        is_own = line.startswith(lines.PREPARING)
         self._times_preparation |= is_own
         if self._times_preparation and (seconds := first_sample_s(line)) is not None:
             self._context.stopwatch.add_sample(seconds)
@@ -325,7 +316,7 @@ class BlenderRun:
     async def _parse_line(self, line: str) -> None:
         context = self._context
         parsed = self._output.parse_line(line)
-        context.denoises_on_card |= line == _DENOISES_ON_CARD
+        context.denoises_on_card |= line == lines.DENOISES_ON_CARD
         if parsed.saved is not None:
             path = await _absolute(parsed.saved)
             if context.folders is None:

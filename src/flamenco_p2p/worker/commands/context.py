@@ -24,13 +24,13 @@ from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.notices import Notice, Value, errors, said
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.blend_file import read_blender_version
+from flamenco_p2p.in_blender.protocol.lines import OBSERVED
 from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.errors import join_errors
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER
 from flamenco_p2p.rules.released_sentences import error_activity
 from flamenco_p2p.system import drives
 from flamenco_p2p.worker import capacity, process
-from flamenco_p2p.worker.blender import reads
 from flamenco_p2p.worker.blender.output_parser import LACKS_SOMETHING, lacking
 from flamenco_p2p.worker.capacity import FrameCost
 from flamenco_p2p.worker.programs import (
@@ -270,7 +270,7 @@ async def run_logged(
             if on_output is not None:
                 await on_output(line)
         finally:
-            if not line.startswith(reads.MARK):
+            if not line.startswith(OBSERVED):
                 await context.log(f"pid={pid} > {line}")
 
     await log_command_line(argv, context)

@@ -16,11 +16,14 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 import msgspec
-from msgspec import Struct
 
 from flamenco_p2p.farm.devices import VIDEOS, DeviceNeed
 from flamenco_p2p.farm.notices import Notice, remarks, said
 from flamenco_p2p.files.folders import temporary_folder
+from flamenco_p2p.in_blender import calls
+from flamenco_p2p.in_blender.loader import call_arguments
+from flamenco_p2p.in_blender.protocol.lines import REMARK, VIDEO
+from flamenco_p2p.in_blender.protocol.videos import SCENE_SETTINGS, VideoRequest
 from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.files.file_names import split_number
 from flamenco_p2p.rules.frames.blender_arguments import FrameNames, expected_image_paths
@@ -39,7 +42,7 @@ from flamenco_p2p.worker.commands.context import (
     run_best_blender,
     run_logged,
 )
-from flamenco_p2p.worker.programs import NO_FFMPEG, SCRIPTS, script_call_arguments
+from flamenco_p2p.worker.programs import NO_FFMPEG
 
 _DEFAULT_NAMES: Final = ("ffmpeg", "ffmpeg.exe")
 _NEEDS_BLENDER: Final = frozenset((".exr", ".hdr", ".dpx", ".cin"))
@@ -55,12 +58,6 @@ _PICTURES: Final = (
 )
 _BRACES: Final = re.compile(r"\{([^{}]*,[^{}]*)\}")
 
-SCENE_SETTINGS: Final = "scene"
-"""Value for `VideoRequest.video`: use the scene's settings and Blender's own file name."""
-
-_SCRIPT: Final = SCRIPTS / "video_rendering.py"
-_VIDEO_PREFIX: Final = "Video: "  # the script prints this before the path
-_REMARK_PREFIX: Final = "Remark: "
 _COLOURS: Final = re.compile(r"bt709|bt470|bt2020|smpte")
 _BLENDER_COLOUR_TAGS: Final = (
     "h264_metadata=video_full_range_flag=0:colour_primaries=1:transfer_characteristics=1"
@@ -85,21 +82,6 @@ class RenderSource(NamedTuple):
     program_args: str = "-b"
     blendfile: str = ""
     scene: str = ""
-
-
-class VideoRequest(Struct, frozen=True, kw_only=True):
-    """The files that Blender should make. Paths are absolute; an empty one: no such file."""
-
-    scene: str
-    frames: list[str]
-    runs: list[tuple[int, int]]  # each a first frame and a number of frames
-    named_for: tuple[int, int]  # the frame numbers that the video's name may contain
-    per_second: float
-    pictures: str = ""  # the folder for pictures made of `frames`: 00000001.png and so on
-    sound: str = ""  # the file for the sound of `runs`
-    video: str = ""  # its file, or `SCENE_SETTINGS` for one in `folder`
-    folder: str = ""
-    overrides: str = ""  # the job's, as a script
 
 
 async def frames_to_video(values: Mapping[str, Any], context: CommandContext) -> None:
@@ -481,17 +463,17 @@ async def run_in_blender(
         argv = [
             *program, *shell_words.split(source.program_args), "--python-exit-code", "1",
             *([source.blendfile] if source.blendfile else []),
-            *script_call_arguments(_SCRIPT, "run_video_request", str(request_file)),
+            *call_arguments(calls.run_video_request, str(request_file)),
         ]  # fmt: skip
         output = BlenderOutput()
         made: list[str] = []
 
         async def parse_output(line: str) -> None:
             output.parse_line(line)
-            if line.startswith(_VIDEO_PREFIX):
-                made.append(line.removeprefix(_VIDEO_PREFIX))
-            elif line.startswith(_REMARK_PREFIX):
-                await context.remark(said(line.removeprefix(_REMARK_PREFIX)))
+            if line.startswith(VIDEO):
+                made.append(line.removeprefix(VIDEO))
+            elif line.startswith(REMARK):
+                await context.remark(said(line.removeprefix(REMARK)))
 
         status = await run_logged(argv, context, on_output=parse_output, variables=colours)
         if status != 0:

@@ -1,6 +1,6 @@
 """Scripts that make scenes with holds; each changes its `scene`."""
 
-from flamenco_p2p.worker.programs import SCRIPTS
+from flamenco_p2p.in_blender import loader
 
 
 def stepped(*keys: int) -> str:
@@ -22,7 +22,7 @@ def unnoticed_motion(since: int) -> str:
 def move(scene, *_): scene.objects["Cube"].location.z = max(0, scene.frame_current - {since}) / 4
 move.forgets_frames = True
 bpy.app.handlers.frame_change_pre.append(move)"""
-    script = f"exec(compile({handler!r}, {str(SCRIPTS / 'move.py')!r}, 'exec'))"
+    script = f"exec(compile({handler!r}, {str(loader.FOLDER / 'move.py')!r}, 'exec'))"
     return f"text = bpy.data.texts.new('move.py')\ntext.write({script!r})\ntext.use_module = True\n"
 
 

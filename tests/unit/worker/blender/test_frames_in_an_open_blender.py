@@ -23,15 +23,15 @@ from msgspec import structs
 from PIL import Image, ImageChops, ImageStat
 
 from flamenco_p2p.farm.files import TaskFolders
-from flamenco_p2p.submit.job_settings import ADDON_CORE, READ_SCENE
+from flamenco_p2p.in_blender import calls
+from flamenco_p2p.in_blender.loader import call_arguments
+from flamenco_p2p.in_blender.protocol.frames import RenderRequest
 from flamenco_p2p.worker.blender import resident_blender
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender import early_command_line
 from flamenco_p2p.worker.programs import (
-    EMBEDDED_SCRIPT,
     BlenderProgram,
     Programs,
-    script_call_arguments,
 )
 from flamenco_p2p.worker.tasks.slot import TaskStopwatch
 from tests.forked_blender import fork_of, not_forked
@@ -41,7 +41,6 @@ from tests.unit.worker.recording_context import RecordingContext
 
 pytestmark = pytest.mark.blender
 
-SCRIPTS = EMBEDDED_SCRIPT.parent
 NEEDS_EARLIER = (
     *("remembering", "turning", "sparkling", "played", "outdated"),
     *("drawn", "resting", "kept"),
@@ -104,11 +103,11 @@ async def read_early(
         "job_name": "shot", "scene": "", "blendfile": str(file), "given": {},
         "settings": [{"key": "last", "type": "int32", "eval": "C.scene.frame_end"}],
         "overrides": {"size": "import bpy; bpy.context.scene.render.resolution_x = 8"},
-        "core": str(ADDON_CORE), "scene_output": False,
+        "scene_output": False,
     }  # fmt: skip
     answer = folder / "answer.json"
     blender = context.resident_blender.early.waiting(program.argv)
-    await blender.call(READ_SCENE, "answer_and_forget", [request, str(folder), str(answer)])
+    await blender.ask(request, str(folder), str(answer))
     return json.loads(answer.read_text())
 
 
@@ -447,15 +446,15 @@ def test_blender_ends_with_the_program_that_started_it(
         # The embedded Blender leaves out quick reports, and Cycles' next one takes half a minute.
         "bpy.app.handlers.render_stats.append(lambda text, *_: print(text, flush=True))"
     )
-    request = {
-        "mark": "MARK", "frames": [1], "output": f"{tmp_path}/####", "outputs": None,
-        "arguments": [], "frames_before": False, "previews_all": False, "files_may_change": False,
-    }  # fmt: skip
+    request = dict.fromkeys(RenderRequest.__annotations__, "")
+    request |= dict.fromkeys(("batch_limit_s", "holds", "image"))
+    request |= {"frames": [1], "output": f"{tmp_path}/####"}
+    message = {"mark": "MARK", "render": request}
     argv = [
-        *(sys.executable, "-c", STARTER, str(tmp_path / "output"), json.dumps(request)),
+        *(sys.executable, "-c", STARTER, str(tmp_path / "output"), json.dumps(message)),
         *(*program.argv, "-b", str(scenes / "sparkling" / "scene.blend")),
         *("--python-expr", endless),
-        *script_call_arguments(SCRIPTS / "frame_server.py", "serve"),
+        *call_arguments(calls.serve_frames),
     ]
     with subprocess.Popen(argv, stdout=subprocess.PIPE) as starter:
         assert starter.stdout is not None

@@ -13,8 +13,9 @@ from PIL import Image
 
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.holds import HoldFinding, HoldOrder
+from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.commands import run_command
-from flamenco_p2p.worker.programs import SCRIPTS, BlenderProgram, Programs
+from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.forked_blender import OPTIONS
 from tests.unit.worker.blender.held_scenes import file_outputs, stepped, unnoticed_motion
 from tests.unit.worker.recording_context import RecordingContext
@@ -190,28 +191,29 @@ tree.links.new(node.outputs[0], tree.nodes["Background"].inputs[0])"""
 def test_a_path_with_the_cameras_name_is_not_guessed(
     forked_embedded: BlenderProgram, tmp_path: Path
 ) -> None:
-    attempt = f"""
-import runpy, unittest
-r.filepath, scene.timeline_markers[0].camera = "//{{camera_name}}/#", scene.camera
+    attempt = """
+import unittest
+from flamenco_p2p_in_blender.holds.kept_frame import _paths
+r.filepath, scene.timeline_markers[0].camera = "//{camera_name}/#", scene.camera
 with unittest.TestCase().assertRaisesRegex(ValueError, "markers"):
-    runpy.run_path("{SCRIPTS.as_posix()}/held_frames.py")["_paths"](scene, 1)
+    _paths(scene, 1)
 """
     save(forked_embedded, tmp_path, attempt)
 
 
 def test_only_graphics_cards_may_differ_a_little(program: BlenderProgram, tmp_path: Path) -> None:
     comparisons = f"""
-import runpy, types
-KeptFrame = runpy.run_path("{SCRIPTS.as_posix()}/held_frames.py")["KeptFrame"]
-load = lambda name: types.SimpleNamespace(**runpy.run_path("{SCRIPTS.as_posix()}/" + name))
+import runpy
+calls = runpy.run_path({loader.__file__!r})["load"]()
+from flamenco_p2p_in_blender.holds.kept_frame import KeptFrame
 def kept(energy, engine):
     r.engine, scene.objects["Light"].data.energy = "CYCLES", energy
     bpy.ops.render.render(animation=True)
     r.engine = engine  # all others count as a graphics card
-    return KeptFrame(scene, 1, 0, load)
+    return KeptFrame(scene, 1, 0)
 r.filepath, scene.frame_end = "{tmp_path.as_posix()}/#", 1
 for kind in ("OPEN_EXR", "OPEN_EXR_MULTILAYER"):
-    load("scene_settings.py").set_format(kind)
+    calls.set_format(kind)
     card, similar = kept(1000, "BLENDER_WORKBENCH"), kept(1000.01, "CYCLES")
     assert card.looks_like(similar) and not similar.looks_like(card), kind
     assert not card.looks_like(kept(1500, "CYCLES")), kind

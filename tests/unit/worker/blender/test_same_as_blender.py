@@ -24,7 +24,6 @@ from tests.jobtypes.in_this_process import compile_here, settings_of, shipped
 from tests.projects.blenders import run_script
 from tests.unit.worker.recording_context import RecordingContext
 
-CORE = Path(__file__).parents[4] / "blender_addon" / "core"
 JOB_TYPE = shipped("simple_blender_render.js")
 
 ON_PURPOSE = {
@@ -97,7 +96,7 @@ def pictures(folder: Path) -> dict[str, Any]:
 def test_frames_are_the_same_as_blenders_for_all_settings(
     program: BlenderProgram, tmp_path: Path
 ) -> None:
-    run_script(program, "make_settings", tmp_path, CORE, settings_of(JOB_TYPE))
+    run_script(program, "make_settings", tmp_path, settings_of(JOB_TYPE))
     blendfile = tmp_path / "settings.blend"
     run_script(program, "render_alone", blendfile, tmp_path / "alone", tries=MOST_CRASHES)
 

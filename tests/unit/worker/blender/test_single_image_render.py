@@ -15,7 +15,6 @@ from tests.jobtypes.in_this_process import compile_here, settings_of, shipped
 from tests.projects.blenders import run_script
 from tests.unit.worker.recording_context import RecordingContext
 
-CORE = Path(__file__).parents[4] / "blender_addon" / "core"
 JOB_TYPE = shipped("single_image_render.js")
 ROUNDING = 1  # of a colour, as tiles are saved in between
 
@@ -23,7 +22,7 @@ ROUNDING = 1  # of a colour, as tiles are saved in between
 def test_an_image_rendered_in_tiles_is_the_same_image(
     program: BlenderProgram, tmp_path: Path
 ) -> None:
-    run_script(program, "make_images", tmp_path, CORE, settings_of(JOB_TYPE))
+    run_script(program, "make_images", tmp_path, settings_of(JOB_TYPE))
     images = msgspec.json.decode((tmp_path / "images.json").read_bytes())
     tasks, args = {}, []
     for name, settings in images.items():

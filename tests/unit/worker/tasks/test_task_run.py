@@ -466,7 +466,7 @@ async def test_a_task_that_ends_this_program_each_time_fails_at_the_third_beginn
 async def test_a_task_is_returned_if_an_update_has_removed_the_programs_files(
     farm: FakeManager, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    script = Path(flamenco_p2p.__file__).parent / "worker/blender/scripts/scene_settings.py"
+    script = Path(flamenco_p2p.__file__).parent / "in_blender/loader.py"
 
     async def render(*_: object) -> None:
         raise CommandFailed(f"FileNotFoundError: [Errno 2] No such file or directory: '{script}'")

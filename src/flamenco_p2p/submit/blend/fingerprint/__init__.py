@@ -11,9 +11,9 @@ from zstandard import ZstdError
 
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices import changes as codes
+from flamenco_p2p.in_blender.submission.stored_variants import TEXT_NAME
 from flamenco_p2p.rules.changes import fingerprints as prints
 from flamenco_p2p.rules.changes.fingerprints import Block, Curve, Fingerprint, Scene
-from flamenco_p2p.submit import variants
 from flamenco_p2p.submit.blend.fingerprint import limits, pieces
 from flamenco_p2p.submit.blend.fingerprint.animation import Channel, Player, curve_of
 from flamenco_p2p.submit.blend.fingerprint.cycles import blocks_in_cycles
@@ -76,7 +76,7 @@ class _Reader:
             self._scenes,
             self._actions,
             Notice(codes.NEW_BLENDER) if is_too_new else limits.of_file(file),
-            f"TX{variants.TEXT_NAME}",
+            f"TX{TEXT_NAME}",
         )
 
     def _block(self, block: DataBlock) -> Block:

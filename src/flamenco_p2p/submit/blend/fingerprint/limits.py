@@ -6,19 +6,16 @@ The lists name what is known to do neither.
 from __future__ import annotations
 
 import re
-import runpy
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices import changes as codes
+from flamenco_p2p.in_blender.tables import timeless_types
 from flamenco_p2p.rules.changes.fingerprints import REACHING, RELIED_ON, without_names
 from flamenco_p2p.submit.blend.fingerprint.animation import PLAIN_PROPERTIES, Channel, channel
 from flamenco_p2p.submit.blend.fingerprint.pieces import DataBlock, File, Piece
 
-_SCRIPTS: Final = Path(__file__).parents[3] / "worker/blender/scripts"
-_TIMELESS: Final = runpy.run_path(str(_SCRIPTS / "timeless_types.py"))
 # Besides the timeless ones: those that read only the present time, or have other names in files.
 _MORE_MODIFIERS: Final = """
     Build GreasePencilLength GreasePencilLineart GreasePencilMulti GreasePencilNoise
@@ -26,13 +23,13 @@ _MORE_MODIFIERS: Final = """
     Wave WeightVGEdit WeightVGMix WeightVGProximity
 """
 _MODIFIERS: Final = {
-    one.replace("_", "").lower() for one in (*_TIMELESS["MODIFIERS"], *_MORE_MODIFIERS.split())
+    one.replace("_", "").lower() for one in (*timeless_types.MODIFIERS, *_MORE_MODIFIERS.split())
 }
 _MORE_NODES: Final = """
     CompositorNodeLensdist CompositorNodeMask CompositorNodeMovieClip CompositorNodeSceneTime
     CompositorNodeTime GeometryNodeInputSceneTime GeometryNodeSampleSoundFrequencies
 """
-_NODES: Final = _TIMELESS["NODES"] | {*_MORE_NODES.split()}
+_NODES: Final = timeless_types.NODES | {*_MORE_NODES.split()}
 _SIMULATING: Final = ("cloth", "softbody", "GeometryNodeSimulationOutput")
 _NEWEST_CONSTRAINT: Final = 31  # up to this type, none remembers
 _RANDOM_TEXTURE: Final = 7  # the old type Noise, which is seeded by the clock

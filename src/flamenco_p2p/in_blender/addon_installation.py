@@ -1,0 +1,66 @@
+"""Install and enable the add-on for this user, or remove it; in Blender 3.1 and newer."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import addon_utils
+import bpy
+
+from .console import print_lines
+from .protocol import lines
+
+EXTENSION = "flamenco_p2p"
+
+
+def change_addon(archive: str, name: str) -> None:
+    """Install an archive, or remove the add-on if that is "". `name`: its module before 4.2."""
+    if archive:
+        install(archive, name)
+    elif not remove(name):
+        print_lines(lines.ADDON_NOT_INSTALLED)
+        return
+    bpy.ops.wm.save_userpref()
+
+
+def remove(name: str) -> bool:
+    """Remove the add-on and the extension; return whether either was installed."""
+    was_installed = _remove_legacy_addon(name)
+    if bpy.app.version < (4, 2, 0):
+        return was_installed
+    for at, repository in enumerate(bpy.context.preferences.extensions.repos):
+        if Path(repository.directory, EXTENSION).is_dir():
+            bpy.ops.extensions.package_uninstall(repo_index=at, pkg_id=EXTENSION)
+            was_installed = True
+    return was_installed
+
+
+def install(archive: str, name: str) -> None:
+    """Install the add-on for this user, replacing another version."""
+    if bpy.app.version < (4, 2, 0):
+        addon_utils.disable(name, default_set=True)
+        bpy.ops.preferences.addon_install(filepath=archive, overwrite=True)
+        bpy.ops.preferences.addon_enable(module=name)
+        installed = addon_utils.check(name)[1]
+    else:
+        _remove_legacy_addon(name)
+        bpy.ops.extensions.package_install_files(
+            filepath=archive, repo="user_default", enable_on_install=True, overwrite=True
+        )
+        addons = bpy.context.preferences.addons.keys()
+        installed = any(one.startswith(f"bl_ext.user_default.{EXTENSION}") for one in addons)
+    if not installed:
+        raise SystemExit("Blender did not install the add-on")
+
+
+def _remove_legacy_addon(name: str) -> bool:
+    """Remove the add-on, but keep a linked folder; return whether it was installed."""
+    was_installed = False
+    for folder in [Path(path) / name for path in addon_utils.paths()]:
+        if folder.is_dir():
+            was_installed = True
+            addon_utils.disable(name, default_set=True)
+            if not folder.is_symlink():
+                shutil.rmtree(folder)
+    return was_installed

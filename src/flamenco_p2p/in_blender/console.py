@@ -1,0 +1,50 @@
+"""Write to Blender's standard output, which the node reads."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
+
+def print_lines(*lines: str) -> None:
+    """Print lines at once, without buffering, so that progress shows immediately."""
+    sys.stdout.write("".join(f"{line}\n" for line in lines))
+    sys.stdout.flush()
+
+
+def print_on_new_line(line: str) -> None:
+    """Print a line at a moment when Blender's own line may be unfinished."""
+    print_lines("", line)
+
+
+def end_answer(text: str) -> None:
+    """Print a line after everything that Blender and its scripts have printed."""
+    flush_output()
+    os.write(1, f"{text}\n".encode())
+
+
+def flush_output() -> None:
+    sys.stdout.flush()
+    sys.stderr.flush()
+    with suppress(Exception):
+        library = ctypes.cdll.ucrtbase if os.name == "nt" else ctypes.CDLL(None)
+        library.fflush(None)
+
+
+@contextmanager
+def silence(descriptor: int = 1) -> Iterator[None]:
+    """Drop what Blender prints about other things than the task's frames."""
+    flush_output()
+    output = os.dup(descriptor)
+    nothing = os.open(os.devnull, os.O_WRONLY)
+    os.dup2(nothing, descriptor)
+    os.close(nothing)
+    try:
+        yield
+    finally:
+        flush_output()
+        os.dup2(output, descriptor)
+        os.close(output)

@@ -1,0 +1,1 @@
+"""Find and choose graphics cards."""

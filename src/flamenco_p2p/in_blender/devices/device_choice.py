@@ -1,0 +1,135 @@
+"""Choose the best graphics cards for a scene.
+
+Blender's preferences say which graphics cards Cycles uses. They are empty on most machines of a
+farm, and then Cycles renders with the processor without a word.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Iterator
+from typing import Any
+
+import bpy
+
+from ..console import print_lines
+from ..protocol import lines
+from ..scene import compositor
+from .device_list import card_name, cards_of_type, cycles_preferences
+
+_FIRST_WITH_OSL_ON_OPTIX = (3, 5)
+
+
+def use_best_device(
+    types: str, names: str, processor_allowed: str, number: str = "", processor_denoises: str = ""
+) -> None:
+    """Render scenes that are set to GPU with the best graphics cards, whatever the preferences say.
+
+    `types`: the types of cards to try, the best first, separated by commas. `names`: the cards to
+    use, one in each line; "": all. `number`: of the only one of these to use, from 0. If there is
+    no such card and `processor_allowed` is "", Blender ends before it renders. A device that the
+    command line names has priority. `processor_denoises`: unless it is "", whatever the scene says.
+    """
+    chosen = "--cycles-device" in sys.argv
+
+    def choose(scene: Any, *_: Any) -> None:
+        nonlocal chosen
+        _choose_denoiser(scene, may_use_card=not processor_denoises)
+        with_osl = [one for one in _rendered_scenes(scene) if _uses_osl(one)]
+        if with_osl and not bpy.app.build_options.cycles_osl:
+            print_lines(lines.WITHOUT_OSL)
+        if chosen or not any(map(wants_card, _rendered_scenes(scene))):
+            return
+        needs_osl = any(map(wants_card, with_osl))
+        for kind in filter(_runs_osl if needs_osl else None, types.split(",")):
+            if used := _enable_cards(kind, names.splitlines(), number):
+                chosen = True
+                print_lines(f"{lines.RENDERS_WITH}{kind}: {', '.join(used)}")
+                return
+        if not processor_allowed:
+            problem = lines.NO_OSL_CARD if needs_osl else lines.NO_CARD
+            print_lines(f"{problem}, but the scene is set to GPU Compute")
+            os._exit(1)  # after an exception, Blender would render with the processor
+        if (preferences := cycles_preferences()) is not None:
+            preferences.compute_device_type = "NONE"  # they may name a card that is too small
+        print_lines(f"{lines.ON_PROCESSOR}, as the job allows")
+
+    handlers = bpy.app.handlers.render_init
+    for one in list(handlers):
+        if getattr(one, "__qualname__", "") == choose.__qualname__:
+            handlers.remove(one)  # of an earlier job in the same Blender
+    choose.forgets_frames = True  # type: ignore[attr-defined] # for frame_server
+    choose.chooses_device = True  # type: ignore[attr-defined] # for jobtypes/run_script.js
+    # Before that, scripts and arguments may still change the scene and its device.
+    handlers.append(bpy.app.handlers.persistent(choose))
+
+
+def _choose_denoiser(scene: Any, *, may_use_card: bool) -> None:
+    for one in filter(wants_card, _rendered_scenes(scene)):
+        if one.cycles.use_denoising and getattr(one.cycles, "denoising_use_gpu", False):
+            if may_use_card:
+                print_lines(lines.DENOISES_ON_CARD)
+            else:
+                one.cycles.denoising_use_gpu = False
+
+
+def wants_card(scene: Any) -> bool:
+    cycles = getattr(scene, "cycles", None)
+    return scene.render.engine == "CYCLES" and getattr(cycles, "device", "CPU") == "GPU"
+
+
+def _runs_osl(kind: str) -> bool:
+    """Return whether a type of card runs OSL. On others, Cycles silently leaves out the scripts."""
+    return kind == "OPTIX" and bpy.app.version >= _FIRST_WITH_OSL_ON_OPTIX
+
+
+def _uses_osl(scene: Any) -> bool:
+    """Return whether Cycles needs Open Shading Language, for shaders or for the camera's lens."""
+    if scene.render.engine != "CYCLES" or not hasattr(scene, "cycles"):
+        return False
+    lens = scene.camera and getattr(scene.camera.data, "type", "")
+    return bool(scene.cycles.shading_system or lens == "CUSTOM")
+
+
+def _rendered_scenes(scene: Any) -> Iterator[Any]:
+    """Yield the scene, and those that its compositor and its sequencer render."""
+    yield scene
+    yield from (one for one in compositor.composed_scenes(scene) if one != scene)
+    editor = scene.sequence_editor
+    if editor is not None and scene.render.use_sequencer:
+        strips = editor.strips_all if hasattr(editor, "strips_all") else editor.sequences_all
+        for strip in strips:
+            if strip.type == "SCENE" and strip.scene is not None and not strip.mute:
+                yield strip.scene
+
+
+def _enable_cards(kind: str, names: list[str], number: str) -> list[str]:
+    """Let Cycles use cards of a type and nothing else; return their names.
+
+    `names`: those to use; none: all. `number`: see `use_best_device`.
+    """
+    used = [one for one in cards_of_type(kind) if not names or card_name(one) in names]
+    if number and used:
+        used = [used[int(number) % len(used)]]
+    preferences = cycles_preferences()
+    if not used:
+        return []
+    try:
+        preferences.compute_device_type = kind
+    except TypeError:  # this Blender was built without it
+        return []
+    for one in preferences.devices:
+        one.use = one.type == kind and one.id in {card.id for card in used}
+    # Cycles' own count also knows reasons of later versions to leave out a card.
+    return [card_name(one) for one in used] if preferences.get_num_gpu_devices() else []
+
+
+def count_cards(scene: Any) -> int:
+    """Return how many graphics cards render a scene; 0: the processor does."""
+    if scene.render.engine != "CYCLES":
+        return 1
+    preferences = cycles_preferences()
+    if preferences is None or not any(map(wants_card, _rendered_scenes(scene))):
+        return 0
+    return int(preferences.get_num_gpu_devices())

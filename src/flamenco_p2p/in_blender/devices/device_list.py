@@ -1,0 +1,115 @@
+"""List what this Blender can render with: its features, graphics cards, and what draws."""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from typing import Any
+
+import bpy
+
+from ..console import print_lines
+from ..protocol import lines
+from ..protocol.devices import Card, DeviceFacts, Drawer
+
+_BUILD_OPTIONS = ("ALEMBIC", "CYCLES", "OPENVDB", "USD")
+_SOFTWARE_RENDERERS = ("llvmpipe", "softpipe", "swiftshader", "software", "basic render")
+
+
+def list_devices(types: str, features: str) -> None:
+    """Print which features are missing, the cards that Cycles can use, and what draws for EEVEE.
+
+    Each is a `DeviceFacts`. `types`: of cards, and `features`: separated by commas. Drawing comes
+    last, because Blender aborts where that is impossible.
+    """
+    _print_answer({"missing_features": _missing_features(features.split(","))})
+    cards: list[Card] = []
+    outdated: dict[str, str] = {}
+    for kind in filter(None, types.split(",")):
+        cards += [
+            {"type": kind, "name": card_name(one), "id": one.id} for one in cards_of_type(kind)
+        ]
+        if names := [card_name(one) for one in cards_of_type(kind, usable=False)]:
+            outdated |= dict.fromkeys(names, _needed_driver(kind))
+    _print_answer({"cards": cards, "outdated": outdated})
+    _print_answer({"eevee": _drawing_device()})
+
+
+def _print_answer(answer: DeviceFacts) -> None:
+    print_lines(f"{lines.DEVICES}{json.dumps(answer)}")
+
+
+def _missing_features(features: list[str]) -> list[str]:
+    """Return which of these features this Blender lacks, as far as it can tell."""
+    try:
+        import _cycles  # type: ignore[import-not-found] # a part of Blender
+    except ImportError:
+        _cycles = None
+    formats = bpy.types.ImageFormatSettings.bl_rna.properties["file_format"].enum_items
+    known = {
+        **{name: getattr(bpy.app.build_options, name.lower(), True) for name in _BUILD_OPTIONS},
+        "OPENIMAGEDENOISE": getattr(_cycles, "with_openimagedenoise", True),
+        **dict.fromkeys(formats.keys(), True),
+    }
+    return [one for one in features if not known.get(one)]
+
+
+def cycles_preferences() -> Any:
+    addon = bpy.context.preferences.addons.get("cycles")
+    return None if addon is None else addon.preferences
+
+
+def cards_of_type(kind: str, *, usable: bool = True) -> list[Any]:
+    """Return the cards of a type; none if this Blender does not know the type.
+
+    Since 5.3, Cycles also lists those whose driver is too old, but leaves them out when it renders.
+    """
+    preferences = cycles_preferences()
+    try:
+        found = [] if preferences is None else preferences.get_devices_for_type(kind)
+    except (RuntimeError, TypeError, ValueError):
+        return []
+    cards = (one for one in found if one.type == kind)
+    return [one for one in cards if getattr(one, "meets_driver_requirement", True) == usable]
+
+
+def _needed_driver(kind: str) -> str:
+    """Return "Requires NVIDIA driver version 580 or newer", or "". Only the preferences say it."""
+    from unittest.mock import MagicMock  # takes the place of their window
+
+    preferences, layout = cycles_preferences(), MagicMock()
+    with suppress(Exception):  # a private function of Cycles
+        preferences._draw_devices(layout, kind, preferences.get_device_list(kind))
+    labels = [
+        call.kwargs.get("text", "") for call in layout.mock_calls if call[0].endswith("label")
+    ]
+    return str(labels[0]) if labels else ""
+
+
+def card_name(card: Any) -> str:
+    """Return a card's own name: Cycles marks cards that also show the desktop."""
+    return str(card.name).removesuffix(" (Display)")
+
+
+def _drawing_device() -> Drawer:
+    """Return what draws: "gpu", "cpu", or "none" if Blender cannot draw.
+
+    Blender only knows this after it has drawn. An empty picture of the Workbench needs the same
+    as EEVEE, but not the many seconds for EEVEE's shaders.
+    """
+    import gpu
+
+    scene = bpy.context.scene
+    for one in list(bpy.data.objects):
+        if one != scene.camera:
+            bpy.data.objects.remove(one)
+    render = scene.render
+    render.engine = "BLENDER_WORKBENCH"
+    render.resolution_x = render.resolution_y = 16
+    try:
+        if "FINISHED" not in bpy.ops.render.render():
+            return "none"
+    except RuntimeError:
+        return "none"
+    renderer = gpu.platform.renderer_get().lower()  # older Blenders do not tell the device's type
+    return "cpu" if any(name in renderer for name in _SOFTWARE_RENDERERS) else "gpu"

@@ -1,0 +1,1 @@
+"""Prove that neighbouring frames have the same picture, and copy their files."""

@@ -1,0 +1,158 @@
+"""Find the holds of a job, and copy their frames instead of rendering them.
+
+The files of a frame in a hold are kept in Blender's temporary folder. A copy prints the same lines
+as a render.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from functools import cached_property
+from typing import Any
+
+from ..console import print_lines
+from ..outputs.render_outputs import paths_of_render
+from ..protocol import lines
+from ..protocol.frames import KEPT_HOLDS, HoldFacts, HoldFinding, HoldRequest
+from .hold_proof import HoldProof
+from .kept_frame import KeptFrame
+
+_MOST_SPANS = 2000  # fit into a line; the farm does not keep later holds on one machine
+
+_FIRST_SEARCH_S = 0.05  # several ticks of Windows' clock for threads, which are 16 ms long
+_SEARCH_SHARE = 0.01  # of the render time
+_SEARCH_PER_FIND_S = 0.005  # a held frame saves more than that
+_SECOND_CHECK = 32  # after so many copies; then each time that their number has doubled
+
+
+class HeldFrames:
+    """The holds of one job in the open file."""
+
+    def __init__(self, order: HoldRequest, scene: Any) -> None:
+        self.order, self._scene = order, scene
+        self._frames = (one for start, end in order["frames"] for one in range(start, end + 1))
+        self._last_hold = [next(self._frames)]
+        self._hold_of: dict[int, list[int]] = {}
+        self._holds: list[list[int]] = []
+        self._kept: dict[int, KeptFrame] = {}  # by the first frame of the hold; the oldest first
+        self._budget_s = _FIRST_SEARCH_S
+        self._copies = self._next_check = 0
+        self._needs_fixed_seed = self._differs = self._has_given_up = False
+
+    @cached_property
+    def _proof(self) -> HoldProof:
+        return HoldProof(self._scene)
+
+    def copy(self, frame: int) -> bool:
+        """Save a frame as a copy, if possible."""
+        if self.order["is_checked"]:
+            self._next_check = max(self._next_check, _SECOND_CHECK)
+        kept = self._source_of(frame)
+        if kept is None or not self._proof.is_complete or self._copies >= self._next_check:
+            return False
+        with self._or_give_up(), paths_of_render(self._scene):
+            printed = kept.copy_to(self._scene, frame)
+            print_lines(
+                f"Frame {frame} is a copy of frame {kept.frame}: the picture is held.", *printed
+            )
+            self._copies += 1
+            self._report({"copied": 1, "saved_s": round(kept.seconds, 2)})
+        return not self._has_given_up
+
+    def first_run(self, run: list[int]) -> list[int]:
+        """Return the first frames that one call may render: a frame of a hold is alone."""
+        if len(run) > 1:
+            with self._or_give_up():
+                self._search()
+        held = (at for at, frame in enumerate(run) if frame in self._hold_of)
+        return run[: max(1, next(held, len(run)))]
+
+    def watching_render(self) -> AbstractContextManager[None]:
+        is_due = self._holds and not self._proof.is_complete  # costly, so only after a find
+        return self._proof.watching_render() if is_due else nullcontext()
+
+    def add_render(self, frame: int, seconds: float) -> None:
+        """Search on after a call that has ended with this frame; keep or compare its files."""
+        self._budget_s += _SEARCH_SHARE * seconds
+        with self._or_give_up():
+            self._search()
+            if frame in self._hold_of:
+                with paths_of_render(self._scene):
+                    self._keep(KeptFrame(self._scene, frame, seconds))
+        # Each task tells of a difference, as the one that has found it may never be completed.
+        self._report({"finding": HoldFinding.DIFFERS} if self._differs else {})
+
+    def close(self) -> None:
+        while self._kept:
+            self._kept.popitem()[1].delete()
+
+    def _source_of(self, frame: int) -> KeptFrame | None:
+        kept = self._kept.get(self._hold_of[frame][0]) if frame in self._hold_of else None
+        return None if kept is None or kept.frame == frame else kept
+
+    def _keep(self, new: KeptFrame) -> None:
+        source, first = self._source_of(new.frame), self._hold_of[new.frame][0]
+        self._differs = source is not None  # also if the comparison itself fails
+        self._differs = source is not None and not source.looks_like(new)
+        if first in self._kept or len(self._kept) == KEPT_HOLDS:
+            self._kept.pop(first if first in self._kept else next(iter(self._kept))).delete()
+        self._kept[first] = new
+        if source is None:
+            return
+        if self._differs:
+            self.give_up(f"frame {new.frame} differs from frame {source.frame}")
+        else:
+            print_lines(
+                f"Frame {new.frame} was rendered as a check, and equals frame {source.frame}."
+            )
+            self._next_check = max(_SECOND_CHECK, 2 * self._copies)
+            self._report({"finding": HoldFinding.CHECKED})
+
+    def _search(self) -> None:
+        """Compare further frames with the one before, while there is time."""
+        if self._has_given_up:
+            return
+        proof = self._proof
+        began_s = time.thread_time()  # a busy or suspended machine searches just as far
+        while not proof.obstacle and time.thread_time() - began_s < self._budget_s:
+            hold = self._last_hold
+            if (frame := next(self._frames, None)) is None:
+                break
+            if proof.is_held(hold[-1], frame):
+                began_s = began_s if self._holds else time.thread_time()  # it has read all settings
+                if len(hold) == 1:
+                    self._holds.append(hold)
+                hold.append(frame)
+                self._hold_of[hold[0]] = self._hold_of[frame] = hold
+                self._budget_s += _SEARCH_PER_FIND_S
+            else:
+                self._last_hold = [frame]
+                if not self._needs_fixed_seed and proof.needs_fixed_seed(hold[-1], frame):
+                    self._needs_fixed_seed = True
+                    self._report({"finding": HoldFinding.NEEDS_FIXED_SEED})
+        self._budget_s -= time.thread_time() - began_s
+        if proof.obstacle:
+            self.give_up(proof.obstacle)
+
+    def _report(self, facts: HoldFacts) -> None:
+        """Print facts for the farm, with the holds if it knows fewer."""
+        if (found := len(self._hold_of) - len(self._holds)) > self.order["known"]:
+            self.order["known"] = facts["found"] = found
+            facts["spans"] = [(hold[0], hold[-1]) for hold in self._holds[:_MOST_SPANS]]
+        if facts:
+            print_lines(f"{lines.HOLDS}{json.dumps(facts, separators=(',', ':'))}")
+
+    @contextmanager
+    def _or_give_up(self) -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:  # holds only save time, so no frame fails because of them
+            self.give_up(str(error))
+
+    def give_up(self, why: str) -> None:
+        print_lines(f"{lines.NO_HOLDS}{why}.")
+        self._has_given_up, self._hold_of, self._holds = True, {}, []
+        self.close()

@@ -1,0 +1,175 @@
+"""Keep the files of a rendered frame, and save them again as those of another frame."""
+
+from __future__ import annotations
+
+import ctypes
+import re
+import shutil
+import tempfile
+from pathlib import Path
+from typing import Any
+
+import bpy
+
+from ..devices.device_choice import count_cards
+from ..formats.image_metadata import edited_header
+from ..pictures import previews
+from ..pictures.same_pixels import differ_only_by_noise, pixels
+from ..protocol import lines
+from ..scene import compositor
+
+# Formats that have no frame number inside, or whose metadata `formats/image_metadata` can edit.
+_EXTENSIONS = {
+    "PNG": ".png", "JPEG": ".jpg", "OPEN_EXR": ".exr", "OPEN_EXR_MULTILAYER": ".exr",
+    "TIFF": ".tif", "BMP": ".bmp", "TARGA": ".tga", "TARGA_RAW": ".tga",
+}  # fmt: skip
+_LAST_HASHES = re.compile(r"#+(?=[^#/\\]*$)")
+
+
+class KeptFrame:
+    """The files that Blender has just saved. `seconds`: how long it took for them.
+
+    Anything that is not known to give Blender's own files raises an error; the frame is rendered.
+    """
+
+    def __init__(self, scene: Any, frame: int, seconds: float) -> None:
+        self.frame, self.seconds = frame, seconds
+        self._is_exact = not count_cards(scene)
+        self._folder = Path(tempfile.mkdtemp(dir=bpy.app.tempdir))
+        self._preview = self._folder / "preview.jpg"
+        self._files = [
+            Path(shutil.copyfile(path, self._folder / f"{at}{path.suffix}"))
+            for at, path in enumerate(_paths(scene, frame))
+        ]
+        if scene.render.image_settings.file_format.startswith("OPEN_EXR"):
+            previews.save_picture(scene, self._preview)
+
+    def delete(self) -> None:
+        shutil.rmtree(self._folder, ignore_errors=True)
+
+    def copy_to(self, scene: Any, frame: int) -> list[str]:
+        """Save the files for another frame; return the lines that a render would print."""
+        old, new, paths = _stamps(scene, self.frame), _stamps(scene, frame), _paths(scene, frame)
+
+        def change(key: bytes, text: bytes) -> list[tuple[bytes, bytes]]:
+            if old.get(key, text) != text:
+                raise ValueError(f"the metadata “{key.decode()}” has an unknown form")
+            return [(key, new.get(key, text))]
+
+        for kept, path in zip(self._files, paths, strict=True):
+            with kept.open("rb") as source:
+                header = edited_header(source, change)
+                path.parent.mkdir(parents=True, exist_ok=True)
+                try:
+                    with path.open("wb") as copy:
+                        copy.write(header)
+                        shutil.copyfileobj(source, copy)
+                except OSError:
+                    path.unlink(missing_ok=True)  # Blender would skip the frame
+                    raise
+        printed = [*(f"Saved: '{path}'" for path in paths), "Time: 00:00.00"]
+        if self._preview.exists():
+            preview = Path(bpy.app.tempdir, Path(scene.render.frame_path(frame=frame)).name)
+            printed.append(
+                f"{lines.PREVIEW}{shutil.copyfile(self._preview, str(preview) + '.jpg')}"
+            )
+        return printed
+
+    def looks_like(self, other: KeptFrame) -> bool:
+        pairs = list(zip(self._files, other._files, strict=True))
+        if self._preview.exists():
+            pairs.append((self._preview, other._preview))
+        return all(
+            self._content(one) == self._content(two) or self._have_same_pixels(one, two)
+            for one, two in pairs
+        )
+
+    def _content(self, path: Path) -> bytes:
+        with path.open("rb") as file:
+            edited_header(file, lambda key, text: [(key, text)])
+            return file.read()
+
+    def _have_same_pixels(self, *paths: Path) -> bool:
+        one, other = map(pixels, paths)
+        if not one:  # a file with layers; on a card, the frame or its preview decides
+            return not self._is_exact
+        if self._is_exact:
+            return bool(one.tobytes() == other.tobytes())
+        return bool(differ_only_by_noise(one, other))
+
+
+def _paths(scene: Any, frame: int) -> list[Path]:
+    """Return the files of a frame, those of File Output nodes first."""
+    render, paths = scene.render, []
+    if "{camera_name" in render.filepath and any(one.camera for one in scene.timeline_markers):
+        raise ValueError("the output path has the name of a camera that markers switch")
+    nodes = [one for one in compositor.nodes(scene) if one.type == "OUTPUT_FILE"]
+    for name, settings in (output for node in nodes for output in _outputs_of(node)):
+        if bpy.app.version >= (4, 5):
+            if "{" in name.replace("{{", ""):
+                raise ValueError("the path of a File Output node is a template")
+            name = name.replace("{{", "{").replace("}}", "}")
+        paths += _views(scene, _numbered(name, frame, _extension(settings)), settings)
+    own = _views(scene, Path(render.frame_path(frame=frame)), render.image_settings)
+    if _extension(render.image_settings) == ".exr" and render.image_settings.use_preview:
+        own += [path.with_suffix(".jpg") for path in own]
+    return paths + own if getattr(render, "save_output", True) else paths
+
+
+def _outputs_of(node: Any) -> list[tuple[str, Any]]:
+    """Return the path and the format of each file that a File Output node saves."""
+    is_new = hasattr(node, "directory")  # since 5.0
+    start = bpy.path.abspath(node.directory if is_new else node.base_path)
+    start += f"/{node.file_name}" if is_new else ""
+    if node.format.file_format == "OPEN_EXR_MULTILAYER":
+        return [(start, node.format)]
+    if is_new:
+        return [
+            (start + one.name, one.format if one.override_node_format else node.format)
+            for one, socket in zip(node.file_output_items, node.inputs, strict=False)
+            if socket.is_linked
+        ]
+    return [
+        (f"{start}/{one.path}", node.format if one.use_node_format else one.format)
+        for one, socket in zip(node.file_slots, node.inputs, strict=True)
+        if socket.is_linked
+    ]
+
+
+def _extension(settings: Any) -> str:
+    if settings.file_format not in _EXTENSIONS:
+        raise ValueError(f"files of the format {settings.file_format} are not copied")
+    return _EXTENSIONS[settings.file_format]
+
+
+def _numbered(name: str, frame: int, extension: str) -> Path:
+    name = name if _LAST_HASHES.search(name) else f"{name}####"
+    name = _LAST_HASHES.sub(lambda hashes: f"{frame:0{len(hashes[0])}}", name)
+    return Path(name.removesuffix(extension) + extension)
+
+
+def _views(scene: Any, path: Path, settings: Any) -> list[Path]:
+    render = scene.render
+    views = render.stereo_views if render.views_format == "STEREO_3D" else render.views
+    suffixes = [view.file_suffix for view in views if view.use]
+    if not render.use_multiview or settings.views_format != "INDIVIDUAL" or len(suffixes) < 2:
+        return [path]
+    return [path.with_stem(path.stem + suffix) for suffix in suffixes]
+
+
+def _stamps(scene: Any, frame: int) -> dict[bytes, bytes]:
+    """Return the metadata that depends on the frame, as Blender writes it."""
+    render, editor = scene.render, scene.sequence_editor
+    strips = getattr(editor, "strips", None) or getattr(editor, "sequences", ())
+    if render.use_stamp_sequencer_strip and any(one.type != "SOUND" for one in strips):
+        raise ValueError("the metadata names strips")
+    fps = render.fps / render.fps_base
+    seconds = ctypes.c_float(render.fps_base * frame / render.fps).value
+    time = seconds // 3600, seconds // 60 % 60, seconds % 60, seconds % 1 * fps + 0.5
+    markers = [one for one in scene.timeline_markers if one.frame <= frame]
+    marker = max(markers, key=lambda one: one.frame).name if markers else "<none>"
+    return {
+        b"Frame": b"%0*d" % (len(str(scene.frame_end)), frame),
+        b"Time": b"%02d:%02d:%02d:%02d" % time,
+        b"Marker": marker.encode(),
+    }

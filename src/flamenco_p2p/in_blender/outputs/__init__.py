@@ -1,0 +1,1 @@
+"""Lead all files of a render into the folder that is delivered."""

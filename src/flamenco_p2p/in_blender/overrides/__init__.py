@@ -1,0 +1,1 @@
+"""Make a job's overrides hold in every frame."""

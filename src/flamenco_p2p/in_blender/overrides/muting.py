@@ -1,0 +1,57 @@
+"""Mute the keyframes and drivers of an overridden property."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Any
+
+import bpy
+
+from .properties import Property
+
+
+def mute_animation(target: Property) -> bool:
+    """Mute a property's drivers and keyframes; return whether it had any."""
+    block = target.owner.id_data
+    if (animation := getattr(block, "animation_data", None)) is None:
+        return False
+    end = f'["{bpy.utils.escape_identifier(target.name)}"]' if target.is_custom else target.name
+
+    def sets_it(curve: Any) -> bool:
+        if curve.data_path.endswith(end) and target.item in (None, curve.array_index):
+            path = curve.data_path.removesuffix(end).removesuffix(".")
+            with suppress(ValueError):
+                owner = block.path_resolve(path) if path else block
+                return owner == target.owner and not curve.mute
+        return False
+
+    curves = list(filter(sets_it, animation.drivers))
+    users = [animation, *(strip for track in animation.nla_tracks for strip in track.strips)]
+    for user in users:  # grows meanwhile
+        users += getattr(user, "strips", ())
+        if any(map(sets_it, _curves(user))):
+            if user.action.users - user.action.use_fake_user > 1:
+                _copy_action(user)
+            curves += filter(sets_it, _curves(user))
+    for curve in curves:
+        curve.mute = True
+    return bool(curves)
+
+
+def _curves(user: Any) -> list[Any]:
+    if not hasattr(user, "action_slot") or user.action is None:  # slots: since 4.4
+        return list(getattr(user.action, "fcurves", ()))
+    strips = (strip for layer in user.action.layers for strip in layer.strips)
+    bags = (strip.channelbag(user.action_slot) for strip in strips if user.action_slot)
+    return [curve for bag in bags if bag for curve in bag.fcurves]
+
+
+def _copy_action(user: Any) -> None:
+    """Give animation data or a strip an action of its own, so that the other users still move."""
+    shared, slot = user.action, getattr(user, "action_slot", None)
+    with suppress(AttributeError, RuntimeError):
+        user.action = shared.copy()
+    if user.action == shared:
+        raise ValueError(f"it has keyframes in “{shared.name}”, which others use; make it single")
+    if slot is not None:
+        user.action_slot = user.action.slots[slot.identifier]

@@ -1,0 +1,1 @@
+"""Convert and compare pictures, and make previews of them."""

@@ -1,0 +1,86 @@
+"""Save a JPEG of a rendered frame whose format other programs cannot show."""
+
+from __future__ import annotations
+
+import os
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import bpy
+
+from ..console import print_lines
+from ..protocol import lines
+
+_PREVIEW_FORMATS = ("OPEN_EXR", "OPEN_EXR_MULTILAYER", "HDR", "DPX", "CINEON")
+_PREVIEW_QUALITY = 90
+_PREVIEW_SHARE = 0.05
+"""Of Blender's time; without a limit, quick frames would wait long for their previews."""
+
+_PREVIEW_CREDIT_S = 3.0  # for the first ones, which take longer
+_PREVIEW_SETTINGS = (
+    *("media_type", "file_format", "color_mode", "color_depth", "quality"),
+    "views_format",  # a JPEG has one view
+)
+
+_began_s, _previews_s = time.perf_counter(), 0.0
+previews_all = False  # whatever they cost: else the previews of earlier results would stay
+
+
+def wants_preview(scene: Any) -> bool:
+    """Return whether the next frame needs a preview, and there is time for it."""
+    budget_s = _PREVIEW_CREDIT_S + _PREVIEW_SHARE * (time.perf_counter() - _began_s)
+    has_time = previews_all or _previews_s <= budget_s
+    return scene.render.image_settings.file_format in _PREVIEW_FORMATS and has_time
+
+
+def save_preview(scene: Any, frame: int) -> None:
+    """Save a JPEG of the new frame if other programs cannot show its format; print its path."""
+    global _previews_s
+    if not wants_preview(scene):
+        return
+    began_s = time.perf_counter()
+    name = Path(scene.render.frame_path(frame=frame)).name + ".jpg"  # it may have no extension
+    path = Path(bpy.app.tempdir, name)
+    try:
+        save_picture(scene, path)
+    except (AttributeError, RuntimeError, TypeError) as error:  # the frame itself is saved
+        print_lines(f"There is no preview: {error}")
+    else:
+        print_lines(f"{lines.PREVIEW}{path}")
+    _previews_s += 0 if previews_all else time.perf_counter() - began_s
+
+
+def save_picture(scene: Any, path: Path) -> None:
+    """Save what was just rendered as a JPEG, with the scene's view transform."""
+    settings = scene.render.image_settings
+    before = [
+        (name, getattr(settings, name)) for name in _PREVIEW_SETTINGS if hasattr(settings, name)
+    ]
+    try:
+        if hasattr(settings, "media_type"):  # since 5.0
+            settings.media_type = "IMAGE"
+        settings.file_format, settings.quality = "JPEG", _PREVIEW_QUALITY
+        settings.views_format = "INDIVIDUAL"  # with MULTIVIEW, Blender gets stuck after some frames
+        try:
+            bpy.data.images["Render Result"].save_render(os.fspath(path), scene=scene)
+        except RuntimeError:  # it looks for a file with the name of the frame
+            _keep_first_view(scene, path)
+            if not path.exists():
+                raise
+    finally:
+        for name, value in before:
+            with suppress(TypeError):
+                setattr(settings, name, value)
+
+
+def _keep_first_view(scene: Any, path: Path) -> None:
+    """Give the picture of the first eye the name of the frame."""
+    suffixes = [view.file_suffix for view in scene.render.views if view.use]
+    pictures = [path.with_name(f"{path.stem}{suffix}{path.suffix}") for suffix in suffixes]
+    for picture in pictures:
+        if picture.exists() and not path.exists():
+            picture.replace(path)
+        elif picture != path:
+            picture.unlink(missing_ok=True)

@@ -1,0 +1,1 @@
+"""What passes between a node and its Blender. Both sides import these declarations."""

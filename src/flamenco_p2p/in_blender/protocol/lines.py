@@ -1,0 +1,80 @@
+"""The lines that this package prints for the node, among Blender's own.
+
+Most of them also stand in a task's log, so they are sentences. A text that ends with a space begins
+a line, and a value follows it.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+
+# The course of a render.
+FILE_IS_OPEN = "The file is open."
+FILE_OPENS_AGAIN = "The file is opened again, as a frame may depend on the ones before."
+NEEDS_FRAMES_BEFORE = "This frame depends on the ones before."
+EVALUATES_END = " frames, as this one needs them."  # ends a line
+FRAME_BEGINS = "The frame itself begins."
+PROGRESS = "Progress: "
+EARLIER_FRAME_BEGINS = f"{PROGRESS}begins earlier frame "
+PREPARING = "Preparing: "
+DENOISED = "Denoised by the processor in at most "
+PREVIEW = "Preview: "
+EMPTY_SLICES = "The slices stay empty: "
+NO_HOLDS = "Every frame is rendered, even if it is held: "
+
+# JSON follows these.
+FRAME_FINISHED = "This frame of the batch is finished: "  # the paths of its files
+RANGE_PICTURE = "Picture of a range: "  # its path, and `frames.RangeFacts`
+HOLDS = "Holds: "  # `frames.HoldFacts`
+DEVICES = "flamenco-p2p devices: "  # `devices.DeviceFacts`
+OBSERVED = "Observed by flamenco-p2p: "  # a list of an `Observed` and its values
+NOT_PACKED = "Not packed: "  # the paths of the files that Blender cannot pack
+
+# The choice of graphics cards.
+RENDERS_WITH = "Cycles renders with "
+DENOISES_ON_CARD = "Cycles denoises with the graphics card"
+ON_PROCESSOR = "No graphics card for Cycles: the processor renders"
+NO_CARD = "Error: No graphics card for Cycles"
+NO_OSL_CARD = "Error: No graphics card for OSL"
+WITHOUT_OSL = "This Blender was built without OSL"
+
+# Warnings about files. The stored tasks of jobtypes/run_script.js print some of them, too.
+SAVED_BESIDE = "Saved beside the frames: "
+PATH_NOT_USED = "Output path not used: "
+OTHER_FOLDER = "Frames in another folder: "
+REMOVED = "A script has removed: "
+OTHER_PROGRAM = "A script has started: "
+SAVED_ELSEWHERE = "Saved elsewhere: "
+WRITTEN_AT_OPENING = "Written at each opening: "
+FILE_OF_FRAMES = "One file for all frames: "
+FILE_OF_ITEMS = "One file for all items: "
+SEQUENCE_GAP = "A sequence lacks the picture "
+PATH_IN_NOTE = "The note has a path"
+NAME_IN_NOTE = "The file name is stamped as a note"
+
+# The results of other calls.
+VIDEO = "Video: "
+REMARK = "Remark: "
+SAME_PICTURES = "The pictures are the same."
+ADDON_NOT_INSTALLED = "The add-on is not installed"
+
+
+def override_fails(name: str, why: str) -> str:
+    """Return the line after which Blender ends, as an override has no effect."""
+    return f"Error: The override {name} does not hold: {why}."
+
+
+def node_not_delivered(node: str, why: str) -> str:
+    """Return the warning about a File Output node that cannot be redirected."""
+    return f"The files of the node {node} are not delivered: {why}"
+
+
+class Observed(str, Enum):
+    """What Blender has seen scripts and nodes do with files. The comments name the values."""
+
+    OPENING = "opening"
+    OPENED = "opened"  # the folder of the submitted file
+    READ = "read"  # a path, a pattern in that folder, the size, and whether it is missing
+    WRITTEN = "written"  # a path
+    DELIVERED = "delivered"  # where a script has saved a file, and its place among the results
+    NODE = "node"  # an object, and the error of its geometry nodes

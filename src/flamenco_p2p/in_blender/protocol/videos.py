@@ -1,0 +1,24 @@
+"""The request for a video, which Blender reads from a JSON file."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+SCENE_SETTINGS = "scene"
+"""With this `VideoRequest.video`, Blender uses the scene's settings and its own file name."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class VideoRequest:
+    """The files that Blender should make. Paths are absolute; an empty one: no such file."""
+
+    scene: str
+    frames: list[str]
+    runs: list[tuple[int, int]]  # each a first frame and a number of frames
+    named_for: tuple[int, int]  # the frame numbers that the video's name may contain
+    per_second: float
+    pictures: str = ""  # the folder for pictures made of `frames`: 00000001.png and so on
+    sound: str = ""  # the file for the sound of `runs`
+    video: str = ""  # its file, or `SCENE_SETTINGS` for one in `folder`
+    folder: str = ""
+    overrides: str = ""  # the job's, as a script

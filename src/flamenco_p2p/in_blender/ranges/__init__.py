@@ -1,0 +1,1 @@
+"""Render and merge the parts of an image that several machines share."""

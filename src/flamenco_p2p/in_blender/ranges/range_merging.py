@@ -1,0 +1,216 @@
+"""Hand the ranges of an image to Blender, as if Cycles had rendered it.
+
+The machine that finishes an image does this, and so does the add-on for *Render Result*. A range is
+a multilayer OpenEXR file, whose name says all that is needed to merge it.
+"""
+
+from __future__ import annotations
+
+import re
+import struct
+from array import array
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import bpy
+
+SKETCH, SAMPLES, ROWS = "sketch", "samples", "rows"
+COMBINED, NOISY = "Combined", "Noisy Image"
+BLENDER = "{}.{}".format(*bpy.app.version)
+
+OF_FIRST_SAMPLE = frozenset(
+    ("Depth", "Position", "IndexOB", "IndexMA", "Object Index", "Material Index")
+)
+"""Passes in which Cycles does not average."""
+
+_NAME = re.compile(r"(\w+)-(\d+)-(\d+)-of-(\d+)-margin-(\d+)-blender-([\d.]+)\.exr")
+
+
+class Range(NamedTuple):
+    """The samples or rows from `first` to before `end`. `margin`: more rows at both sides."""
+
+    kind: str
+    first: int
+    end: int
+    total: int
+    margin: int = 0
+    blender: str = BLENDER
+
+    @property
+    def file_name(self) -> str:
+        return "{}-{}-{}-of-{}-margin-{}-blender-{}.exr".format(*self)
+
+    @property
+    def with_margin(self) -> range:
+        """The rows in its file, from the bottom."""
+        return range(max(0, self.first - self.margin), min(self.total, self.end + self.margin))
+
+
+def read_name(name: str) -> Range | None:
+    if (found := _NAME.fullmatch(name)) is None:
+        return None
+    first, end, total, margin = map(int, found.groups()[1:5])
+    return Range(found[1], first, end, total, margin, found[6])
+
+
+def ranges_in(folder: Path) -> list[Range]:
+    return [one for path in sorted(folder.glob("*.exr")) if (one := read_name(path.name))]
+
+
+def denoised_file(folder: Path, scene: Any, layer: str) -> Path:
+    """It has the raw values of Combined: not every Blender lets an engine load a plain OpenEXR."""
+    return folder / f"denoised-{scene.view_layers.find(layer)}.rgba"
+
+
+def cover(whole: Range, ranges: Iterable[Range]) -> list[Range]:
+    """Return ranges that have each sample or row once: the given ones, and those that they lack.
+
+    Ranges may overlap after a task was rendered again.
+    """
+    fitting = [one for one in ranges if one._replace(first=0, end=one.total) == whole]
+    chosen, at = [], 0
+    for one in sorted(fitting, key=lambda one: (one.first, -one.end)):
+        if one.first >= at:
+            chosen += [whole._replace(first=at, end=one.first), one]
+            at = one.end
+    return [one for one in (*chosen, whole._replace(first=at)) if one.first < one.end]
+
+
+def cycles_passes(scene: Any, layer: Any) -> list[tuple[str, str, str]]:
+    """Return the name, the channels and the type of each pass that Cycles makes for a layer."""
+    from cycles.engine import list_render_passes
+
+    return list(list_render_passes(scene, layer))
+
+
+def register_passes(engine: Any, scene: Any, layer: Any) -> None:
+    """Offer the passes of Cycles, so that *Render Layers* nodes keep their sockets."""
+    for name, channels, kind in cycles_passes(scene, layer):
+        engine.register_pass(scene, layer, name, len(channels), channels, kind)
+
+
+class Pixels(array):  # type: ignore[type-arg]
+    """The values of a pass, row by row from the bottom. Not every Blender has NumPy."""
+
+    per_item = 1
+
+    def __len__(self) -> int:
+        """Return the number of values; of pixels, while a Blender that counts those asks."""
+        return super().__len__() // self.per_item
+
+
+def _transfer(render_pass: Any, function: str, pixels: Pixels) -> None:
+    try:
+        getattr(render_pass.rect, function)(pixels)
+    except TypeError:
+        pixels.per_item = render_pass.channels
+        getattr(render_pass.rect, function)(pixels)
+        pixels.per_item = 1
+
+
+def read_range(
+    engine: Any, layer: str, folder: Path, one: Range, names: Iterable[str]
+) -> dict[str, Pixels]:
+    """Return passes of a range, without its margin. Raises `ValueError` if it does not fit."""
+    whole = engine.get_result()
+    width = whole.resolution_x
+    height = len(one.with_margin) if one.kind == ROWS else whole.resolution_y
+    left, bottom, right, top = struct.unpack("<4i", _header(folder / one.file_name)["dataWindow"])
+    if (right - left + 1, top - bottom + 1) != (width, height) or height > whole.resolution_y:
+        raise ValueError("it was rendered in another size than the scene has")
+    result = engine.begin_result(0, 0, width, height, layer=layer)
+    try:
+        result.load_from_file(str(folder / one.file_name))
+        found = {}
+        for name in names:
+            source = result.layers[0].passes[name]
+            row = width * source.channels
+            pixels = found[name] = Pixels("f", bytes(4 * row * height))
+            _transfer(source, "foreach_get", pixels)
+            if one.kind == ROWS:
+                del pixels[row * (one.end - one.with_margin.start) :]
+                del pixels[: row * (one.first - one.with_margin.start)]
+        return found
+    finally:
+        engine.end_result(result, cancel=True)
+
+
+def write_rows(engine: Any, layer: str, first: int, passes: Mapping[str, Pixels]) -> None:
+    """Hand in rows of passes, among them Combined."""
+    width = engine.get_result().resolution_x
+    result = engine.begin_result(0, first, width, len(passes[COMBINED]) // (4 * width), layer=layer)
+    for name, pixels in passes.items():
+        _transfer(result.layers[0].passes[name], "foreach_set", pixels)
+    engine.end_result(result)
+
+
+def mixed(before: Pixels, new: Pixels, share: float) -> Pixels:
+    """Return the mean of two passes, in which the new one has this share. It may be changed."""
+    try:
+        import numpy as np
+    except ImportError:
+        return Pixels("f", (a + share * (b - a) for a, b in zip(before, new, strict=True)))
+    old, values = np.frombuffer(before, "f"), np.frombuffer(new, "f")
+    values -= old
+    values *= share
+    values += old
+    return new
+
+
+def hand_in(
+    engine: Any,
+    layer: str,
+    folder: Path,
+    ranges: Sequence[Range],
+    names: Sequence[str],
+    denoised: Pixels | None = None,
+) -> None:
+    """Hand in passes of a view layer from a `cover`. Only one range at a time is read."""
+    row = 4 * engine.get_result().resolution_x
+    passes: dict[str, Pixels] = {}
+    for one in ranges:
+        new = read_range(engine, layer, folder, one, [name for name in names if name != NOISY])
+        if one.kind == ROWS or one.first == 0:
+            passes = new
+        else:
+            for name in new.keys() - OF_FIRST_SAMPLE:
+                passes[name] = mixed(passes[name], new[name], (one.end - one.first) / one.end)
+        if one.kind == ROWS or one.end == one.total:
+            first = one.first if one.kind == ROWS else 0
+            if NOISY in names:
+                passes[NOISY] = noisy = passes[COMBINED]
+                if denoised is not None:
+                    passes[COMBINED] = Pixels("f", denoised[row * first : row * first + len(noisy)])
+            write_rows(engine, layer, first, passes)
+
+
+def hand_in_layer(
+    engine: Any, scene: Any, layer: Any, folder: Path, ranges: Sequence[Range]
+) -> None:
+    """Hand in all that Cycles makes of a view layer."""
+    names = [name for name, _, _ in cycles_passes(scene, layer)]
+    file = denoised_file(folder, scene, layer.name)
+    denoised = Pixels("f", file.read_bytes()) if file.exists() else None
+    hand_in(engine, layer.name, folder, ranges, names, denoised)
+    texts, samples = _header(folder / ranges[0].file_name), f"cycles.{layer.name}.samples"
+    if ranges[0].kind == SAMPLES:
+        texts[samples] = b"%d" % ranges[0].total
+    for key, text in texts.items():
+        if key == samples or key.startswith("cryptomatte/"):  # names the objects in the mattes
+            engine.get_result().stamp_data_add_field(key, text.decode(errors="replace"))
+
+
+def _header(path: Path) -> dict[str, bytes]:
+    """Return the attributes of an OpenEXR file."""
+    values = {}
+    with path.open("rb") as file:
+
+        def word() -> str:
+            return b"".join(iter(lambda: file.read(1).strip(b"\0"), b"")).decode(errors="replace")
+
+        file.seek(8)
+        while name := word():
+            word()  # its type
+            values[name] = file.read(struct.unpack("<i", file.read(4))[0])
+    return values

@@ -1,0 +1,127 @@
+"""Render frames on request, so that Blender starts once for many frames.
+
+`protocol/frames` declares the requests and their answers. When stdin ends, Blender ends.
+For a request with other arguments, such as other overrides, the file is opened anew.
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+import os
+import queue
+import sys
+import tempfile
+import threading
+import time
+import traceback
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import bpy
+
+from ..console import end_answer, print_lines, silence
+from ..devices.device_choice import count_cards
+from ..protocol import lines
+from ..protocol.frames import (
+    END_BATCH,
+    FAILED,
+    NO_REQUESTS_STATUS,
+    Message,
+    QuestionMessage,
+    RenderAnswer,
+)
+from .render_session import RenderSession
+
+_FIRST_REQUEST_S = 0.005  # to read one that was sent during the start
+
+
+def serve_without_file() -> None:
+    """Open the file of the first request, then render as `serve`."""
+    requests = read_requests()
+    try:  # somebody may wait for an answer, and then needs some time to make the job
+        first = requests.get(timeout=_FIRST_REQUEST_S)
+    except queue.Empty:
+        first = None
+    if first is not None and "question" in first:
+        _answer_question(first)
+        first = None
+    with suppress(Exception):  # this only saves time
+        _load_colour_transforms()
+    _serve(itertools.chain(filter(None, [first]), iter(requests.get, None)), file_is_open=False)
+
+
+def _load_colour_transforms() -> None:
+    """Save a picture of one pixel: for the first one, Blender reads large tables."""
+    image = bpy.data.images.new("", 1, 1, float_buffer=True)
+    with tempfile.TemporaryDirectory() as folder:
+        image.save_render(str(Path(folder, "pixel.png")))
+    bpy.data.images.remove(image)
+
+
+def serve() -> None:
+    """Render the requested frames until stdin ends."""
+    requests = read_requests()
+    first = requests.get()
+    print_lines(lines.FILE_IS_OPEN)
+    _serve(itertools.chain([first], iter(requests.get, None)), file_is_open=True)
+
+
+def _answer_question(message: QuestionMessage) -> None:
+    # An error leaves the caller without a result; its own Blender then tells the reason.
+    with silence(), silence(2), suppress(Exception):
+        from ..submission.scene_questions import answer_and_forget  # few Blenders need it
+
+        answer_and_forget(message["question"], message["folder"], message["answer_path"])
+    end_answer(message["mark"])
+
+
+def _serve(messages: Iterator[Message], *, file_is_open: bool) -> None:
+    session, arguments = RenderSession(file_is_open=file_is_open), None
+    for message in messages:
+        if "question" in message:
+            _answer_question(message)
+            continue
+        request = message["render"]
+        began_s, processor_s = time.perf_counter(), time.process_time()
+        try:
+            if arguments not in (None, request["arguments"]):
+                session.close()
+                session = RenderSession(file_is_open=False)
+            arguments = request["arguments"]
+            rendered = session.render(request)
+            cards = count_cards(bpy.context.scene)
+            seconds, processor_s = time.perf_counter() - began_s, time.process_time() - processor_s
+            answer = RenderAnswer(rendered, seconds, processor_s, cards, session.leaves_nothing)
+            result = json.dumps(answer)
+        except BaseException as error:
+            result = FAILED
+            if not isinstance(error, (RuntimeError, SystemExit)):  # else the reason is printed
+                traceback.print_exc()
+                sys.stderr.write("Error: script failed, file: 'frame_server'\n")
+        end_answer(f"{message['mark']} {result}")
+
+
+def read_requests() -> queue.SimpleQueue[Message]:
+    """Return the requests as they arrive. Scripts in the file find an empty stdin, as always."""
+    source = os.fdopen(os.dup(0), encoding="utf-8")
+    nothing = os.open(os.devnull, os.O_RDONLY)
+    os.dup2(nothing, 0)
+    os.close(nothing)
+    requests: queue.SimpleQueue[Message] = queue.SimpleQueue()
+
+    def read() -> None:
+        last: Message | None = None
+        for line in source:
+            if line.strip() != END_BATCH:
+                message: Message = json.loads(line)
+                requests.put(last := message)
+            elif last is not None and "render" in last:
+                last["render"]["batch_limit_s"] = 0
+        # Also while rendering: nobody waits for the frame any more. Without any request, this
+        # Blender was started by a program that keeps stdin for itself.
+        os._exit(0 if last else NO_REQUESTS_STATUS)
+
+    threading.Thread(target=read, daemon=True).start()
+    return requests

@@ -1,0 +1,1 @@
+"""Find out what a scene's own scripts read, write and remember."""

@@ -1,0 +1,170 @@
+"""Answer the questions of a submission about a scene, such as the values of a job's settings.
+
+The add-on uses the same modules, so settings get the same values wherever a job is submitted.
+`protocol/scenes` declares questions and answers. The file is never saved.
+"""
+
+from __future__ import annotations
+
+import ast
+import json
+import os
+import sys
+from contextlib import suppress
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import Any
+
+import bpy
+
+from ..devices.device_choice import wants_card
+from ..overrides.enforcement import DoesNotHold, Overrides
+from ..protocol.scenes import SceneAnswer, SceneQuestion, SceneSummary, SettingsQuestion
+from . import setting_values
+from .frame_order import WHOLE_SHOT_FIRST, order_settings
+from .scene_output import NODE_FOLDERS, BadOutputPath, output_of
+from .stored_variants import read_contents
+from .used_addons import used_addons
+
+_MAX_NAMES = 30
+
+
+def _output_settings(keys: set[str], frames: list[int], *, is_still: bool) -> dict[str, Any]:
+    """Return those settings among `keys` with which a job writes to where Blender itself would.
+
+    Or only "refusal", with a problem and its remedy.
+    """
+    with_nodes = NODE_FOLDERS in keys
+    try:
+        output = output_of(bpy, bpy.context.scene, with_nodes=with_nodes, frames=frames)
+    except BadOutputPath as error:
+        return {"refusal": error.args}
+    if is_still and output.video:  # among the video's frames, it would be deleted with them
+        output = replace(output, pattern=f"{Path(output.video).with_suffix('')}_######", video="")
+    return {key: value for key, value in output.settings.items() if key in keys}
+
+
+def apply_overrides(scripts: dict[str, str]) -> dict[str, str]:
+    """Set the overrides as a worker does; return what is wrong with the first that fails."""
+    if not scripts:
+        return {}
+    script = "\n".join(scripts.values())
+    try:
+        Overrides(script, needs_files=False)
+    except DoesNotHold as error:
+        name, why = error.args
+        return {name: why + _existing_names(name, scripts.get(name, ""))}
+    return {}
+
+
+def _existing_names(override: str, script: str) -> str:
+    """Return a sentence with the names that exist where a script's path has a wrong one, or ""."""
+    names = {"bpy": bpy, "scene": bpy.context.scene}
+    known = []
+    if override == "camera":
+        known = [one.name for one in bpy.context.scene.objects if one.type == "CAMERA"]
+    elif override == "view_layers":
+        known = bpy.context.scene.view_layers.keys()
+    for node in ast.walk(ast.parse(script)):
+        if not isinstance(node, (ast.Attribute, ast.Subscript)):
+            continue
+        with suppress(Exception):  # the wrong name comes earlier in the path
+            owner = eval(ast.unparse(node.value), names)  # noqa: S307 -- a checked path
+            if isinstance(node, ast.Subscript) and ast.literal_eval(node.slice) not in owner:
+                known = list(owner.keys())
+            elif isinstance(node, ast.Attribute) and not hasattr(owner, node.attr):
+                import difflib
+
+                close = difflib.get_close_matches(node.attr, owner.bl_rna.properties.keys(), 5, 0)
+                return f". The closest names are: {', '.join(close)}"
+    more = f" and {len(known) - _MAX_NAMES:,} more" if len(known) > _MAX_NAMES else ""
+    return f". There are: {', '.join(known[:_MAX_NAMES])}{more}" if known else ""
+
+
+def answer_questions(answer_path: str) -> None:
+    """Answer requests. If Blender could not open the file, or nobody asks, write no answer."""
+    if not bpy.data.filepath or not (line := sys.stdin.buffer.readline()):
+        return
+    before: SceneQuestion = json.loads(line)
+    write_answer(before, answer_path)
+    for line in sys.stdin.buffer if before["stays"] else ():
+        request: SceneQuestion = json.loads(line)
+        file = request["blendfile"]
+        is_other = file != before["blendfile"]
+        if is_other or not ("contents" in before or _replaces_all(before, request)):
+            with suppress(RuntimeError):  # also for mere warnings
+                bpy.ops.wm.open_mainfile(filepath=file, load_ui=False, use_scripts=False)
+            if not Path(file).samefile(bpy.data.filepath):
+                break
+        write_answer(before := request, answer_path)
+    os._exit(0)  # Blender would first free its memory
+
+
+def _replaces_all(before: SettingsQuestion, request: SceneQuestion) -> bool:
+    """Return whether only the camera changes, so that a large file need not be opened again."""
+    if "contents" in request:
+        return False
+    old, new = before["overrides"], request["overrides"]
+    return (
+        before["scene"] == request["scene"]
+        and [name for name in new if "camera" in name] == ["camera"]
+        and old | {"camera": ""} == new | {"camera": ""}
+    )
+
+
+def answer_and_forget(request: SceneQuestion, folder: str, answer_path: str) -> None:
+    """Answer in a Blender that renders afterwards: leave nothing behind. `folder`: to work in."""
+    own_folder = Path.cwd()
+    try:
+        os.chdir(folder)
+        bpy.ops.wm.open_mainfile(filepath=request["blendfile"], load_ui=False, use_scripts=False)
+        write_answer(request, answer_path)
+    finally:
+        os.chdir(own_folder)
+        bpy.ops.wm.read_homefile(use_empty=True, use_factory_startup=True, load_ui=False)
+
+
+def write_answer(request: SceneQuestion, answer_path: str) -> None:
+    answer = read_contents(bpy) if "contents" in request else asdict(_evaluate(request))
+    unfinished = Path(f"{answer_path}.new")
+    unfinished.write_text(json.dumps(answer), encoding="utf-8")
+    unfinished.replace(answer_path)
+
+
+def _evaluate(request: SettingsQuestion) -> SceneAnswer:
+    keys = {setting["key"] for setting in request["settings"]}
+    if "single_layer" in keys and any(one.render.use_single_layer for one in bpy.data.scenes):
+        # Only the file's window knows the active view layer.
+        with suppress(RuntimeError):  # warnings, which the first opening has had, too
+            bpy.ops.wm.open_mainfile(filepath=bpy.data.filepath, load_ui=True, use_scripts=False)
+    chosen = bpy.data.scenes.get(request["scene"])
+    # The open scene may be linked, and have the name of another one.
+    if chosen is not None and chosen.name != bpy.context.scene.name:
+        bpy.context.window.scene = chosen
+    wrong_overrides = apply_overrides(request["overrides"])
+    names = setting_values.names_for(bpy, request["blendfile"], request["job_name"])
+    given = dict(request["given"])
+    if request["scene_output"]:
+        given |= _output_settings(
+            keys, request.get("ends", []), is_still=request.get("job_type") == "render-image"
+        )
+    refusal = given.pop("refusal", None)
+    spreads = given.get("whole_shot_first", bpy.context.scene.get(WHOLE_SHOT_FIRST))
+    given |= order_settings(bpy.context.scene, request.get("job_type", ""), given)
+    values, errors = setting_values.evaluate_all(request["settings"], given, names)
+    scene = bpy.context.scene
+    summary = SceneSummary(
+        name=scene.name,
+        overwrite=scene.render.use_overwrite or scene.render.is_movie_format,
+        gpu=wants_card(scene),
+        scenes=tuple(sorted(bpy.data.scenes.keys())),
+        whole_shot_first=bool(spreads),
+    )
+    return SceneAnswer(values, errors, wrong_overrides, summary, refusal)
+
+
+def write_used_addons(answer_path: str) -> None:
+    """List the add-ons that the scene uses, unless Blender could not open the file; then end."""
+    if bpy.data.filepath:
+        Path(answer_path).write_text(json.dumps(used_addons(bpy)), encoding="utf-8")
+    os._exit(0)  # Blender would first free its memory

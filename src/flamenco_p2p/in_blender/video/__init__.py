@@ -1,0 +1,1 @@
+"""Make videos of frames that were rendered before."""

@@ -1,0 +1,283 @@
+"""Help to make a video of frames that were rendered before.
+
+Blender converts frames in formats for further work (EXR, HDR, Cineon) into pictures as the scene
+shows them, mixes the scene's sound, and renders whole videos with the scene's own settings.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+import struct
+import sys
+from collections.abc import Sequence
+from itertools import groupby
+from pathlib import Path
+from typing import Any
+
+import bpy
+
+from ..console import print_on_new_line
+from ..outputs.paths import escape_braces, resolve, valid_path
+from ..overrides.enforcement import set_for_video
+from ..protocol import lines
+from ..protocol.videos import SCENE_SETTINGS, VideoRequest
+from .colours import keep_strip_colours, save_pictures
+from .sound import live_speakers, lower_volume, save_sound
+
+ODD_SIZE_CODECS = (
+    "FFV1",
+    "HUFFYUV",
+    "PNG",
+    "QTRLE",
+    "WEBM",
+    "THEORA",
+    "MPEG1",
+    "MPEG2",
+    "MPEG4",
+    "FLASH",
+)
+"""Codecs for pictures of any size; others need even numbers of pixels."""
+
+MOVIES = ("FFMPEG", "AVI_JPEG", "AVI_RAW")
+
+COMMON_FORMATS = (("MPEG4", "H264"), ("MPEG4", "MPEG4"))
+"""Containers and codecs, best first: all players support the first one, every FFmpeg the last."""
+
+FORMAT_CHANGED = "This Blender cannot make videos with the scene's codec, so the video uses {}."
+SCALED = "The frames differ in size; the video shows all at {} by {} pixels, like the first."
+SOUND_CUT = "The sound ends with the last picture; with a frame step, Blender's own goes on."
+NOT_SPLIT = "The video is one file: the farm ignores Autosplit Output."
+SIZE_CHANGED = "The video has {} by {} pixels, as its codec needs an even width and height."
+
+HDR_LOSSES = {
+    "Rec.2100-PQ": "The HDR video has no metadata about the mastering display.",
+    "Rec.2100-HLG": "The HDR video has no metadata about the mastering display, and its brightest "
+    "highlights may be clipped. The display Rec.2100-PQ keeps them.",
+}
+"""Blender takes that metadata from the view transform, and saves brighter pictures than videos."""
+
+
+def run_video_request(request_path: str) -> None:
+    """Make what the `VideoRequest` in a file asks for."""
+    request = VideoRequest(**json.loads(Path(request_path).read_bytes()))
+    scene = bpy.data.scenes.get(request.scene or "") or bpy.context.scene
+    if bpy.context.window is not None:
+        bpy.context.window.scene = scene
+    if request.overrides:
+        set_for_video(request.overrides)
+    frames = request.frames
+    if request.pictures:
+        frames = save_pictures(scene, frames, request.pictures)
+    sound = request.sound
+    live = live_speakers(scene, request)
+    for speaker in live:
+        speaker.muted = True
+        speaker.update_tag()
+    current, output, camera = scene.frame_current, scene.render.filepath, scene.camera
+    gain = lower_volume(scene) if sound and request.video else 1
+    if sound and not save_sound(scene, sound, request.runs):
+        sound = ""
+    scene.frame_current = current  # it decides where a speaker with animated pitch begins
+    if request.video:
+        for speaker in bpy.data.speakers:
+            speaker.muted = speaker not in live  # else it is in the saved sound already
+        remove_handlers(keeps_movement=bool(live))
+        # Blender names a video before scripts and markers see any frame.
+        scene.render.filepath, scene.camera = output, camera
+        start = request.runs[0][0] if live else 1
+        views = frames_of_views(scene, frames) if request.video == SCENE_SETTINGS else {"": frames}
+        for view, files in views.items():
+            path = save_video(scene, files, sound, request, start=start, gain=gain, view=view)
+            sys.stdout.write(f"{lines.VIDEO}{path}\n")
+
+
+def remove_handlers(*, keeps_movement: bool) -> None:
+    """Keep the file's scripts from setting paths and writing files again, for other numbers."""
+    for name in dir(bpy.app.handlers):
+        if name.startswith("render_") or (name.startswith("frame_change") and not keeps_movement):
+            getattr(bpy.app.handlers, name).clear()
+
+
+def frames_of_views(scene: Any, frames: Sequence[str]) -> dict[str, Sequence[str]]:
+    """Return the frames of all views that were saved, by suffix. `frames`: those of one view."""
+    suffixes = [view.file_suffix for view in scene.render.views if view.use]
+    paths = [*map(Path, frames)]
+    given = max((one for one in suffixes if paths[0].stem.endswith(one)), key=len, default="")
+    views: dict[str, Sequence[str]] = {given: frames}
+    for suffix in suffixes if scene.render.use_multiview else ():
+        files = [path.with_stem(path.stem.removesuffix(given) + suffix) for path in paths]
+        if files[0].exists():
+            views[suffix] = [*map(str, files)]
+    if len(views) > 1:
+        return views
+    # Before 5.1, Blender names a video with both eyes after the first one.
+    is_joined = scene.render.image_settings.views_format == "STEREO_3D"
+    has_suffix = scene.render.use_multiview and not (is_joined and bpy.app.version >= (5, 1))
+    return {suffixes[0] if has_suffix and suffixes else "": frames}
+
+
+def save_video(
+    scene: Any,
+    frames: Sequence[str],
+    sound: str,
+    request: VideoRequest,
+    *,
+    start: int,
+    gain: float,
+    view: str,
+) -> str:
+    """Render a video of pictures with the scene's settings, from frame `start`; return its path."""
+    copy = scene.copy()
+    copy.animation_data_clear()  # pictures and sound have these effects already
+    copy.audio_volume = 1
+    render = copy.render
+    if request.video != SCENE_SETTINGS:
+        render.fps = math.ceil(request.per_second - 0.0001)
+        render.fps_base = render.fps / request.per_second
+        if not sound or render.image_settings.file_format not in MOVIES:
+            render.ffmpeg.audio_codec = "AAC" if sound else "NONE"
+    copy.sequence_editor_clear()
+    editor = copy.sequence_editor_create()
+    strips = editor.strips if hasattr(editor, "strips") else editor.sequences
+    first = bpy.data.images.load(frames[0])
+    pictures = add_pictures(strips, frames, start, [*first.size])
+    if sound:
+        strips.new_sound("sound", sound, 2, start).volume = gain
+    keep_strip_colours(copy, pictures, first.colorspace_settings.name)
+    render.ffmpeg.use_autosplit = False
+    render.resolution_percentage = 100
+    copy.frame_start, copy.frame_end, copy.frame_step = start, start + len(frames) - 1, 1
+    render.use_sequencer, render.use_compositing = True, False
+    render.use_border = render.use_multiview = render.use_stamp = False
+    render.use_stamp_filename = False  # the metadata would name this machine's copy
+    render.use_overwrite, render.use_file_extension = True, False
+    if hasattr(render, "save_output"):  # since 5.2
+        render.save_output = True
+    path = encode(copy, scene, request, [*first.size], view)
+    size = [render.resolution_x, render.resolution_y]
+    differences = (  # from Blender's own video
+        any(one.transform.scale_x != 1 for one in pictures) and SCALED.format(*first.size),
+        HDR_LOSSES.get(first.colorspace_settings.name),
+        size != [*first.size] and SIZE_CHANGED.format(*size),
+        scene.render.ffmpeg.use_autosplit and NOT_SPLIT,
+        sound and scene.frame_step > 1 and SOUND_CUT,
+    )
+    for remark in filter(None, differences if request.video == SCENE_SETTINGS else ()):
+        sys.stdout.write(f"{lines.REMARK}{remark}\n")
+    return path
+
+
+def add_pictures(strips: Any, frames: Sequence[str], place: int, size: list[int]) -> list[Any]:
+    """Return new strips that show the frames from `place` on, each fitted into `size`."""
+    added = []
+    for (folder, own), group in groupby(map(Path, frames), lambda one: (one.parent, png_size(one))):
+        names = [frame.name for frame in group]
+        strip = strips.new_image("frames", str(folder / names[0]), 1, place)
+        for name in names[1:]:
+            strip.elements.append(name)
+        if own and own != size:  # as after an override; Blender would crop them
+            scale = min(size[0] / own[0], size[1] / own[1])
+            strip.transform.scale_x = strip.transform.scale_y = scale
+        added.append(strip)
+        place += len(names)
+    return added
+
+
+def png_size(path: Path) -> list[int] | None:
+    """Return width and height; None for other formats, from which only previews are made."""
+    with path.open("rb") as file:
+        head = file.read(24)
+    return [*struct.unpack(">II", head[16:])] if head.startswith(b"\x89PNG") else None
+
+
+def size_for_codec(render: Any, size: list[int]) -> list[int]:
+    uses_ffmpeg = render.image_settings.file_format == "FFMPEG"
+    needs_even = uses_ffmpeg and render.ffmpeg.codec not in ODD_SIZE_CODECS
+    return [side + side % 2 * needs_even for side in size]
+
+
+def encode(edit: Any, scene: Any, request: VideoRequest, size: list[int], view: str) -> str:
+    """Render an edit in the scene's video format, or else in the next best one; return its path.
+
+    Codecs come and go with Blender's versions and builds, and a container takes only some of them.
+    """
+    container = scene.render.ffmpeg.format  # "": one that Blender had before 2.80
+    kind = edit.render.image_settings.file_format
+    formats: list[tuple[str, str] | None] = [*COMMON_FORMATS]
+    # A scene that saves pictures has any container, which need not suit the name of a preview.
+    if container and (kind in MOVIES or request.video == SCENE_SETTINGS):
+        formats.insert(0, (container, "H264"))
+    if kind in MOVIES and (container or kind != "FFMPEG"):
+        formats.insert(0, None)
+    written: list[int] = []
+    bpy.app.handlers.render_write.append(lambda *_: written.append(edit.frame_current))
+    for choice in formats:
+        if choice is not None:
+            use_video_format(edit.render, *choice)
+        edit.render.resolution_x, edit.render.resolution_y = size_for_codec(edit.render, size)
+        path = video_path(scene, edit.render, request, view)
+        edit.render.filepath = escape_braces(path)
+        # Blender puts the frames' numbers in place of a "#", which is part of the name here.
+        saved = Path(edit.render.frame_path()) if "#" in Path(path).name else Path(path)
+        is_new = not saved.exists()
+        try:
+            bpy.ops.render.render(animation=True, scene=edit.name)
+        except RuntimeError:
+            if written or choice == formats[-1]:
+                raise  # the format is not the cause
+            if is_new:
+                saved.unlink(missing_ok=True)
+            _end_if_format_is_overridden(request.overrides)
+            continue
+        if saved != Path(path):
+            saved.replace(path)
+        had_format = kind in MOVIES or (not container and request.video == SCENE_SETTINGS)
+        if choice is not None and had_format:
+            sys.stdout.write(f"{lines.REMARK}{FORMAT_CHANGED.format(choice[1])}\n")
+        return path
+    raise AssertionError
+
+
+def _end_if_format_is_overridden(overrides: str) -> None:
+    if name := re.search(r"render\.ffmpeg\.(codec|audio_codec|format)\b", overrides):
+        why = "Blender cannot make a video with these codecs in this container"
+        print_on_new_line(lines.override_fails(name[0], why))
+        sys.exit(1)
+
+
+def use_video_format(render: Any, container: str, codec: str) -> None:
+    if hasattr(render.image_settings, "media_type"):
+        render.image_settings.media_type = "VIDEO"
+    render.image_settings.file_format = "FFMPEG"
+    render.ffmpeg.format, render.ffmpeg.codec = container, codec
+    render.ffmpeg.constant_rate_factor, render.ffmpeg.gopsize = "HIGH", 18
+    if render.ffmpeg.audio_codec != "NONE":
+        render.ffmpeg.audio_codec = "AAC"
+
+
+def video_path(scene: Any, video: Any, request: VideoRequest, view: str) -> str:
+    """Return the path of the video, with Blender's own name for it in the job's folder.
+
+    `video`: the render settings with the video's format, which decides the name's end.
+    """
+    if request.video != SCENE_SETTINGS:
+        return request.video
+    named = scene.copy()
+    settings = named.render.image_settings
+    if hasattr(settings, "media_type"):
+        settings.media_type = "VIDEO"
+    settings.file_format = video.image_settings.file_format
+    if video.ffmpeg.format:
+        named.render.ffmpeg.format = video.ffmpeg.format
+    name = resolve(scene.render.filepath, scene, scene_name=scene.name)  # a copy has another name
+    name = valid_path(name.replace("\\", "/").rpartition("/")[2])
+    whole = range(scene.frame_start, scene.frame_end + 1, scene.frame_step)
+    # With a frame step, Blender's name may end with a frame that is not rendered.
+    if (*request.named_for, len(request.frames)) != (whole[0], whole[-1], len(whole)):
+        named.frame_start, named.frame_end = request.named_for
+    named.render.filepath = f"{escape_braces(request.folder)}/{name}"
+    path = Path(named.render.frame_path())
+    bpy.data.scenes.remove(named)
+    return str(path.with_stem(path.stem + view))

@@ -1,0 +1,1 @@
+"""Tests of the modules of `in_blender` that also run without Blender."""
