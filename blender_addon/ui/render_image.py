@@ -164,7 +164,7 @@ class Growing(bpy.types.RenderEngine):
 
     bl_idname = "FLAMENCO_P2P_GROWING"
     bl_label = "Render Farm"
-    work = None
+    work: Background | None = None
     has_begun = was_stopped = False
 
     def render(self, depsgraph):

@@ -318,7 +318,7 @@ class Question:
     """A dialog about a refused submission; Cancel gives that up."""
 
     def draw(self, _context):
-        draw_text(self.layout, DIALOG_WIDTH, str(session().submission_error))
+        draw_text(self.layout, DIALOG_WIDTH, str(session().submission_error))  # type: ignore[attr-defined]
 
     def cancel(self, _context):
         session().submission_error, session().stale = None, True

@@ -3,6 +3,7 @@
 import textwrap
 from array import array
 from contextlib import contextmanager
+from typing import Any
 
 import bpy
 import bpy.utils.previews
@@ -18,7 +19,7 @@ PICTURE = "picture"
 NO_PICTURE = Picture(160, 90, b"\x18\x18\x18\x30" * 160 * 90)
 SIDE = 32  # pixels of an icon
 
-_previews = None
+_previews: Any = None
 _picture = None
 
 LEVELS = [(level, level, "") for level in ("INFO", "WARNING", "ERROR")]

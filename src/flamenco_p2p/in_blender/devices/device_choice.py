@@ -16,6 +16,7 @@ import bpy
 from ..console import print_lines
 from ..protocol import lines
 from ..scene import compositor
+from ..scene.sequencer import all_strips
 from .device_list import card_name, cards_of_type, cycles_preferences
 
 _FIRST_WITH_OSL_ON_OPTIX = (3, 5)
@@ -96,10 +97,8 @@ def _rendered_scenes(scene: Any) -> Iterator[Any]:
     """Yield the scene, and those that its compositor and its sequencer render."""
     yield scene
     yield from (one for one in compositor.composed_scenes(scene) if one != scene)
-    editor = scene.sequence_editor
-    if editor is not None and scene.render.use_sequencer:
-        strips = editor.strips_all if hasattr(editor, "strips_all") else editor.sequences_all
-        for strip in strips:
+    if scene.render.use_sequencer:
+        for strip in all_strips(scene):
             if strip.type == "SCENE" and strip.scene is not None and not strip.mute:
                 yield strip.scene
 

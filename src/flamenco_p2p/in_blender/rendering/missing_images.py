@@ -18,6 +18,7 @@ from ..handlers import handling
 from ..overrides.properties import HELD_OVERRIDES
 from ..protocol import lines
 from ..scene import compositor
+from ..scene.sequencer import top_strips
 
 _IMAGE_NODES = ("CompositorNodeImage", "ShaderNodeTexImage", "ShaderNodeTexEnvironment")
 _NUMBER = re.compile(r"\d+(?=[^\d/\\]*$)")
@@ -69,7 +70,7 @@ def _image_strips(scene: Any) -> list[Any]:
     """Return the strips outside of meta strips that show sequences."""
     editor: Any = scene.sequence_editor if scene.render.use_sequencer else None
     muted = {at for at, one in enumerate(getattr(editor, "channels", ())) if one.mute}
-    strips = editor.strips if hasattr(editor, "strips") else getattr(editor, "sequences", ())
+    strips = top_strips(scene) if editor is not None else ()
     return [
         one
         for one in strips

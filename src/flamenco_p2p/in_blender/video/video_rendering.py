@@ -23,6 +23,7 @@ from ..outputs.paths import escape_braces, resolve, valid_path
 from ..overrides.enforcement import set_for_video
 from ..protocol import lines
 from ..protocol.videos import SCENE_SETTINGS, VideoRequest
+from ..scene.sequencer import top_strips
 from .colours import keep_strip_colours, save_pictures
 from .sound import live_speakers, lower_volume, save_sound
 
@@ -139,8 +140,8 @@ def save_video(
         if not sound or render.image_settings.file_format not in MOVIES:
             render.ffmpeg.audio_codec = "AAC" if sound else "NONE"
     copy.sequence_editor_clear()
-    editor = copy.sequence_editor_create()
-    strips = editor.strips if hasattr(editor, "strips") else editor.sequences
+    copy.sequence_editor_create()
+    strips = top_strips(copy)
     first = bpy.data.images.load(frames[0])
     pictures = add_pictures(strips, frames, start, [*first.size])
     if sound:
