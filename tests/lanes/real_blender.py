@@ -106,7 +106,8 @@ def _write_start_script(script: Path, root: Path) -> None:
         "#!/bin/sh\n"
         f"export BLENDER_SYSTEM_PYTHON={usr} BLENDER_SYSTEM_RESOURCES={usr}/share/blender\n"
         # Two versions of Mesa would resize one mapped file of their cache, and crash each other.
-        f"export MESA_SHADER_CACHE_DIR={usr}/cache\n"
+        # A folder of its own is not enough: a node that the add-on starts would inherit it.
+        "export MESA_SHADER_CACHE_DISABLE=true\n"
         f'exec {usr}/bin/blender "$@"\n'
     )
     unfinished.chmod(0o755)

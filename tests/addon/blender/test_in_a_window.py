@@ -168,7 +168,7 @@ def _seen_in_blender(
              "TMPDIR": str(folder), "TEST_PYTHON": sys.executable},
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
     )  # fmt: skip
-    assert seen.exists(), done.stdout[-5000:]
+    assert seen.exists(), f"Blender ended with {done.returncode}:\n{done.stdout[-5000:]}"
     found: dict[str, Any] = json.loads(seen.read_text(encoding="utf-8"))
     return found
 
