@@ -31,6 +31,10 @@ SAFE = {
         "worker/commands/blender_run.py: line", "worker/commands/blender_run.py: _EARLIER_FRAME",
         "worker/commands/ffmpeg.py: line", "worker/blender/output_parser.py: re.compile",
         "worker/commands/blender_run.py: _DENOISED", "worker/blender/pictures.py: lines",
+        "worker/commands/context.py: OBSERVED", "blender_addon/core/remote_node.py: NOT_PACKED",
+    ),
+    "reads the node's requests, which are JSON or one fixed line": (
+        "in_blender/rendering/frame_server.py",
     ),
     "reads the words of Blender, a library or the system": (
         "compiler/script_runner.py: _THROWN", "compiler/script_runner.py: InternalError",
@@ -47,7 +51,7 @@ SAFE = {
         "autostart/linux.py: LINGERING_MARK", "blender_addon/core/remote_node.py: VIDEO_FRAMES",
         "files/artifacts/previews.py: _RANGE_MARK", "files/artifacts/task_logs.py: _MARK",
         "rules/frames/blender_arguments.py: VIDEO_FRAMES", "transfers/delivery.py: VIDEO_FRAMES",
-        "submit/blend/dependencies.py: templates",
+        "submit/blend/dependencies.py: templates", "in_blender/outputs/render_outputs.py: OUTPUTS",
     ),
     "reads or writes code": (
         "compiler/job_types.py: require", "compiler/script_runner.py: etag",
