@@ -11,6 +11,7 @@ from typing import Final
 import pytest
 from msgspec import structs
 
+from flamenco_p2p.in_blender.protocol.lines import DEVICES
 from flamenco_p2p.system.hardware import GraphicsDrivers
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.programs import find_blenders
@@ -53,8 +54,8 @@ def blender(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     path = tmp_path / "blender"
     path.write_text(
         WRAPPER.format(
-            answer=f"{devices._MARK}{json.dumps({'cards': [CARD]})}",
-            drawing=f'{devices._MARK}{{"eevee": "gpu"}}',
+            answer=f"{DEVICES}{json.dumps({'cards': [CARD]})}",
+            drawing=f'{DEVICES}{{"eevee": "gpu"}}',
             blender=shutil.which("blender"),
             cards=tmp_path / "cards.py",
         )

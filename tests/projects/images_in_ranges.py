@@ -17,7 +17,8 @@ import bpy
 sys.path.insert(0, str(Path(__file__).parent))
 from in_blender import add_compositor, add_file_output
 
-runpy.run_path(str(Path(__file__).parents[2] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
+LOADER = Path(__file__).parents[2] / "src/flamenco_p2p/in_blender/loader.py"
+calls = runpy.run_path(str(LOADER))["load"]()
 
 from flamenco_p2p_in_blender.outputs import render_outputs  # noqa: E402
 from flamenco_p2p_in_blender.ranges import range_rendering  # noqa: E402

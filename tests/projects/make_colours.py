@@ -9,7 +9,7 @@ from pathlib import Path
 import bpy
 
 sys.path.append(str(Path(__file__).parent))
-from images_in_ranges import script
+from images_in_ranges import calls
 from in_blender import set_quick_rendering
 
 HAS_TAGS = bpy.app.version >= (5, 0)
@@ -22,7 +22,7 @@ for display in ("sRGB", "Display P3", "Rec.2100-PQ") if HAS_TAGS else ("sRGB",):
     scene.frame_end, render.dither_intensity = 1, 0
     scene.world.node_tree.nodes["Background"].inputs[0].default_value = (0.4, 0.1, 0.02, 1)
     bpy.data.objects["Cube"].hide_render = True
-    script("scene_settings").set_format("FFMPEG")
+    calls.set_format("FFMPEG")
     render.ffmpeg.format, render.ffmpeg.codec = "MKV", "FFV1"
     scene.display_settings.display_device, scene.view_settings.view_transform = display, "Standard"
     if display == "sRGB":
@@ -31,6 +31,6 @@ for display in ("sRGB", "Display P3", "Rec.2100-PQ") if HAS_TAGS else ("sRGB",):
     render.filepath = str(folder / "film.mkv")
     bpy.ops.render.render(animation=True)
     bpy.ops.wm.save_as_mainfile(filepath=str(folder / "film.blend"))
-    script("scene_settings").set_format("PNG")
+    calls.set_format("PNG")
     render.filepath = str(folder / "frames" / "######")
     bpy.ops.render.render(animation=True)

@@ -6,7 +6,7 @@ from pathlib import Path
 import bpy
 
 sys.path.insert(0, str(Path(__file__).parent))
-from images_in_ranges import script
+from images_in_ranges import calls
 from in_blender import set_quick_rendering
 
 FOLDER = Path(sys.argv[-1])
@@ -19,11 +19,11 @@ render.stamp_note_text = "take: 2"
 for name in ("own", "copy", "burnt"):
     bpy.ops.wm.save_as_mainfile(filepath=str(FOLDER / f"{name}.blend"))
     render.use_stamp = name != "copy"
-    script("scene_settings").prepare_scenes(f"File {FOLDER / 'own.blend'}", "")
+    calls.prepare_scenes(f"File {FOLDER / 'own.blend'}", "", has_output=False)
     assert render.use_stamp_filename == (name != "burnt")
     bpy.ops.render.render()
     for kind in ("PNG", "JPEG", "OPEN_EXR", "OPEN_EXR_MULTILAYER"):
-        script("scene_settings").set_format(kind)
+        calls.set_format(kind)
         path = FOLDER / name / f"{kind}{render.file_extension}"
         path.parent.mkdir(exist_ok=True)
         bpy.data.images["Render Result"].save_render(str(path))

@@ -132,12 +132,12 @@ async def test_without_a_card_a_scene_set_to_gpu_is_not_rendered(
 def test_only_the_last_choice_counts_in_a_blender_that_renders_several_jobs(
     program: BlenderProgram, gpu_scene: Path, tmp_path: Path
 ) -> None:
-    calls = [
+    choices = [
         word
         for allowed in ("", "yes")
         for word in call_arguments(calls.use_best_device, "", "", allowed)
     ]
-    argv = [*program.argv, *OPTIONS, str(gpu_scene), *calls, "-o", f"{tmp_path}/#", "-f", "1"]
+    argv = [*program.argv, *OPTIONS, str(gpu_scene), *choices, "-o", f"{tmp_path}/#", "-f", "1"]
     done = subprocess.run(argv, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 0
     assert done.stdout.count("No graphics card for Cycles") == 1

@@ -17,9 +17,9 @@ import pytest
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.in_blender.protocol.scenes import SceneSummary
 from flamenco_p2p.submit.blend.data_blocks import Blend
 from flamenco_p2p.submit.job_settings import (
-    SceneSummary,
     opened_scene,
     parse_setting,
     running_blender,

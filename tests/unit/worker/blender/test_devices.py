@@ -12,6 +12,7 @@ import pytest
 
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
 from flamenco_p2p.farm.notices import Notice, errors
+from flamenco_p2p.in_blender.protocol.lines import DEVICES
 from flamenco_p2p.system import hardware
 from flamenco_p2p.system.hardware import GraphicsDrivers
 from flamenco_p2p.wire.machines import Graphics
@@ -56,7 +57,7 @@ def answer(cards: list[tuple[str, str]], eevee: str = "gpu") -> list[str]:
     listed = [{"type": kind, "name": name, "id": f"{kind}_{name}"} for kind, name in cards]
     lines = [{"cards": listed}, *([{"eevee": eevee}] if eevee else [])]
     return ["echo Blender 4.2.1"] + [
-        f"cat <<'END'\n{devices._MARK}{json.dumps(line)}\nEND" for line in lines
+        f"cat <<'END'\n{DEVICES}{json.dumps(line)}\nEND" for line in lines
     ]
 
 

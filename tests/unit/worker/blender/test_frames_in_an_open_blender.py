@@ -607,15 +607,21 @@ async def test_reading_a_scene_runs_none_of_its_scripts(
 async def test_no_task_waits_for_a_blender_that_is_stuck_in_another_scene(
     program: BlenderProgram, context: RecordingContext, scenes: Path, tmp_path: Path
 ) -> None:
-    script = tmp_path / "stuck.py"
-    script.write_text("from time import sleep")
+    question = {
+        "blendfile": str(scenes / "sparkling" / "scene.blend"),
+        "scene": "",
+        "settings": [],
+        "overrides": {"stuck": "import time; time.sleep(3600)"},
+    }
     await start_early(program, context)
     early = context.resident_blender.early
     async with asyncio.TaskGroup() as group:
-        group.create_task(early.waiting(program.argv).call(script, "sleep", [3600]))
+        blender = early.waiting(program.argv)
+        asking = group.create_task(blender.ask(question, str(tmp_path), str(tmp_path / "answer")))
         await asyncio.sleep(0)  # it sends its request
         assert early.waiting(program.argv) is None
         command = render(scenes / "animated" / "scene.blend", tmp_path, 1)
         await run_command("blender-render", command, context)
         assert len(context.started) == 2
-        await early.close()  # this ends the call
+        assert not asking.done()
+        await early.close()  # this ends the question

@@ -7,9 +7,10 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.farm.files import TaskFolders
+from flamenco_p2p.in_blender.protocol.lines import OBSERVED
 from flamenco_p2p.rules.files.origins import Origins
 from flamenco_p2p.submit.blend.searches import changed_reads
-from flamenco_p2p.worker.blender.reads import MARK, MAX_READS, ObservedReads
+from flamenco_p2p.worker.blender.reads import MAX_READS, ObservedReads
 from flamenco_p2p.worker.blender.result_paths import ResultPaths
 
 ORIGINS = Origins(
@@ -30,7 +31,7 @@ def folders(tmp_path: Path) -> TaskFolders:
 def observed(folder: Path, *looks: tuple[str, str]) -> ObservedReads:
     reads = ObservedReads()
     lines = [["opened", str(folder)], *(["read", str(folder / a), b, 0, not b] for a, b in looks)]
-    assert all(reads.add(MARK + json.dumps(one)) for one in lines)
+    assert all(reads.add(OBSERVED + json.dumps(one)) for one in lines)
     return reads
 
 
@@ -64,7 +65,7 @@ def test_many_reads_become_few_that_still_notice_each_change(tmp_path: Path, nam
 
 def test_a_line_that_only_looks_like_a_report_does_no_harm() -> None:
     reads = ObservedReads()
-    assert not any(map(reads.add, ("Saved: a", f"Fra:1 {MARK}[", f'x{MARK}["read", 1]')))
+    assert not any(map(reads.add, ("Saved: a", f"Fra:1 {OBSERVED}[", f'x{OBSERVED}["read", 1]')))
     assert reads.for_farm(None) == ()
 
 
