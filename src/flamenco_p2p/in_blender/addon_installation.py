@@ -11,32 +11,35 @@ import bpy
 from .console import print_lines
 from .protocol import lines
 
-EXTENSION = "flamenco_p2p"
+_EXTENSION = "flamenco_p2p"
 
 
 def change_addon(archive: str, name: str) -> None:
-    """Install an archive, or remove the add-on if that is "". `name`: its module before 4.2."""
+    """Install the add-on from an archive, or remove it if `archive` is empty.
+
+    `name` is the add-on's module before Blender 4.2, where it is not an extension.
+    """
     if archive:
-        install(archive, name)
-    elif not remove(name):
+        _install(archive, name)
+    elif not _remove(name):
         print_lines(lines.ADDON_NOT_INSTALLED)
         return
     bpy.ops.wm.save_userpref()
 
 
-def remove(name: str) -> bool:
+def _remove(name: str) -> bool:
     """Remove the add-on and the extension; return whether either was installed."""
     was_installed = _remove_legacy_addon(name)
     if bpy.app.version < (4, 2, 0):
         return was_installed
-    for at, repository in enumerate(bpy.context.preferences.extensions.repos):
-        if Path(repository.directory, EXTENSION).is_dir():
-            bpy.ops.extensions.package_uninstall(repo_index=at, pkg_id=EXTENSION)
+    for index, repository in enumerate(bpy.context.preferences.extensions.repos):
+        if Path(repository.directory, _EXTENSION).is_dir():
+            bpy.ops.extensions.package_uninstall(repo_index=index, pkg_id=_EXTENSION)
             was_installed = True
     return was_installed
 
 
-def install(archive: str, name: str) -> None:
+def _install(archive: str, name: str) -> None:
     """Install the add-on for this user, replacing another version."""
     if bpy.app.version < (4, 2, 0):
         addon_utils.disable(name, default_set=True)
@@ -49,7 +52,7 @@ def install(archive: str, name: str) -> None:
             filepath=archive, repo="user_default", enable_on_install=True, overwrite=True
         )
         addons = bpy.context.preferences.addons.keys()
-        installed = any(one.startswith(f"bl_ext.user_default.{EXTENSION}") for one in addons)
+        installed = any(module.startswith(f"bl_ext.user_default.{_EXTENSION}") for module in addons)
     if not installed:
         raise SystemExit("Blender did not install the add-on")
 

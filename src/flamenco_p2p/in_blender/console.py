@@ -27,6 +27,7 @@ def end_answer(text: str) -> None:
 
 
 def flush_output() -> None:
+    """Flush Python's output buffers, and those of the C library through which Blender prints."""
     sys.stdout.flush()
     sys.stderr.flush()
     with suppress(Exception):
@@ -36,15 +37,15 @@ def flush_output() -> None:
 
 @contextmanager
 def silence(descriptor: int = 1) -> Iterator[None]:
-    """Drop what Blender prints about other things than the task's frames."""
+    """Discard the output in this context, as it is not about the task's frames."""
     flush_output()
-    output = os.dup(descriptor)
-    nothing = os.open(os.devnull, os.O_WRONLY)
-    os.dup2(nothing, descriptor)
-    os.close(nothing)
+    original = os.dup(descriptor)
+    null_device = os.open(os.devnull, os.O_WRONLY)
+    os.dup2(null_device, descriptor)
+    os.close(null_device)
     try:
         yield
     finally:
         flush_output()
-        os.dup2(output, descriptor)
-        os.close(output)
+        os.dup2(original, descriptor)
+        os.close(original)
