@@ -16,29 +16,30 @@ from typing import Any
 
 import bpy
 
-_ADDONS = "addons"
+_ADDONS_FOLDER = "addons"
 _SYSTEMS = {"linux": "linux", "darwin": "macosx", "win32": "win"}  # as in the names of wheels
 
 
 def use_profile(description: str) -> None:
-    """Enable all add-ons; those that are enabled already stay so. `description`: a JSON file."""
+    """Enable the add-ons in the JSON file `description`, except those that are enabled already."""
     path = Path(description)
     for addon in json.loads(path.read_text(encoding="utf-8")).get("addons", ()):
         name = addon["module"]
         if getattr(sys.modules.get(name), "__addon_enabled__", False):
             continue
         try:
-            _enable(path.with_name(_ADDONS), name, addon.get("preferences", {}))
+            _enable(path.with_name(_ADDONS_FOLDER), name, addon.get("preferences", {}))
         except Exception as error:
             title = addon.get("title") or name
             raise RuntimeError(f"the add-on “{title}” does not work here: {error!r}") from error
 
 
-def _enable(folder: Path, name: str, values: dict[str, Any]) -> None:
+def _enable(folder: Path, name: str, preferences: dict[str, Any]) -> None:
+    """Import and register an add-on with its wheels, and set the artist's preferences for it."""
     _add_to_path(folder, name)
-    place = folder.joinpath(*name.split("."))
-    for wheel in sorted(place.glob("wheels/*.whl")):
-        if _fits(wheel.stem):
+    addon_folder = folder.joinpath(*name.split("."))
+    for wheel in sorted(addon_folder.glob("wheels/*.whl")):
+        if _fits_this_machine(wheel.stem):
             _add_wheel(wheel)
     module = importlib.import_module(name)
     addons = bpy.context.preferences.addons
@@ -47,24 +48,24 @@ def _enable(folder: Path, name: str, values: dict[str, Any]) -> None:
     if hasattr(module, "register"):
         module.register()
     vars(module).update(__addon_enabled__=True, __addon_persistent__=True)
-    for key, value in values.items():
+    for key, value in preferences.items():
         setattr(entry.preferences, key, value)
 
 
 def _add_to_path(folder: Path, name: str) -> None:
     """Let Python find an add-on. An extension is in the package of its repository."""
     *parents, _ = name.split(".")
-    paths = sys.path
-    for count in range(1, len(parents) + 1):
-        package = ".".join(parents[:count])
+    search_paths = sys.path
+    for depth in range(1, len(parents) + 1):
+        package = ".".join(parents[:depth])
         module = sys.modules.setdefault(package, types.ModuleType(package))
-        paths = vars(module).setdefault("__path__", [])
-    text = str(folder.joinpath(*parents))
-    if text not in paths:
-        paths.insert(0, text)
+        search_paths = vars(module).setdefault("__path__", [])
+    parent_folder = str(folder.joinpath(*parents))
+    if parent_folder not in search_paths:
+        search_paths.insert(0, parent_folder)
 
 
-def _fits(wheel: str) -> bool:
+def _fits_this_machine(wheel: str) -> bool:
     """Return whether a wheel, by its name, is for this machine and its Python."""
     *_, python, abi, system = wheel.split("-")
     version = f"cp{sys.version_info[0]}{sys.version_info[1]}"

@@ -13,65 +13,73 @@ from ..protocol.frames import RenderRequest
 
 
 class Batch:
-    """Frames that are tasks of their own. After each one, a line names its files.
+    """A batch consists of frames that are tasks of their own. After each, a line names its files.
 
     The batch ends early after a frame that was not saved, and when its time is over. Inside `with`,
-    Blender's messages are passed on frame by frame: each line would wake the node. A crash loses
-    the last ones, but that frame is then rendered on its own.
+    Blender's messages are passed on frame by frame, because each line would wake the node. A crash
+    loses the last messages, but that frame is then rendered on its own.
     """
 
     def __init__(self, request: RenderRequest) -> None:
         self._folder = request["outputs"]
-        self._request, self._began_s = request, time.perf_counter()  # its limit may change
+        self._request = request  # `frame_server` may change its time limit meanwhile
+        self._began_s = time.perf_counter()
         self._used_s = 0.0
-        self._known: set[str] = set()
+        self._known_files: set[str] = set()
         self._is_pending = False  # a saved frame waits for its preview
         self.goes_on = True
 
     def __enter__(self) -> None:
         flush_output()
         self._messages = tempfile.TemporaryFile(buffering=0)
-        self._output = os.fdopen(os.dup(1), "wb")
+        self._real_output = os.fdopen(os.dup(1), "wb")
         for descriptor in (1, 2):
             os.dup2(self._messages.fileno(), descriptor)
 
     def __exit__(self, *_: object) -> None:
         self._pass_on("")
-        with self._output, self._messages:
+        with self._real_output, self._messages:
             for descriptor in (1, 2):  # the node reads both from one pipe
-                os.dup2(self._output.fileno(), descriptor)
+                os.dup2(self._real_output.fileno(), descriptor)
 
-    def _pass_on(self, last: str) -> None:
+    def _pass_on(self, last_line: str) -> None:
         """Print the collected messages, without the dozens about a frame's progress."""
         flush_output()
         with open(self._messages.fileno(), "rb", closefd=False) as messages:
             messages.seek(0)
-            self._output.writelines(
+            self._real_output.writelines(
                 line.rstrip(b"\r\n") + b"\n" for line in messages if not line.startswith(b"Fra:")
             )
-        self._messages.truncate(self._messages.seek(0))
-        self._output.write(last.encode())
-        self._output.flush()
+        self._messages.seek(0)
+        self._messages.truncate(0)
+        self._real_output.write(last_line.encode())
+        self._real_output.flush()
 
     def end_frame(self, *, is_last: bool) -> None:
-        """Note that a frame is saved. `is_last`: of this call to Blender."""
-        before_s, self._used_s = self._used_s, time.perf_counter() - self._began_s
+        """Note that a frame is saved. With `is_last`, it ends the present call to Blender."""
+        before_s = self._used_s
+        self._used_s = time.perf_counter() - self._began_s
         frame_s = self._used_s - before_s  # the next one probably takes as long
         self.goes_on = self._used_s + frame_s < (self._request["batch_limit_s"] or 0)
         self._is_pending = is_last or not self.goes_on
         if not self._is_pending:
-            self._name_files()
+            self._report_frame()
 
     def end_run(self, *, is_whole: bool) -> None:
-        """Note that a call to Blender has ended. `is_whole`: it has saved all of its frames."""
+        """Note that a call to Blender has ended. With `is_whole`, it has saved all its frames."""
         self.goes_on &= is_whole
         if self._is_pending:
             self._is_pending = False
-            self._name_files()
+            self._report_frame()
 
-    def _name_files(self) -> None:
-        start, found = len(self._folder) + 1, os.walk(self._folder)
-        files = {f"{folder}/{name}"[start:] for folder, _, names in found for name in names}
-        new = sorted(path.replace(os.sep, "/") for path in files - self._known)
-        self._known = files
+    def _report_frame(self) -> None:
+        """Print that a frame is finished, with the files that are new since the frame before."""
+        prefix_length = len(self._folder) + 1
+        files = {
+            f"{folder}/{name}"[prefix_length:]
+            for folder, _, names in os.walk(self._folder)
+            for name in names
+        }
+        new = sorted(path.replace(os.sep, "/") for path in files - self._known_files)
+        self._known_files = files
         self._pass_on(f"{lines.FRAME_FINISHED}{json.dumps(new)}\n")

@@ -1,4 +1,4 @@
-"""A `blender` command line for the Python package `bpy`, and for a Blender that is open already.
+"""Execute Blender's command line in the Python package `bpy`, or in a Blender that is open already.
 
 It is started as `python embedded_blender.py -b file.blend …`, and prints Blender's messages.
 Arguments about windows, logging and debugging are ignored. Blender continues after a missing scene,
@@ -27,17 +27,36 @@ from . import render_calls, scene_settings
 _STATISTICS_EVERY_S = 0.5
 
 _IGNORED = {
-    *("-b", "--background", "-noaudio", "--factory-startup", "--offline-mode", "--online-mode"),
-    *("--python-use-system-env", "--enable-event-simulate", "-d", "--no-native-pixels", "-q"),
-    *("--quiet", "--disable-crash-handler", "--disable-abort-handler"),
+    "-b",
+    "--background",
+    "-noaudio",
+    "--factory-startup",
+    "--offline-mode",
+    "--online-mode",
+    "--python-use-system-env",
+    "--enable-event-simulate",
+    "-d",
+    "--no-native-pixels",
+    "-q",
+    "--quiet",
+    "--disable-crash-handler",
+    "--disable-abort-handler",
 }
 _IGNORED_WITH_VALUE = {
-    *("--log", "--log-level", "--log-file", "-setaudio", "--gpu-backend", "--debug-value"),
-    *("--verbose", "--app-template", "--env-system-datafiles", "--env-system-scripts"),
+    "--log",
+    "--log-level",
+    "--log-file",
+    "-setaudio",
+    "--gpu-backend",
+    "--debug-value",
+    "--verbose",
+    "--app-template",
+    "--env-system-datafiles",
+    "--env-system-scripts",
 }
 
 
-def print_render_stats() -> None:
+def _print_render_stats() -> None:
     """Print Blender's progress and the time of each frame, which `bpy` does not print."""
     printed_s = 0.0
 
@@ -46,7 +65,8 @@ def print_render_stats() -> None:
         if not isinstance(text, str):
             return
         if text.startswith("Time: "):
-            if bpy.app.version >= (5, 0):  # older ones print it, and each line counts as a frame
+            # Older Blenders print the time themselves, and each such line counts as a frame.
+            if bpy.app.version >= (5, 0):
                 print_lines(f" {text}")
         elif time.monotonic() - printed_s >= _STATISTICS_EVERY_S:
             printed_s = time.monotonic()
@@ -57,7 +77,8 @@ def print_render_stats() -> None:
 
 def run_as_program(words: list[str]) -> NoReturn:
     """Do what `blender` does with these arguments, then end the process."""
-    for stream in (sys.stdout, sys.stderr):  # as in Blender; Windows uses a code page for pipes
+    # Blender prints UTF-8, but Python on Windows uses a code page for pipes.
+    for stream in (sys.stdout, sys.stderr):
         stream.reconfigure(encoding="utf-8", errors="surrogateescape")  # type: ignore[union-attr]
     try:
         status = _run(words)
@@ -73,6 +94,7 @@ def run_as_program(words: list[str]) -> NoReturn:
 
 
 def _run(words: list[str]) -> int:
+    """Execute the arguments between Blender's first and last message; return the exit status."""
     own_words = words[: words.index("--")] if "--" in words else words
     command_line = CommandLine(own_words, is_of_process=True)
     app = bpy.app
@@ -81,8 +103,8 @@ def _run(words: list[str]) -> int:
         return 0
     print_lines(f"Blender {app.version_string} (hash {app.build_hash.decode()})")
     if "--factory-startup" not in words:
-        bpy.ops.wm.read_userpref()  # for example which graphics card to use
-    print_render_stats()
+        bpy.ops.wm.read_userpref()  # the preferences say, for example, which graphics card to use
+    _print_render_stats()
     try:
         command_line.run()
     except CommandLineError as error:
@@ -97,15 +119,18 @@ class CommandLineError(Exception):
 
 
 class CommandLine:
-    """Executes Blender's arguments. `is_of_process`: this process was started with them."""
+    """A command line executes Blender's arguments in their order.
+
+    `is_of_process` says that this process was started with them.
+    """
 
     def __init__(self, words: Sequence[str], *, is_of_process: bool = False) -> None:
         self.is_of_process = is_of_process
         self.words = iter(words)
         self.use_scripts = False
         self.exit_code_of_scripts = 1
-        self.option = ""  # all names of the present one, as Blender writes them in messages
-        self.handlers: dict[str, Callable[[], None]] = {
+        self.option = ""  # all names of the present option, as Blender writes them in messages
+        self.actions: dict[str, Callable[[], None]] = {
             "-y / --enable-autoexec": partial(setattr, self, "use_scripts", True),
             "-Y / --disable-autoexec": partial(setattr, self, "use_scripts", False),
             "-o / --render-output": self.set_output,
@@ -127,12 +152,12 @@ class CommandLine:
         }
 
     def run(self) -> None:
-        """Execute all arguments. Raises `CommandLineError` or SystemExit."""
-        options = {name: option for option in self.handlers for name in option.split(" / ")}
+        """Execute all arguments. Raises `CommandLineError` or `SystemExit`."""
+        options = {name: option for option in self.actions for name in option.split(" / ")}
         for word in self.words:
             if word in options:
                 self.option = options[word]
-                self.handlers[self.option]()
+                self.actions[self.option]()
             elif word in _IGNORED_WITH_VALUE:
                 next(self.words, None)
             elif word in _IGNORED or word.startswith(("--debug", "--log")):
@@ -140,20 +165,21 @@ class CommandLine:
             else:
                 if word.startswith("-"):
                     print_lines(f"unknown argument, loading as file: {word}")
-                self.open(word)
+                self.open_file(word)
 
     @property
     def scene(self) -> Any:
         return bpy.context.scene
 
     def next_argument(self, what: str) -> str:
+        """Return the value of the present option. `what` names it in the error if it is missing."""
         value = next(self.words, None)
         if value is None:
             raise CommandLineError(f"{what} must follow '{self.option}'.")
         return value
 
-    def frame(self, text: str) -> int:
-        """Return a frame number; `+N` counts from the scene's start, `-N` back from its end."""
+    def parse_number(self, text: str) -> int:
+        """Return a number; `+N` counts from the scene's first frame, `-N` back from its last."""
         try:
             number = int(text)
         except ValueError:
@@ -165,6 +191,7 @@ class CommandLine:
         return number
 
     def set_output(self) -> None:
+        """Set the output path; a relative one starts at the working directory."""
         path = self.next_argument("path")
         if not path.startswith("//"):
             # Since 5.0 a relative path starts at the file's folder.
@@ -186,15 +213,16 @@ class CommandLine:
             raise CommandLineError(f"engine not found '{name}'") from None
 
     def set_threads(self) -> None:
-        threads = self.frame(self.next_argument("thread number"))
+        """Set the number of threads for all files and scenes, as Blender does; 0 is automatic."""
+        threads = self.parse_number(self.next_argument("thread number"))
 
-        def apply(*_: Any) -> None:  # as in Blender, it is for all files and scenes
+        def apply(*_: Any) -> None:
             for scene in bpy.data.scenes:
                 scene.render.threads_mode = "FIXED" if threads else "AUTO"
                 scene.render.threads = threads or scene.render.threads
 
         apply()
-        if self.is_of_process:  # in an open Blender, it would outlast its job
+        if self.is_of_process:  # in an open Blender, the handler would outlast its job
             bpy.app.handlers.load_post.append(bpy.app.handlers.persistent(apply))
 
     def set_scene(self) -> None:
@@ -205,26 +233,28 @@ class CommandLine:
         bpy.context.window.scene = scene
 
     def set_frame(self, setting: str, what: str) -> None:
-        setattr(self.scene, setting, self.frame(self.next_argument(what)))
+        setattr(self.scene, setting, self.parse_number(self.next_argument(what)))
 
-    def open(self, word: str) -> None:
+    def open_file(self, word: str) -> None:
+        """Open a .blend, or end with status 1 if Blender cannot."""
         path = str(Path(word).absolute())
         is_open = False
 
-        def remember(*_: Any) -> None:
+        def note_opened(*_: Any) -> None:
             nonlocal is_open
             is_open = True
 
-        loaded = bpy.app.handlers.load_post
-        loaded.append(bpy.app.handlers.persistent(remember))
+        load_handlers = bpy.app.handlers.load_post
+        load_handlers.append(bpy.app.handlers.persistent(note_opened))
         # Blender has printed the errors; after some of them, the file is open nevertheless.
         with suppress(RuntimeError):
             bpy.ops.wm.open_mainfile(filepath=path, load_ui=False, use_scripts=self.use_scripts)
-        loaded.remove(remember)
+        load_handlers.remove(note_opened)
         if not is_open:
             raise SystemExit(1)
 
     def run_file(self) -> None:
+        """Run a Python file. One that cannot be read counts as a failed script."""
         path = Path(self.next_argument("file name")).absolute()
         try:
             code = path.read_text(encoding="utf-8")
@@ -251,7 +281,7 @@ class CommandLine:
         """Run `code` as the main module, as scripts for Blender expect."""
         module = types.ModuleType("__main__")
         module.__file__ = name
-        ours = sys.modules["__main__"]
+        own_main = sys.modules["__main__"]
         sys.modules["__main__"] = module
         try:
             exec(compile(code, name, "exec"), module.__dict__)  # noqa: S102 - the command line contains this code
@@ -262,15 +292,16 @@ class CommandLine:
             print_lines(*f"Error: Python: {text}".splitlines())
             self.end_after_script(name)
         finally:
-            sys.modules["__main__"] = ours
+            sys.modules["__main__"] = own_main
 
     def end_after_script(self, name: str) -> None:
+        """End after a script has failed, unless `--python-exit-code` is 0."""
         if self.exit_code_of_scripts:
             print_lines(f"Error: script failed, file: '{name}', exiting.")
             raise SystemExit(self.exit_code_of_scripts)
 
     def set_exit_code(self) -> None:
-        self.exit_code_of_scripts = self.frame(self.next_argument("exit code number"))
+        self.exit_code_of_scripts = self.parse_number(self.next_argument("exit code number"))
 
     def enable_addons(self) -> None:
         import addon_utils
@@ -279,14 +310,15 @@ class CommandLine:
             addon_utils.enable(name)
 
     def render_frames(self) -> None:
+        """Render a list of frames and ranges, such as `1,5..8`."""
         frames: list[int] = []
         text = self.next_argument("frame number")
         for part in text.split(","):
             if not part:
                 raise CommandLineError(f"incorrect comma use '{self.option} {text}'.")
             first, dots, last = part.partition("..")
-            start = self.frame(first)
-            end = self.frame(last) if dots else start
+            start = self.parse_number(first)
+            end = self.parse_number(last) if dots else start
             if end < start:
                 raise CommandLineError(f"negative range '{self.option} {part}'.")
             frames += range(start, end + 1)
@@ -304,8 +336,8 @@ class CommandLine:
         scene = self.scene
         step_before, scene.frame_step = scene.frame_step, step
         try:
-            missing = [frame for frame in frames if not skips_existing(scene, frame)]
-            for run in contiguous_runs(missing, step):
+            missing = [frame for frame in frames if not render_calls.skips_existing(scene, frame)]
+            for run in _contiguous_runs(missing, step):
                 # Do not change the scene's range, as frames may depend on it.
                 with suppress(RuntimeError):  # Blender has printed the reason, and goes on
                     if bpy.app.version < (5, 0):  # its operator takes no frames
@@ -320,21 +352,8 @@ class CommandLine:
             scene.frame_step = step_before
 
 
-def skips_existing(scene: Any, frame: int) -> bool:
-    """Return whether the frame exists and shall be kept. Blender 5 would not report this."""
-    render = scene.render
-    if render.use_overwrite or render.is_movie_format or render.use_multiview:
-        return False
-    try:
-        path = Path(bpy.path.abspath(render.frame_path(frame=frame)))
-    except RuntimeError:  # the output path is not a valid template; rendering reports this, too
-        return False
-    if path.exists():
-        print_lines(f'skipping existing frame "{path}"')
-    return path.exists()
-
-
-def contiguous_runs(frames: list[int], step: int) -> list[list[int]]:
+def _contiguous_runs(frames: list[int], step: int) -> list[list[int]]:
+    """Group frames into runs, in which each frame is one step after the one before."""
     runs = [frames[:1]] if frames else []
     for before, frame in pairwise(frames):
         if frame - before == step:

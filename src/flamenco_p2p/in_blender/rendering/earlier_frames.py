@@ -17,16 +17,20 @@ import bpy
 from ..protocol import lines
 from ..scene.simulations import moves_bodies
 from ..scripts.script_memory import run_after_frame
-from .render_calls import render_frames
+from .render_calls import render_frames, set_frame_unnoticed
 
 _ONLY_FOR_PICTURES = (
-    *("render_init", "render_post", "render_write", "render_stats", "render_complete"),
+    "render_init",
+    "render_post",
+    "render_write",
+    "render_stats",
+    "render_complete",
     "render_cancel",
 )
 
 
 class _NoPicture(bpy.types.RenderEngine):  # type: ignore[misc]
-    """Evaluates a scene as for a picture, but makes none."""
+    """This engine evaluates a scene as for a picture, but makes none."""
 
     bl_idname = "FLAMENCO_P2P_NO_PICTURE"
     bl_label = "No Picture"
@@ -37,7 +41,7 @@ class _NoPicture(bpy.types.RenderEngine):  # type: ignore[misc]
 
 
 class _NoPictures(bpy.types.RenderEngine):  # type: ignore[misc]
-    """Evaluates a whole animation as for pictures, but makes none."""
+    """This engine evaluates a whole animation as for pictures, but makes none."""
 
     bl_idname = "FLAMENCO_P2P_NO_PICTURES"
     bl_label = "No Pictures"
@@ -48,7 +52,7 @@ class _NoPictures(bpy.types.RenderEngine):  # type: ignore[misc]
 
 
 class _NoDrawnPictures(_NoPictures):
-    """The same, as if the graphics card drew them: Blender then evaluates the scene only once."""
+    """This variant pretends to draw on the graphics card, so the scene is evaluated only once."""
 
     bl_idname = "FLAMENCO_P2P_NO_DRAWN_PICTURES"
     bl_use_gpu_context = True
@@ -56,12 +60,13 @@ class _NoDrawnPictures(_NoPictures):
 
 def _evaluate(engine: Any, scene: Any) -> None:
     """Evaluate the times that a picture with motion blur consists of."""
-    # Silence counts as a stall, and the standard output is dropped meanwhile.
+    # The node takes silence for a stall, and the standard output is discarded meanwhile.
     sys.stderr.write(f"{lines.PROGRESS}earlier frame {scene.frame_current}\n")
     sys.stderr.flush()
     if scene.render.use_motion_blur:
-        frame, half = scene.frame_current, scene.render.motion_blur_shutter / 2
-        for time in (frame - half, frame + half):
+        frame = scene.frame_current
+        half_shutter = scene.render.motion_blur_shutter / 2
+        for time in (frame - half_shutter, frame + half_shutter):
             engine.frame_set(math.floor(time), time - math.floor(time))
         engine.frame_set(frame, 0.0)
 
@@ -76,15 +81,17 @@ def play(scene: Any, frames: Iterable[int]) -> None:
         sys.stderr.flush()
         with _other_engine(scene, _NoPicture), suppress(RuntimeError):
             render_frames(scene, frame, frame)
-        # Blender has gone back to the frame that it showed. An assignment would mark the scene.
-        scenes = bpy.data.scenes
-        shown = [one.frame_current for one in scenes]
-        scenes.foreach_set(
-            "frame_current", [frame if s == scene else s.frame_current for s in scenes]
-        )
-        run_after_frame(scene)
-        if len(scenes) == len(shown):
-            scenes.foreach_set("frame_current", shown)
+        _run_handlers_after(scene, frame)
+
+
+def _run_handlers_after(scene: Any, frame: int) -> None:
+    """Run the handlers that follow a frame, although Blender is back in the frame it showed."""
+    scenes = bpy.data.scenes
+    shown_frames = [other.frame_current for other in scenes]
+    set_frame_unnoticed(scene, frame)
+    run_after_frame(scene)
+    if len(scenes) == len(shown_frames):
+        scenes.foreach_set("frame_current", shown_frames)
 
 
 def play_at_once(scene: Any, frame: int) -> int:
@@ -100,7 +107,8 @@ def play_at_once(scene: Any, frame: int) -> int:
     last = scene.frame_end if fluids else min(scene.frame_end, 2 * frame - scene.frame_start)
     last = max(last, frame)
     engine = _NoPictures if scene.render.use_persistent_data else _NoDrawnPictures
-    with _other_engine(scene, engine), suppress(RuntimeError):  # the next picture tells why, too
+    # An error is ignored here, as the next picture reports its reason, too.
+    with _other_engine(scene, engine), suppress(RuntimeError):
         render_frames(scene, scene.frame_start, last)
     _hold_bodies(scene)
     return last
@@ -120,24 +128,26 @@ def _hold_bodies(scene: Any) -> None:
 
 
 @contextmanager
-def _other_engine(scene: Any, other: type) -> Iterator[None]:
+def _other_engine(scene: Any, other: type[_NoPicture | _NoPictures]) -> Iterator[None]:
     """Render with another engine, and without the handlers that are only for pictures."""
-    with suppress(ValueError):  # registered already
+    with suppress(ValueError):  # the engine is registered already
         bpy.utils.register_class(other)
-    lists = [getattr(bpy.app.handlers, name, []) for name in _ONLY_FOR_PICTURES]
-    handlers = [list(functions) for functions in lists]
-    engine, scene.render.engine = scene.render.engine, other.bl_idname  # type: ignore[attr-defined]
-    for functions in lists:
+    handler_lists = [getattr(bpy.app.handlers, name, []) for name in _ONLY_FOR_PICTURES]
+    own_handlers = [list(functions) for functions in handler_lists]
+    own_engine = scene.render.engine
+    scene.render.engine = other.bl_idname
+    for functions in handler_lists:
         functions.clear()
-    path = scene.render.filepath
+    own_path = scene.render.filepath
     try:
         # Blender would skip the frames that exist, and some Blenders save empty pictures.
         with tempfile.TemporaryDirectory() as folder:
             scene.render.filepath = str(Path(folder, "######"))
             yield
     finally:
-        scene.render.engine, scene.render.filepath = engine, path
-        for functions, before in zip(lists, handlers, strict=True):
+        scene.render.engine = own_engine
+        scene.render.filepath = own_path
+        for functions, before in zip(handler_lists, own_handlers, strict=True):
             functions[:] = before
 
 
@@ -160,16 +170,16 @@ def use_own_fluid_caches() -> None:
     for obj in bpy.data.objects:
         for domain in _replayed_fluids(obj):
             folder = Path(bpy.path.abspath(domain.cache_directory, library=obj.library))
-            own = tempfile.mkdtemp(prefix="fluid-", dir=Path(bpy.data.filepath).parent)
+            own_folder = tempfile.mkdtemp(prefix="fluid-", dir=Path(bpy.data.filepath).parent)
             if folder.is_dir():
-                shutil.copytree(folder, own, copy_function=_link_or_copy, dirs_exist_ok=True)
-            domain.cache_directory = own
+                shutil.copytree(folder, own_folder, copy_function=_link_or_copy, dirs_exist_ok=True)
+            domain.cache_directory = own_folder
 
 
 def _replayed_fluids(obj: Any) -> list[Any]:
     """Return the domains of fluids that are simulated while frames are shown or rendered."""
-    domains = [one.domain_settings for one in obj.modifiers if one.type == "FLUID"]
-    return [one for one in domains if one is not None and one.cache_type == "REPLAY"]
+    domains = [modifier.domain_settings for modifier in obj.modifiers if modifier.type == "FLUID"]
+    return [domain for domain in domains if domain is not None and domain.cache_type == "REPLAY"]
 
 
 def _link_or_copy(source: str, target: str) -> None:

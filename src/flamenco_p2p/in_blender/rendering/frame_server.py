@@ -34,13 +34,14 @@ from ..protocol.frames import (
 )
 from .render_session import RenderSession
 
-_FIRST_REQUEST_S = 0.005  # to read one that was sent during the start
+_FIRST_REQUEST_S = 0.005  # this is enough to read a request that was sent while Blender started
 
 
 def serve_without_file() -> None:
     """Open the file of the first request, then render as `serve`."""
-    requests = read_requests()
-    try:  # somebody may wait for an answer, and then needs some time to make the job
+    requests = _read_requests()
+    # A question comes first: its submission waits, and then needs some time to make the job.
+    try:
         first = requests.get(timeout=_FIRST_REQUEST_S)
     except queue.Empty:
         first = None
@@ -49,7 +50,8 @@ def serve_without_file() -> None:
         first = None
     with suppress(Exception):  # this only saves time
         _load_colour_transforms()
-    _serve(itertools.chain(filter(None, [first]), iter(requests.get, None)), file_is_open=False)
+    waiting = [first] if first else []
+    _serve(itertools.chain(waiting, iter(requests.get, None)), file_is_open=False)
 
 
 def _load_colour_transforms() -> None:
@@ -62,13 +64,14 @@ def _load_colour_transforms() -> None:
 
 def serve() -> None:
     """Render the requested frames until stdin ends."""
-    requests = read_requests()
+    requests = _read_requests()
     first = requests.get()
     print_lines(lines.FILE_IS_OPEN)
     _serve(itertools.chain([first], iter(requests.get, None)), file_is_open=True)
 
 
 def _answer_question(message: QuestionMessage) -> None:
+    """Answer a submission's question about a scene, and print only the message's mark."""
     # An error leaves the caller without a result; its own Blender then tells the reason.
     with silence(), silence(2), suppress(Exception):
         from ..submission.scene_questions import answer_and_forget  # few Blenders need it
@@ -78,13 +81,16 @@ def _answer_question(message: QuestionMessage) -> None:
 
 
 def _serve(messages: Iterator[Message], *, file_is_open: bool) -> None:
-    session, arguments = RenderSession(file_is_open=file_is_open), None
+    """Answer each message in turn. A request with other arguments begins a new session."""
+    session = RenderSession(file_is_open=file_is_open)
+    arguments = None
     for message in messages:
         if "question" in message:
             _answer_question(message)
             continue
         request = message["render"]
-        began_s, processor_s = time.perf_counter(), time.process_time()
+        began_s = time.perf_counter()
+        processor_began_s = time.process_time()
         try:
             if arguments not in (None, request["arguments"]):
                 session.close()
@@ -92,7 +98,8 @@ def _serve(messages: Iterator[Message], *, file_is_open: bool) -> None:
             arguments = request["arguments"]
             rendered = session.render(request)
             cards = count_cards(bpy.context.scene)
-            seconds, processor_s = time.perf_counter() - began_s, time.process_time() - processor_s
+            seconds = time.perf_counter() - began_s
+            processor_s = time.process_time() - processor_began_s
             answer = RenderAnswer(rendered, seconds, processor_s, cards, session.leaves_nothing)
             result = json.dumps(answer)
         except BaseException as error:
@@ -103,12 +110,12 @@ def _serve(messages: Iterator[Message], *, file_is_open: bool) -> None:
         end_answer(f"{message['mark']} {result}")
 
 
-def read_requests() -> queue.SimpleQueue[Message]:
+def _read_requests() -> queue.SimpleQueue[Message]:
     """Return the requests as they arrive. Scripts in the file find an empty stdin, as always."""
     source = os.fdopen(os.dup(0), encoding="utf-8")
-    nothing = os.open(os.devnull, os.O_RDONLY)
-    os.dup2(nothing, 0)
-    os.close(nothing)
+    null_device = os.open(os.devnull, os.O_RDONLY)
+    os.dup2(null_device, 0)
+    os.close(null_device)
     requests: queue.SimpleQueue[Message] = queue.SimpleQueue()
 
     def read() -> None:
@@ -116,11 +123,12 @@ def read_requests() -> queue.SimpleQueue[Message]:
         for line in source:
             if line.strip() != END_BATCH:
                 message: Message = json.loads(line)
-                requests.put(last := message)
+                last = message
+                requests.put(message)
             elif last is not None and "render" in last:
                 last["render"]["batch_limit_s"] = 0
-        # Also while rendering: nobody waits for the frame any more. Without any request, this
-        # Blender was started by a program that keeps stdin for itself.
+        # Blender ends even while it renders, as nobody waits for the frame any more. Without any
+        # request, it was started by a program that keeps stdin for itself.
         os._exit(0 if last else NO_REQUESTS_STATUS)
 
     threading.Thread(target=read, daemon=True).start()

@@ -9,6 +9,7 @@ from typing import Any
 import bpy
 
 from ..handlers import handling
+from .render_calls import set_frame_unnoticed
 
 
 def hair_depends_on_first_frame(scene: Any) -> bool:
@@ -20,56 +21,53 @@ def hair_depends_on_first_frame(scene: Any) -> bool:
     growing = [obj for obj in bpy.data.objects if _grows_hair(obj) and _may_move(obj)]
     layers = [layer for layer in scene.view_layers if layer.use]
     # Blender forgets an object while it renders a layer without it.
-    return any(len(layers) == 1 or all(_is_in(obj, one) for one in layers) for obj in growing)
+    return any(len(layers) == 1 or all(_is_in(obj, layer) for layer in layers) for obj in growing)
 
 
 def _grows_hair(obj: Any) -> bool:
+    """Return whether an object has particle hair that was not combed."""
     systems = obj.particle_systems
-    return any(one.settings.type == "HAIR" and not one.is_edited for one in systems)
+    return any(system.settings.type == "HAIR" and not system.is_edited for system in systems)
 
 
 def _may_move(obj: Any) -> bool:
-    has_modifiers = any(one.type != "PARTICLE_SYSTEM" for one in obj.modifiers)
+    """Return whether an object's place or shape may differ from frame to frame."""
+    has_modifiers = any(modifier.type != "PARTICLE_SYSTEM" for modifier in obj.modifiers)
     is_placed_by_others = obj.parent or obj.constraints or obj.rigid_body
-    shapes = getattr(obj.data, "shape_keys", None)
-    return bool(has_modifiers or is_placed_by_others or shapes or obj.animation_data)
+    shape_keys = getattr(obj.data, "shape_keys", None)
+    return bool(has_modifiers or is_placed_by_others or shape_keys or obj.animation_data)
 
 
 def _is_in(obj: Any, layer: Any) -> bool:
-    return any(one == obj for one in layer.objects)
+    return any(member == obj for member in layer.objects)
 
 
 @contextmanager
 def hair_grown_in_first_frame(scene: Any) -> Iterator[None]:
     """Let the next picture evaluate the scene's first frame before its own, unseen by scripts."""
-    handlers, wanted, is_done = bpy.app.handlers, None, False
+    handlers = bpy.app.handlers
+    first_frame = scene.frame_start
+    wanted_frame: int | None = None
+    is_done = False
 
-    def go_to_first(changed: Any, *_: Any) -> None:
-        nonlocal wanted, is_done
-        if not is_done and changed == scene and scene.frame_current > first:
-            wanted = _change_frame(scene, first)
-        is_done |= changed == scene
+    def go_to_first(changed_scene: Any, *_: Any) -> None:
+        nonlocal wanted_frame, is_done
+        if is_done or changed_scene != scene:
+            return
+        if scene.frame_current > first_frame:
+            wanted_frame = scene.frame_current
+            set_frame_unnoticed(scene, first_frame)
+        is_done = True
 
     def go_back(_: Any, depsgraph: Any) -> None:
-        nonlocal wanted
-        if wanted is not None:
-            _change_frame(scene, wanted)
-            wanted = None
+        nonlocal wanted_frame
+        if wanted_frame is not None:
+            set_frame_unnoticed(scene, wanted_frame)
+            wanted_frame = None
             depsgraph.update()
 
-    first = scene.frame_start
     with (
         handling(handlers.frame_change_pre, go_to_first),
         handling(handlers.frame_change_post, go_back, first=True),
     ):
         yield
-
-
-def _change_frame(scene: Any, frame: int) -> int:
-    """Set the present frame, and return the one before.
-
-    An assignment would mark the scene, and its animation would then overrule what scripts set.
-    """
-    before, scenes = scene.frame_current, bpy.data.scenes
-    scenes.foreach_set("frame_current", [frame if s == scene else s.frame_current for s in scenes])
-    return int(before)

@@ -21,45 +21,54 @@ from ..scene import compositor
 from ..scene.sequencer import top_strips
 
 _IMAGE_NODES = ("CompositorNodeImage", "ShaderNodeTexImage", "ShaderNodeTexEnvironment")
-_NUMBER = re.compile(r"\d+(?=[^\d/\\]*$)")
+_LAST_NUMBER_IN_NAME = re.compile(r"\d+(?=[^\d/\\]*$)")
 
 
 @contextmanager
 def reporting_sequence_gaps(scene: Any) -> Iterator[None]:
     """Print which pictures of a sequence the frames in this context lack; Blender may not."""
 
-    def look(*_: Any) -> None:
-        frame = scene.frame_current
-        nodes = [*_sequence_nodes(scene)]
-        paths = {_picture(node, frame) for node in nodes}
-        textures = {_picture(node, frame) for node in nodes if hasattr(node, "image_user")}
-        for strip in _image_strips(scene):
-            if strip.frame_final_start <= frame < strip.frame_final_end and (
-                element := strip.strip_elem_from_frame(frame)
-            ):
-                folder = bpy.path.abspath(strip.directory, library=scene.library)
-                paths.add(os.path.normpath(f"{folder}/{element.filename}"))
-        for path in paths:
-            if os.path.exists(path):
-                continue
-            if path in textures:  # in the words of newer Cycles, so that there is one warning
-                print_lines(f"Image file {path} does not exist")
-            else:
-                print_lines(f"{lines.SEQUENCE_GAP}{path}")
+    def report(*_: Any) -> None:
+        _report_gaps(scene)
 
     if bpy.app.driver_namespace.get(HELD_OVERRIDES):
         _report_missing_textures(scene)
     has_sequences = any(_sequence_nodes(scene)) or _image_strips(scene)
-    with handling(bpy.app.handlers.render_pre, look) if has_sequences else nullcontext():
+    with handling(bpy.app.handlers.render_pre, report) if has_sequences else nullcontext():
         yield
 
 
+def _report_gaps(scene: Any) -> None:
+    """Print the missing pictures of the sequences that nodes and strips show in this frame."""
+    frame = scene.frame_current
+    nodes = list(_sequence_nodes(scene))
+    paths = {_picture_path(node, frame) for node in nodes}
+    textures = {_picture_path(node, frame) for node in nodes if hasattr(node, "image_user")}
+    for strip in _image_strips(scene):
+        is_shown = strip.frame_final_start <= frame < strip.frame_final_end
+        if is_shown and (element := strip.strip_elem_from_frame(frame)):
+            folder = bpy.path.abspath(strip.directory, library=scene.library)
+            paths.add(os.path.normpath(f"{folder}/{element.filename}"))
+    for path in paths:
+        if os.path.exists(path):
+            continue
+        if path in textures:  # newer Cycles prints the same words, so there is only one warning
+            print_lines(f"Image file {path} does not exist")
+        else:
+            print_lines(f"{lines.SEQUENCE_GAP}{path}")
+
+
 def _report_missing_textures(scene: Any) -> None:
-    """An override may show what was hidden when the file was checked. Older Cycles is silent."""
+    """Print the missing textures that the scene shows, as older Cycles does not.
+
+    An override may show what was hidden when the file was checked.
+    """
     paths = {
-        one: os.path.normpath(bpy.path.abspath(one.filepath, library=one.library))
-        for one in bpy.data.images
-        if one.source == "FILE" and one.filepath and not (one.packed_file or one.use_multiview)
+        image: os.path.normpath(bpy.path.abspath(image.filepath, library=image.library))
+        for image in bpy.data.images
+        if image.source == "FILE"
+        and image.filepath
+        and not (image.packed_file or image.use_multiview)
     }
     missing = {image for image, path in paths.items() if not os.path.exists(path)}
     for path in {paths[node.image] for node in _image_nodes(scene, missing)}:
@@ -69,20 +78,21 @@ def _report_missing_textures(scene: Any) -> None:
 def _image_strips(scene: Any) -> list[Any]:
     """Return the strips outside of meta strips that show sequences."""
     editor: Any = scene.sequence_editor if scene.render.use_sequencer else None
-    muted = {at for at, one in enumerate(getattr(editor, "channels", ())) if one.mute}
+    channels = getattr(editor, "channels", ())
+    muted = {number for number, channel in enumerate(channels) if channel.mute}
     strips = top_strips(scene) if editor is not None else ()
     return [
-        one
-        for one in strips
-        if one.type == "IMAGE" and len(one.elements) > 1
-        if not (one.mute or one.channel in muted or one.use_multiview)
+        strip
+        for strip in strips
+        if strip.type == "IMAGE" and len(strip.elements) > 1
+        if not (strip.mute or strip.channel in muted or strip.use_multiview)
     ]
 
 
 def _sequence_nodes(scene: Any) -> Iterator[Any]:
     """Yield the nodes that show a sequence, except where keyframes or drivers may choose in it."""
     sequences = {image for image in bpy.data.images if image.source == "SEQUENCE"}
-    return (one for one in _image_nodes(scene, sequences) if one.id_data.animation_data is None)
+    return (node for node in _image_nodes(scene, sequences) if node.id_data.animation_data is None)
 
 
 def _image_nodes(scene: Any, images: set[Any]) -> Iterator[Any]:
@@ -90,7 +100,7 @@ def _image_nodes(scene: Any, images: set[Any]) -> Iterator[Any]:
     if not images:
         return
     trees = [*compositor.trees(scene), *_shader_trees(scene)]
-    for tree in trees:  # grows meanwhile
+    for tree in trees:  # the loop appends the node groups that it finds
         for node in tree.nodes:
             if node.mute or not any(socket.is_linked for socket in node.outputs):
                 continue
@@ -102,32 +112,40 @@ def _image_nodes(scene: Any, images: set[Any]) -> Iterator[Any]:
 
 
 def _leads_to_output(node: Any) -> bool:
+    """Return whether a chain of links leads from a node to an output of its tree."""
     reached = [node]
-    for one in reached:  # grows meanwhile
-        following = {link.to_node for socket in one.outputs for link in socket.links}
-        if any("Output" in each.bl_idname or not each.outputs for each in following):
+    for source in reached:  # the loop appends the nodes that it reaches
+        following = {link.to_node for socket in source.outputs for link in socket.links}
+        if any("Output" in target.bl_idname or not target.outputs for target in following):
             return True
         reached += following.difference(reached)
     return False
 
 
 def _shader_trees(scene: Any) -> set[Any]:
-    """Return those of the world, and of the materials on objects that are rendered."""
-    objects = [one for layer in scene.view_layers if layer.use for one in layer.objects]
-    hidden = {one for some in bpy.data.collections if some.hide_render for one in some.all_objects}
-    owners, instanced = {scene.world}, set()
-    for one in objects:  # grows meanwhile
-        if one.hide_render or one in hidden:
+    """Return the node trees of the world, and of the materials on objects that are rendered."""
+    objects = [obj for layer in scene.view_layers if layer.use for obj in layer.objects]
+    hidden = {
+        obj
+        for collection in bpy.data.collections
+        if collection.hide_render
+        for obj in collection.all_objects
+    }
+    owners = {scene.world}
+    instanced = set()
+    for obj in objects:  # the loop appends the objects of instanced collections
+        if obj.hide_render or obj in hidden:
             continue
-        owners.update(slot.material for slot in one.material_slots)
-        if (collection := one.instance_collection) is not None and collection not in instanced:
+        owners.update(slot.material for slot in obj.material_slots)
+        if (collection := obj.instance_collection) is not None and collection not in instanced:
             instanced.add(collection)
             objects += collection.all_objects
-    has_nodes = bpy.app.version >= (5, 0, 0)  # they can no longer be switched off
-    return {one.node_tree for one in owners if one and (has_nodes or one.use_nodes)} - {None}
+    always_has_nodes = bpy.app.version >= (5, 0, 0)  # nodes can no longer be switched off
+    trees = {owner.node_tree for owner in owners if owner and (always_has_nodes or owner.use_nodes)}
+    return trees - {None}
 
 
-def _picture(node: Any, frame: int) -> str:
+def _picture_path(node: Any, frame: int) -> str:
     """Return the file that a node shows in a frame, or at the nearest end of its time."""
     user = getattr(node, "image_user", node)
     count = max(1, user.frame_duration)
@@ -135,5 +153,6 @@ def _picture(node: Any, frame: int) -> str:
     position = position % count if user.use_cyclic else min(max(0, position), count - 1)
     number = position + 1 + user.frame_offset
     path: str = bpy.path.abspath(node.image.filepath, library=node.image.library)
-    stem, ending = os.path.splitext(path)
-    return os.path.normpath(_NUMBER.sub(lambda old: f"{number:0{len(old[0])}d}", stem) + ending)
+    stem, extension = os.path.splitext(path)
+    stem = _LAST_NUMBER_IN_NAME.sub(lambda digits: f"{number:0{len(digits[0])}d}", stem)
+    return os.path.normpath(stem + extension)

@@ -11,6 +11,7 @@ from typing import Any
 import bpy
 
 from ..console import print_on_new_line
+from ..handlers import forgets_frames
 from ..outputs.paths import escape_braces
 from ..overrides.properties import HELD_OVERRIDES
 from ..protocol import lines
@@ -28,6 +29,7 @@ _FORMATS = {
     "AVIRAW": "AVI_RAW",
     "MPEG": "FFMPEG",
 }
+_STAMPS_BETWEEN_FILE_AND_NOTE = ("date", "render_time", "memory", "hostname")
 _MEDIA_TYPES = {"FFMPEG": "VIDEO", "OPEN_EXR_MULTILAYER": "MULTI_LAYER_IMAGE"}  # since 5.0
 
 
@@ -36,7 +38,7 @@ def prepare_blender(checkout: str = "") -> None:
 
     Later, this would discard the simulations that are stored in the file.
     """
-    # With it, each call to render but the first one gives slightly other shapes in EEVEE.
+    # With GPU subdivision, each call to render but the first gives slightly other shapes in EEVEE.
     system = bpy.context.preferences.system
     if getattr(system, "use_gpu_subdivision", False):
         system.use_gpu_subdivision = False
@@ -47,9 +49,10 @@ def prepare_blender(checkout: str = "") -> None:
 def prepare_scenes(shown_file: str, checkout: str, *, has_output: bool = False) -> None:
     """Prepare all scenes for rendering from the command line.
 
-    `shown_file`: the text that frames show as the .blend's name if the artist wants it there. The
-    real path on this machine means nothing to people. `checkout`: the folder with the job's copied
-    files; "": they are shared. `has_output`: the job names a path for its frames.
+    `shown_file` is the text that frames show as the .blend's name if the artist wants it there, as
+    the real path on this machine means nothing to people. `checkout` is the folder with the job's
+    copied files, or "" if they are shared. `has_output` says that the job names a path for its
+    frames.
     """
     watched_files().after_opening(bpy.data.filepath)
     watched_files().reads.look_at_data()
@@ -77,6 +80,7 @@ def _use_own_texture_cache(checkout: str) -> None:
     cache = Path(f"{checkout}-tx")
     bpy.context.preferences.filepaths.texture_cache_directory = str(cache)
 
+    @forgets_frames
     def keep_valid(*_: Any) -> None:
         # Cycles wants a cached file to have its image's time. A copied image never changes, but its
         # time does: the node notes each use there.
@@ -84,35 +88,40 @@ def _use_own_texture_cache(checkout: str) -> None:
         images = {path.name: path for path in Path(checkout).rglob("*")} if cached else {}
         for path in cached:
             with suppress(KeyError, OSError):
-                time_ns = images[path.name.rsplit(".", 2)[0]].stat().st_mtime_ns
+                image_name = path.name.rsplit(".", 2)[0]
+                time_ns = images[image_name].stat().st_mtime_ns
                 os.utime(path, ns=(time_ns, time_ns))
 
-    keep_valid.forgets_frames = True  # type: ignore[attr-defined]
     bpy.app.handlers.render_pre.append(keep_valid)
 
 
 def _stamp_file_name(render: Any, text: str) -> None:
     """Show `text` instead of the file's path, as a note, which appears in the same corner."""
-    others = ("date", "render_time", "memory", "hostname")  # between the file and the note
     line = text if render.use_stamp_labels else text.removeprefix("File ")
     note = render.stamp_note_text if render.use_stamp_note else ""
-    render.use_stamp_filename, render.use_stamp_note = False, True
+    render.use_stamp_filename = False
+    render.use_stamp_note = True
     render.stamp_note_text = f"{line}\n{note}" if note else line
-    name, line = render.id_data.name, render.stamp_note_text[: len(line)]
+    scene_name = render.id_data.name
+    line = render.stamp_note_text[: len(line)]
 
+    @forgets_frames
     def keep_line(scene: Any, *_: Any) -> None:
-        now = scene.render
-        if scene.name != name or not now.use_stamp:
+        settings = scene.render
+        if scene.name != scene_name or not settings.use_stamp:
             return
-        if line not in now.stamp_note_text:  # a script has set the note
-            now.stamp_note_text = f"{line}\n{now.stamp_note_text}".rstrip("\n")
-        if now.stamp_note_text != line or any(getattr(now, f"use_stamp_{one}") for one in others):
+        if line not in settings.stamp_note_text:  # a script has set the note
+            settings.stamp_note_text = f"{line}\n{settings.stamp_note_text}".rstrip("\n")
+        stamps_between = (
+            getattr(settings, f"use_stamp_{stamp}") for stamp in _STAMPS_BETWEEN_FILE_AND_NOTE
+        )
+        if settings.stamp_note_text != line or any(stamps_between):
             print_on_new_line(lines.NAME_IN_NOTE)
 
-    keep_line.forgets_frames = True  # type: ignore[attr-defined]
     bpy.app.handlers.render_pre.append(keep_line)
     if bpy.app.handlers.frame_change_pre or bpy.app.handlers.frame_change_post:
-        bpy.app.handlers.frame_change_pre.append(keep_line)  # early; see `render_outputs`
+        # The note is best changed before the scene is evaluated; see `outputs/render_outputs`.
+        bpy.app.handlers.frame_change_pre.append(keep_line)
         bpy.app.handlers.frame_change_post.append(keep_line)
 
 
@@ -145,6 +154,7 @@ def set_format(name: str) -> bool:
 
 
 def _is_hdr(scene: Any) -> bool:
+    """Return whether a scene's output is made for an HDR display."""
     image = scene.render.image_settings
     owner = image if getattr(image, "color_management", "") == "OVERRIDE" else scene
     return str(owner.display_settings.display_device).startswith("Rec.2100")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, NamedTuple
 
 import bpy
 
@@ -13,7 +13,15 @@ from ..console import print_lines
 from ..handlers import handling
 from ..protocol import lines
 
-_LAST_STEPS = ("Sample", "Rendered", "Denoising")  # of Cycles, before it finishes a view layer
+# Cycles reports one of these steps before it finishes a view layer.
+_LAST_STEPS = ("Sample", "Rendered", "Denoising")
+
+
+class _Step(NamedTuple):
+    """A step is a part of a render that Cycles names in its progress."""
+
+    name: str
+    began_s: float
 
 
 @contextmanager
@@ -25,20 +33,22 @@ def timing_preparation(scene: Any, *, is_wanted: bool) -> Iterator[None]:
     if not is_wanted or scene.render.engine != "CYCLES" or scene.render.use_persistent_data:
         yield
         return
-    began_s: list[float] = []
+    began_s: float | None = None
 
     def begin(*_: Any) -> None:
-        began_s[:] = [time.perf_counter()]
+        nonlocal began_s
+        began_s = time.perf_counter()
 
-    def look(text: str | None, *_: Any) -> None:
-        if began_s and isinstance(text, str) and "Sample " in text:
-            print_lines(
-                f"{lines.PREPARING}Time:{time.perf_counter() - began_s.pop():.3f} | Sample 0"
-            )
+    def on_statistics(text: str | None, *_: Any) -> None:
+        nonlocal began_s
+        if began_s is not None and isinstance(text, str) and "Sample " in text:
+            seconds = time.perf_counter() - began_s
+            began_s = None
+            print_lines(f"{lines.PREPARING}Time:{seconds:.3f} | Sample 0")
 
     print_lines(f"{lines.PREPARING}each frame anew")
     handlers = bpy.app.handlers
-    with handling(handlers.render_pre, begin), handling(handlers.render_stats, look):
+    with handling(handlers.render_pre, begin), handling(handlers.render_stats, on_statistics):
         yield
 
 
@@ -52,21 +62,23 @@ def timing_denoising(scene: Any, *, is_wanted: bool) -> Iterator[None]:
     if getattr(cycles, "denoising_use_gpu", True) or scene.cycles.device != "GPU":
         yield
         return
-    steps: list[tuple[str, float]] = []
+    steps: list[_Step] = []  # the last three; the list is empty if the frame is not timed
 
     def begin(*_: Any) -> None:
         is_used = scene.cycles.use_denoising and scene.cycles.denoiser == "OPENIMAGEDENOISE"
         preferences = bpy.context.preferences.addons["cycles"].preferences
-        can = is_used and not scene.cycles.denoising_use_gpu and preferences.has_oidn_gpu_devices()
-        steps[:] = [("", time.perf_counter())] if can else []
+        card_could_denoise = (
+            is_used and not scene.cycles.denoising_use_gpu and preferences.has_oidn_gpu_devices()
+        )
+        steps[:] = [_Step("", time.perf_counter())] if card_could_denoise else []
 
-    def look(text: str | None, *_: Any) -> None:
+    def on_statistics(text: str | None, *_: Any) -> None:
         step = str(text).rpartition("|")[2].strip()
-        if steps and step != steps[-1][0]:
-            steps[:] = [*steps[-2:], (step, time.perf_counter())]
-            if step.startswith("Finish") and steps[-2][0].startswith(_LAST_STEPS):
-                print_lines(f"{lines.DENOISED}{steps[-1][1] - steps[0][1]:.3f} s")
+        if steps and step != steps[-1].name:
+            steps[:] = [*steps[-2:], _Step(step, time.perf_counter())]
+            if step.startswith("Finish") and steps[-2].name.startswith(_LAST_STEPS):
+                print_lines(f"{lines.DENOISED}{steps[-1].began_s - steps[0].began_s:.3f} s")
 
     handlers = bpy.app.handlers
-    with handling(handlers.render_pre, begin), handling(handlers.render_stats, look):
+    with handling(handlers.render_pre, begin), handling(handlers.render_stats, on_statistics):
         yield
