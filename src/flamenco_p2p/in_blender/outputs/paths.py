@@ -14,6 +14,8 @@ import bpy
 from ..formats.path_templates import PathTemplates, safe_name
 from ..formats.windows_names import template_with_stand_ins
 
+_FIRST_WITH_TEMPLATES = (4, 5, 0)
+
 
 def valid_path(path: str) -> str:
     """Return a path that this system can save; Windows needs stand-ins for some signs."""
@@ -33,21 +35,28 @@ def resolve(path: str, owner: Any = None, **names: str) -> str:
     library = owner and owner.id_data.library
     templates = PathTemplates(bpy.app.version, artists_file())
     names = {key: safe_name(name) for key, name in names.items()}
-    return str(templates.resolve(path, library and bpy.path.abspath(library.filepath), **names))
+    library_path = bpy.path.abspath(library.filepath) if library else ""
+    return templates.resolve(path, library_path, **names)
 
 
 def with_slashes(path: str) -> str:
-    """Return a path with slashes; a server of Windows must not look like the file's folder."""
+    """Return a path with forward slashes, except in its first two characters.
+
+    The path of a Windows server would otherwise begin with //, which means the .blend's folder.
+    """
     return path[:2] + path[2:].replace("\\", "/")
+
+
+def folder_names(folder: str) -> list[str]:
+    """Return the names in a path with slashes, without its drive and without `.` and `..`."""
+    return [name for name in folder.split("/") if name.strip(". ") and not name.endswith(":")]
 
 
 def path_below(path: str, folder: str) -> str | None:
     """Return a path as seen from a folder; None if it is not in there."""
-    path, start = posixpath.normpath(path) + "/", posixpath.normpath(folder).rstrip("/") + "/"
+    path = posixpath.normpath(path) + "/"
+    start = posixpath.normpath(folder).rstrip("/") + "/"
     return path[len(start) : -1] if path.startswith(start) else None
-
-
-_FIRST_WITH_TEMPLATES = (4, 5, 0)
 
 
 def escape_braces(path: str) -> str:
@@ -55,3 +64,10 @@ def escape_braces(path: str) -> str:
     if bpy.app.version < _FIRST_WITH_TEMPLATES:
         return path
     return path.replace("{", "{{").replace("}", "}}")
+
+
+def unescape_braces(path: str) -> str:
+    """Undo `escape_braces`."""
+    if bpy.app.version < _FIRST_WITH_TEMPLATES:
+        return path
+    return path.replace("{{", "{").replace("}}", "}")
