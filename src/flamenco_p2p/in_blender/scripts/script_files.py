@@ -19,11 +19,12 @@ import bpy
 from ..loader import FOLDER
 from .script_reads import ScriptReads
 
-_CACHES = re.compile(r"__pycache__|blendcache_.*|fluid-\w{8}|BL_proxy")
-_SAVES = re.compile("save|export", re.IGNORECASE)  # in the names of operators
-_SETTLED_S = 0.05
-_SHARED = "flamenco_p2p_script_files"
-_STARTS = ("subprocess.Popen", "os.system")
+_CACHE_FOLDERS = re.compile(r"__pycache__|blendcache_.*|fluid-\w{8}|BL_proxy")
+_SAVES = re.compile("save|export", re.IGNORECASE)  # matches the names of operators that write
+_SETTLED_S = 0.05  # a file that does not change for so long counts as finished
+_MODULE_FOR_TASKS = "flamenco_p2p_script_files"
+_FILE_EVENTS = ("open", "os.rename", "os.remove")
+_PROGRAM_EVENTS = ("subprocess.Popen", "os.system")
 
 
 @cache
@@ -32,27 +33,28 @@ def watched_files() -> ScriptFiles:
     files = ScriptFiles()
     files.watch_blender()
     # The stored tasks of jobtypes/run_script.js look for it under this name.
-    for_tasks = sys.modules[_SHARED] = types.ModuleType(_SHARED)
+    for_tasks = sys.modules[_MODULE_FOR_TASKS] = types.ModuleType(_MODULE_FOR_TASKS)
     vars(for_tasks)["files"] = files
     return files
 
 
 class ScriptFiles:
-    """Finds the files that scripts write while `is_on`. Python keeps each instance for good.
+    """This watcher finds the files that scripts write while `is_on` is set.
 
-    Python, images and operators report theirs; others are found by scanning the job's copied files.
+    Python, images and operators report their files; others are found by scanning the job's copied
+    files. Python keeps each instance for good, as an audit hook cannot be removed.
     """
 
     def __init__(self) -> None:
         self.is_on = False
         self.checkout = ""
-        self.extended: set[Path] = set()  # opened for appending
-        self.removed: set[Path] = set()  # deleted or renamed
-        self.of_opening: set[Path] = set()  # written while the .blend was opened
-        self.programs: set[str] = set()  # the names of started ones
-        self.written: set[Path] = set()  # also read by jobtypes/run_script.js
-        self._known: dict[Path, tuple[int, int]] = {}
-        self._other_modules: set[str] = set()
+        self.extended: set[Path] = set()  # files that were opened for appending
+        self.removed: set[Path] = set()  # files that were deleted or renamed
+        self.of_opening: set[Path] = set()  # files that were written while the .blend was opened
+        self.programs: set[str] = set()  # the names of the programs that scripts have started
+        self.written: set[Path] = set()  # jobtypes/run_script.js reads this, too
+        self._known: dict[Path, tuple[int, int]] = {}  # the result of the last scan
+        self._other_modules: set[str] = set()  # these were imported before the .blend was opened
         sys.addaudithook(self._on_audit_event)
         self.reads = ScriptReads()
 
@@ -60,12 +62,14 @@ class ScriptFiles:
         """Watch the scripts that run while a .blend is opened."""
         self.written.clear()
         self._other_modules = {*sys.modules}
-        self.checkout, self.is_on = checkout, True
+        self.checkout = checkout
+        self.is_on = True
         sys.dont_write_bytecode = True  # after any new file, the node lays the copy out anew
 
     def after_opening(self, blendfile: str) -> None:
         """Mark the modules that came from the project, as they are like scripts in the file."""
-        self.is_on, self.of_opening = False, {*self.written}
+        self.is_on = False
+        self.of_opening = {*self.written}
         sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
         project = self.checkout or Path(blendfile).parent
         for name in sys.modules.keys() - self._other_modules:
@@ -77,7 +81,12 @@ class ScriptFiles:
                 variables["__of_project__"] = True
 
     def watch_blender(self) -> None:
-        """Also hear of the files that images and operators save; Blender prints nothing."""
+        """Also watch the files that images and operators save, as Blender prints nothing."""
+        self._watch_images()
+        self._watch_operators()
+
+    def _watch_images(self) -> None:
+        """Wrap the methods that save an image whenever a script looks them up."""
 
         def attribute(image: Any, name: str) -> Any:  # Blender's methods cannot be replaced
             found = bpy.types.bpy_struct.__getattribute__(image, name)
@@ -87,13 +96,17 @@ class ScriptFiles:
             def save(*values: Any, **named: Any) -> Any:
                 path = values[0] if values else named.get("filepath") or image.filepath_raw
                 with suppress(OSError, TypeError, ValueError):
-                    self._add(path := _absolute(bpy.path.abspath(path)))
+                    path = _absolute(bpy.path.abspath(path))
+                    self._add(path)
                     self.reads.add_written(path)
                 return found(*values, **named)
 
             return save
 
         bpy.types.Image.__getattribute__ = attribute
+
+    def _watch_operators(self) -> None:
+        """Lead each call of an operator through `operate`."""
         operators = vars(bpy.ops)
         if call := operators.get("_op_call"):
             operators["_op_call"] = lambda *values: self.operate(values[0], call, values, {})
@@ -102,24 +115,24 @@ class ScriptFiles:
 
     def operate(self, name: str, call: Any, values: Any, named: dict[str, Any]) -> Any:
         """Call an operator, and note the files that it saves or reads."""
-        paths = []
-        with suppress(LookupError, TypeError, ValueError):  # the operator reports wrong values
-            given = next((one for one in values[::-1] if isinstance(one, dict) and one), named)
-            folder = given.get("directory") or os.path.dirname(given["filepath"])  # noqa: PTH120
-            names = [f"{folder}/{one['name']}" for one in given.get("files", ())]
-            paths = [_absolute(bpy.path.abspath(one)) for one in names or [given["filepath"]]]
-        before = {path: _state(path) for path in paths if self.is_on}
+        paths = _operator_paths(values, named)
+        states_before = {path: _state(path) for path in paths if self.is_on}
         if not _SAVES.search(name):
-            for path in paths:  # one that is appended from leads into a .blend
-                self.reads.look(re.sub(r"(?<=\.blend)[/\\].*", "", str(path)), sys._getframe(2))
+            for path in paths:
+                # The path of appended data leads into a .blend.
+                file = re.sub(r"(?<=\.blend)[/\\].*", "", str(path))
+                self.reads.look(file, sys._getframe(2))  # frame 1 is the operator's wrapper
         elif self.is_on:
-            for path in paths or ([_absolute(bpy.data.filepath)] if "mainfile" in name else []):
-                with suppress(OSError):  # the operator reports it
+            if not paths and "mainfile" in name:
+                paths = [_absolute(bpy.data.filepath)]
+            for path in paths:
+                with suppress(OSError):  # the operator reports the error
                     self._add(path)
         result = call(*values, **named)
-        for path in (one for one in before if _state(one) != before[one]):
-            self.written.add(path)
-            self.reads.add_written(path)
+        for path, state in states_before.items():
+            if _state(path) != state:
+                self.written.add(path)
+                self.reads.add_written(path)
         return result
 
     def begin(self) -> None:
@@ -131,12 +144,14 @@ class ScriptFiles:
     def take(self) -> list[Path]:
         """Return the files that were written since the last call."""
         self.reads.look_at_data()
-        before, self._known = self._known, self._scan()
+        before = self._known
+        self._known = self._scan()
         opened, self.written = self.written, set()
         found = {path for path, state in self._known.items() if before.get(path) != state} - opened
         if found:  # another Blender may render the same copy, and still be writing
             with suppress(FileNotFoundError):
-                found -= {Path(os.fsdecode(one)) for one in self._claims.read_bytes().split(b"\0")}
+                claimed = self._claims.read_bytes().split(b"\0")
+                found -= {Path(os.fsdecode(path)) for path in claimed}
         if found:
             time.sleep(_SETTLED_S)
             found = {path for path in found if _state(path) == self._known[path]}
@@ -145,37 +160,50 @@ class ScriptFiles:
 
     @property
     def _claims(self) -> Path:
-        """The list of files in the checkout that scripts of any Blender have opened."""
+        """This file lists the files in the checkout that scripts of any Blender have opened."""
         return Path(f"{self.checkout}-written")
 
     def _scan(self) -> dict[Path, tuple[int, int]]:
+        """Return the size and time of each file in the checkout, except for caches."""
+        if not self.checkout:
+            return {}
         paths = []
-        for folder, folders, names in os.walk(self.checkout) if self.checkout else ():
-            folders[:] = [name for name in folders if not _CACHES.fullmatch(name)]
+        for folder, folders, names in os.walk(self.checkout):
+            folders[:] = [name for name in folders if not _CACHE_FOLDERS.fullmatch(name)]
             paths += [Path(folder, name) for name in names]
         return {path: _state(path) for path in paths}
 
     def _on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if self.is_on and event in _STARTS:
+        """Note the programs that Python starts, and the files that it changes."""
+        if not self.is_on:
+            return
+        if event in _PROGRAM_EVENTS:
             with suppress(IndexError, TypeError):
                 command = os.fsdecode(arguments[0] or arguments[1])
-                self.programs.add(Path(re.findall(r'"[^"]+|\S+', command)[0].lstrip('"')).name)
-        if not self.is_on or event not in ("open", "os.rename", "os.remove"):
-            return
-        with suppress(OSError, TypeError, ValueError):  # such as a descriptor for a path
-            path = _absolute(arguments[0])
-            if event != "open":
-                self.removed.add(path)
-                if os.name == "nt":  # it deletes no read-only file
-                    self._make_writable(path)
-                if event == "os.rename":
-                    self._add(_absolute(arguments[1]))
-            elif arguments[2] & (os.O_WRONLY | os.O_RDWR) and path != self._claims:
+                program = re.findall(r'"[^"]+|\S+', command)[0].lstrip('"')
+                self.programs.add(Path(program).name)
+        elif event in _FILE_EVENTS:
+            with suppress(OSError, TypeError, ValueError):  # the path may be a descriptor
+                self._on_file_event(event, arguments)
+
+    def _on_file_event(self, event: str, arguments: tuple[Any, ...]) -> None:
+        """Note a file that Python is about to write, rename or delete."""
+        path = _absolute(arguments[0])
+        if event == "open":
+            flags = arguments[2]
+            if flags & (os.O_WRONLY | os.O_RDWR) and path != self._claims:
                 self._add(path)
-                if arguments[2] & os.O_APPEND:
+                if flags & os.O_APPEND:
                     self.extended.add(path)
+            return
+        self.removed.add(path)
+        if os.name == "nt":  # Windows deletes no read-only file
+            self._make_writable(path)
+        if event == "os.rename":
+            self._add(_absolute(arguments[1]))
 
     def _add(self, path: Path) -> None:
+        """Note a file that is about to be written; in the checkout, claim and prepare it."""
         if ".pyc" in path.suffixes or "__pycache__" in path.parts or path in self.written:
             return
         self.written.add(path)
@@ -207,10 +235,11 @@ class ScriptFiles:
 
 
 class _Operator:
-    """Stands for one of Blender's operators, whose type cannot be changed."""
+    """This wrapper stands for one of Blender's operators, whose type cannot be changed."""
 
     def __init__(self, files: ScriptFiles, operator: Any) -> None:
-        self._files, self._operator = files, operator
+        self._files = files
+        self._operator = operator
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._operator, name)
@@ -219,8 +248,21 @@ class _Operator:
         return self._files.operate(self._operator.idname_py(), self._operator, values, named)
 
 
+def _operator_paths(values: Any, named: dict[str, Any]) -> list[Path]:
+    """Return the files that an operator's arguments name."""
+    try:
+        dictionaries = (value for value in reversed(values) if isinstance(value, dict) and value)
+        properties = next(dictionaries, named)
+        folder = properties.get("directory") or os.path.dirname(properties["filepath"])  # noqa: PTH120
+        listed = [f"{folder}/{file['name']}" for file in properties.get("files", ())]
+        return [_absolute(bpy.path.abspath(path)) for path in listed or [properties["filepath"]]]
+    except (LookupError, TypeError, ValueError):  # the operator reports wrong values
+        return []
+
+
 def _replace_read_only(path: Path, new: Path) -> None:
-    if os.name == "nt":  # for all links; the node protects its file again at the next use
+    """Replace a link to the node's cache with a new file, or leave it read-only."""
+    if os.name == "nt":  # this affects all links; the node protects its file again at the next use
         path.chmod(stat.S_IWRITE)
     try:
         new.replace(path)
@@ -234,7 +276,7 @@ def _absolute(path: Any) -> Path:
 
 
 def _state(path: Path) -> tuple[int, int]:
-    """Return a file's size and time. The node changes the time of those that it has linked."""
+    """Return a file's size and time. A linked file gets no time, as the node changes that."""
     try:
         status = path.lstat()
     except OSError:
