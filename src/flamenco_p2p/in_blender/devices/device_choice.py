@@ -14,6 +14,7 @@ from typing import Any
 import bpy
 
 from ..console import print_lines
+from ..handlers import forgets_frames
 from ..protocol import lines
 from ..scene import compositor
 from ..scene.sequencer import all_strips
@@ -27,52 +28,61 @@ def use_best_device(
 ) -> None:
     """Render scenes that are set to GPU with the best graphics cards, whatever the preferences say.
 
-    `types`: the types of cards to try, the best first, separated by commas. `names`: the cards to
-    use, one in each line; "": all. `number`: of the only one of these to use, from 0. If there is
-    no such card and `processor_allowed` is "", Blender ends before it renders. A device that the
-    command line names has priority. `processor_denoises`: unless it is "", whatever the scene says.
-    """
-    chosen = "--cycles-device" in sys.argv
+    `types` lists the types of cards to try, the best first, separated by commas. `names` lists the
+    cards to use, one in each line; "" means all. `number` picks only one of these, counted from 0.
+    A device that the command line names has priority.
 
+    If there is no such card and `processor_allowed` is "", Blender ends before it renders. Unless
+    `processor_denoises` is "", the processor denoises, whatever the scene says.
+    """
+    is_chosen = "--cycles-device" in sys.argv
+
+    @forgets_frames
     def choose(scene: Any, *_: Any) -> None:
-        nonlocal chosen
+        nonlocal is_chosen
         _choose_denoiser(scene, may_use_card=not processor_denoises)
-        with_osl = [one for one in _rendered_scenes(scene) if _uses_osl(one)]
+        with_osl = list(filter(_uses_osl, _rendered_scenes(scene)))
         if with_osl and not bpy.app.build_options.cycles_osl:
             print_lines(lines.WITHOUT_OSL)
-        if chosen or not any(map(wants_card, _rendered_scenes(scene))):
+        if is_chosen or not any(map(wants_card, _rendered_scenes(scene))):
             return
         needs_osl = any(map(wants_card, with_osl))
-        for kind in filter(_runs_osl if needs_osl else None, types.split(",")):
+        kinds = [kind for kind in types.split(",") if kind and (not needs_osl or _runs_osl(kind))]
+        for kind in kinds:
             if used := _enable_cards(kind, names.splitlines(), number):
-                chosen = True
+                is_chosen = True
                 print_lines(f"{lines.RENDERS_WITH}{kind}: {', '.join(used)}")
                 return
-        if not processor_allowed:
-            problem = lines.NO_OSL_CARD if needs_osl else lines.NO_CARD
-            print_lines(f"{problem}, but the scene is set to GPU Compute")
-            os._exit(1)  # after an exception, Blender would render with the processor
-        if (preferences := cycles_preferences()) is not None:
-            preferences.compute_device_type = "NONE"  # they may name a card that is too small
-        print_lines(f"{lines.ON_PROCESSOR}, as the job allows")
+        _fall_back_to_processor(is_allowed=bool(processor_allowed), needs_osl=needs_osl)
 
+    # Until a render begins, scripts and arguments may still change the scene and its device.
     handlers = bpy.app.handlers.render_init
-    for one in list(handlers):
-        if getattr(one, "__qualname__", "") == choose.__qualname__:
-            handlers.remove(one)  # of an earlier job in the same Blender
-    choose.forgets_frames = True  # type: ignore[attr-defined] # for frame_server
-    choose.chooses_device = True  # type: ignore[attr-defined] # for jobtypes/run_script.js
-    # Before that, scripts and arguments may still change the scene and its device.
+    for handler in list(handlers):
+        if getattr(handler, "__qualname__", "") == choose.__qualname__:
+            handlers.remove(handler)  # an earlier job in the same Blender has added it
+    vars(choose)["chooses_device"] = True  # jobtypes/run_script.js looks for this attribute
     handlers.append(bpy.app.handlers.persistent(choose))
 
 
+def _fall_back_to_processor(*, is_allowed: bool, needs_osl: bool) -> None:
+    """Render with the processor as no card fits, or end Blender if the job forbids that."""
+    if not is_allowed:
+        problem = lines.NO_OSL_CARD if needs_osl else lines.NO_CARD
+        print_lines(f"{problem}, but the scene is set to GPU Compute")
+        os._exit(1)  # after an exception, Blender would render with the processor
+    if (preferences := cycles_preferences()) is not None:
+        preferences.compute_device_type = "NONE"  # they may name a card that is too small
+    print_lines(f"{lines.ON_PROCESSOR}, as the job allows")
+
+
 def _choose_denoiser(scene: Any, *, may_use_card: bool) -> None:
-    for one in filter(wants_card, _rendered_scenes(scene)):
-        if one.cycles.use_denoising and getattr(one.cycles, "denoising_use_gpu", False):
+    """Report the scenes that denoise on a graphics card, or make them use the processor."""
+    for rendered in filter(wants_card, _rendered_scenes(scene)):
+        if rendered.cycles.use_denoising and getattr(rendered.cycles, "denoising_use_gpu", False):
             if may_use_card:
                 print_lines(lines.DENOISES_ON_CARD)
             else:
-                one.cycles.denoising_use_gpu = False
+                rendered.cycles.denoising_use_gpu = False
 
 
 def wants_card(scene: Any) -> bool:
@@ -96,7 +106,7 @@ def _uses_osl(scene: Any) -> bool:
 def _rendered_scenes(scene: Any) -> Iterator[Any]:
     """Yield the scene, and those that its compositor and its sequencer render."""
     yield scene
-    yield from (one for one in compositor.composed_scenes(scene) if one != scene)
+    yield from (other for other in compositor.composed_scenes(scene) if other != scene)
     if scene.render.use_sequencer:
         for strip in all_strips(scene):
             if strip.type == "SCENE" and strip.scene is not None and not strip.mute:
@@ -104,11 +114,11 @@ def _rendered_scenes(scene: Any) -> Iterator[Any]:
 
 
 def _enable_cards(kind: str, names: list[str], number: str) -> list[str]:
-    """Let Cycles use cards of a type and nothing else; return their names.
+    """Make Cycles use cards of a type and nothing else; return their names.
 
-    `names`: those to use; none: all. `number`: see `use_best_device`.
+    `names` and `number` choose among the cards, as `use_best_device` describes.
     """
-    used = [one for one in cards_of_type(kind) if not names or card_name(one) in names]
+    used = [card for card in cards_of_type(kind) if not names or card_name(card) in names]
     if number and used:
         used = [used[int(number) % len(used)]]
     preferences = cycles_preferences()
@@ -116,16 +126,16 @@ def _enable_cards(kind: str, names: list[str], number: str) -> list[str]:
         return []
     try:
         preferences.compute_device_type = kind
-    except TypeError:  # this Blender was built without it
+    except TypeError:  # this Blender was built without that type
         return []
-    for one in preferences.devices:
-        one.use = one.type == kind and one.id in {card.id for card in used}
+    for device in preferences.devices:
+        device.use = device.type == kind and device.id in {card.id for card in used}
     # Cycles' own count also knows reasons of later versions to leave out a card.
-    return [card_name(one) for one in used] if preferences.get_num_gpu_devices() else []
+    return [card_name(card) for card in used] if preferences.get_num_gpu_devices() else []
 
 
 def count_cards(scene: Any) -> int:
-    """Return how many graphics cards render a scene; 0: the processor does."""
+    """Return how many graphics cards render a scene, or 0 if the processor does."""
     if scene.render.engine != "CYCLES":
         return 1
     preferences = cycles_preferences()

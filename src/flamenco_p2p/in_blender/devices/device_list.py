@@ -19,17 +19,17 @@ _SOFTWARE_RENDERERS = ("llvmpipe", "softpipe", "swiftshader", "software", "basic
 def list_devices(types: str, features: str) -> None:
     """Print which features are missing, the cards that Cycles can use, and what draws for EEVEE.
 
-    Each is a `DeviceFacts`. `types`: of cards, and `features`: separated by commas. Drawing comes
-    last, because Blender aborts where that is impossible.
+    Each of the three is a `DeviceFacts`. The card `types` and the `features` are separated by
+    commas. Drawing comes last, because Blender aborts where that is impossible.
     """
     _print_answer({"missing_features": _missing_features(features.split(","))})
     cards: list[Card] = []
     outdated: dict[str, str] = {}
     for kind in filter(None, types.split(",")):
         cards += [
-            {"type": kind, "name": card_name(one), "id": one.id} for one in cards_of_type(kind)
+            {"type": kind, "name": card_name(card), "id": card.id} for card in cards_of_type(kind)
         ]
-        if names := [card_name(one) for one in cards_of_type(kind, usable=False)]:
+        if names := [card_name(card) for card in cards_of_type(kind, usable=False)]:
             outdated |= dict.fromkeys(names, _needed_driver(kind))
     _print_answer({"cards": cards, "outdated": outdated})
     _print_answer({"eevee": _drawing_device()})
@@ -51,10 +51,11 @@ def _missing_features(features: list[str]) -> list[str]:
         "OPENIMAGEDENOISE": getattr(_cycles, "with_openimagedenoise", True),
         **dict.fromkeys(formats.keys(), True),
     }
-    return [one for one in features if not known.get(one)]
+    return [feature for feature in features if not known.get(feature)]
 
 
 def cycles_preferences() -> Any:
+    """Return the preferences of Cycles, or None if its add-on is off."""
     addon = bpy.context.preferences.addons.get("cycles")
     return None if addon is None else addon.preferences
 
@@ -69,16 +70,20 @@ def cards_of_type(kind: str, *, usable: bool = True) -> list[Any]:
         found = [] if preferences is None else preferences.get_devices_for_type(kind)
     except (RuntimeError, TypeError, ValueError):
         return []
-    cards = (one for one in found if one.type == kind)
-    return [one for one in cards if getattr(one, "meets_driver_requirement", True) == usable]
+    cards = (device for device in found if device.type == kind)
+    return [card for card in cards if getattr(card, "meets_driver_requirement", True) == usable]
 
 
 def _needed_driver(kind: str) -> str:
-    """Return "Requires NVIDIA driver version 580 or newer", or "". Only the preferences say it."""
-    from unittest.mock import MagicMock  # takes the place of their window
+    """Return a sentence such as "Requires NVIDIA driver version 580 or newer", or "".
 
-    preferences, layout = cycles_preferences(), MagicMock()
-    with suppress(Exception):  # a private function of Cycles
+    Only the panel of the preferences says this, so it is drawn into a mock of its layout.
+    """
+    from unittest.mock import MagicMock
+
+    preferences = cycles_preferences()
+    layout = MagicMock()
+    with suppress(Exception):  # the function is private to Cycles
         preferences._draw_devices(layout, kind, preferences.get_device_list(kind))
     labels = [
         call.kwargs.get("text", "") for call in layout.mock_calls if call[0].endswith("label")
@@ -100,9 +105,9 @@ def _drawing_device() -> Drawer:
     import gpu
 
     scene = bpy.context.scene
-    for one in list(bpy.data.objects):
-        if one != scene.camera:
-            bpy.data.objects.remove(one)
+    for obj in list(bpy.data.objects):
+        if obj != scene.camera:
+            bpy.data.objects.remove(obj)
     render = scene.render
     render.engine = "BLENDER_WORKBENCH"
     render.resolution_x = render.resolution_y = 16
