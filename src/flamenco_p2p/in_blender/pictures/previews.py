@@ -16,16 +16,23 @@ from ..protocol import lines
 _PREVIEW_FORMATS = ("OPEN_EXR", "OPEN_EXR_MULTILAYER", "HDR", "DPX", "CINEON")
 _PREVIEW_QUALITY = 90
 _PREVIEW_SHARE = 0.05
-"""Of Blender's time; without a limit, quick frames would wait long for their previews."""
+"""Previews may take this share of Blender's time; else quick frames would wait long for them."""
 
-_PREVIEW_CREDIT_S = 3.0  # for the first ones, which take longer
+_PREVIEW_CREDIT_S = 3.0  # the first previews take longer
 _PREVIEW_SETTINGS = (
-    *("media_type", "file_format", "color_mode", "color_depth", "quality"),
+    "media_type",
+    "file_format",
+    "color_mode",
+    "color_depth",
+    "quality",
     "views_format",  # a JPEG has one view
 )
 
-_began_s, _previews_s = time.perf_counter(), 0.0
-previews_all = False  # whatever they cost: else the previews of earlier results would stay
+_began_s = time.perf_counter()
+_previews_s = 0.0  # the time that previews have taken so far
+
+previews_all = False
+"""Each frame gets a preview, whatever that costs; else those of earlier results would stay."""
 
 
 def wants_preview(scene: Any) -> bool:
@@ -49,7 +56,8 @@ def save_preview(scene: Any, frame: int) -> None:
         print_lines(f"There is no preview: {error}")
     else:
         print_lines(f"{lines.PREVIEW}{path}")
-    _previews_s += 0 if previews_all else time.perf_counter() - began_s
+    if not previews_all:
+        _previews_s += time.perf_counter() - began_s
 
 
 def save_picture(scene: Any, path: Path) -> None:
@@ -61,11 +69,12 @@ def save_picture(scene: Any, path: Path) -> None:
     try:
         if hasattr(settings, "media_type"):  # since 5.0
             settings.media_type = "IMAGE"
-        settings.file_format, settings.quality = "JPEG", _PREVIEW_QUALITY
+        settings.file_format = "JPEG"
+        settings.quality = _PREVIEW_QUALITY
         settings.views_format = "INDIVIDUAL"  # with MULTIVIEW, Blender gets stuck after some frames
         try:
             bpy.data.images["Render Result"].save_render(os.fspath(path), scene=scene)
-        except RuntimeError:  # it looks for a file with the name of the frame
+        except RuntimeError:  # Blender looks for a file with the name of the frame
             _keep_first_view(scene, path)
             if not path.exists():
                 raise

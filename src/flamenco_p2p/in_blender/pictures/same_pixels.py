@@ -12,8 +12,9 @@ from ..console import print_lines
 from ..protocol import lines
 from .conversion import flattened
 
-# Graphics cards add up samples in any order. Both are relative to white, or to a brighter value.
-_LARGEST_NOISE, _MEAN_NOISE = 0.02, 0.0005
+# Graphics cards add up samples in any order. The limits are relative to white, or a brighter value.
+_LARGEST_NOISE = 0.02
+_MEAN_NOISE = 0.0005
 
 
 def pixels(path: Path | str) -> array[float]:
@@ -29,18 +30,20 @@ def pixels(path: Path | str) -> array[float]:
         bpy.data.images.remove(image)
 
 
-def differ_only_by_noise(one: array[float], other: array[float]) -> bool:
-    if len(one) != len(other):
+def differ_only_by_noise(first: array[float], second: array[float]) -> bool:
+    """Return whether the values of two pictures are equal but for a graphics card's noise."""
+    if len(first) != len(second):
         return False
-    pairs = zip(one, other, strict=True)
+    pairs = zip(first, second, strict=True)
     noise = array("f", (abs(a - b) / max(1, abs(a)) for a, b in pairs if a != b))
-    return max(noise, default=0) <= _LARGEST_NOISE and sum(noise) <= _MEAN_NOISE * len(one)
+    return max(noise, default=0) <= _LARGEST_NOISE and sum(noise) <= _MEAN_NOISE * len(first)
 
 
 def _main_pixels(path: str) -> array[float]:
-    """Of a file with layers, the one that previews show decides."""
+    """Return the values of a picture; if it has layers, those of the layer that previews show."""
     if found := pixels(path):
         return found
+    # Unpacking runs the generator to its end, where it removes its scene.
     (found,) = map(pixels, flattened([path], Path(bpy.app.tempdir, "flat.exr"), []))
     if not found:
         raise ValueError(f"{path} is no picture")
