@@ -12,33 +12,37 @@ import bpy
 
 from ..pictures.conversion import flattened
 
-SCENE_LINEAR_EXTENSIONS = (".exr", ".hdr", ".cin", ".dpx")
-"""Formats that are saved without the scene's colour settings."""
+_SCENE_LINEAR_EXTENSIONS = (".exr", ".hdr", ".cin", ".dpx")
+"""These formats are saved without the scene's colour settings."""
 
 
 @contextmanager
-def without_handlers() -> Iterator[None]:
+def _without_handlers() -> Iterator[None]:
     """Keep the file's scripts from taking a conversion for a frame."""
-    places = (getattr(bpy.app.handlers, name) for name in dir(bpy.app.handlers))
-    handlers = [(place, [*place]) for place in places if isinstance(place, list)]
-    for place, _ in handlers:
-        place.clear()
+    members = (getattr(bpy.app.handlers, name) for name in dir(bpy.app.handlers))
+    suspended = [
+        (handler_list, [*handler_list])
+        for handler_list in members
+        if isinstance(handler_list, list)
+    ]
+    for handler_list, _ in suspended:
+        handler_list.clear()
     yield
-    for place, functions in handlers:
-        place.extend(functions)
+    for handler_list, functions in suspended:
+        handler_list.extend(functions)
 
 
 def save_pictures(scene: Any, frames: Sequence[str], folder: str) -> list[str]:
     """Save frames as PNG, as Blender would have rendered them; return their paths."""
     copy = scene.copy()
-    use_png(copy.render.image_settings)
-    if not frames[0].lower().endswith(SCENE_LINEAR_EXTENSIONS):
-        disable_view_transform(copy)
+    _use_png(copy.render.image_settings)
+    if not frames[0].lower().endswith(_SCENE_LINEAR_EXTENSIONS):
+        _disable_view_transform(copy)
     saved = []
     files: Iterable[str] = frames
     if frames[0].lower().endswith(".exr"):  # Blender would save the first layer by name
         files = flattened(frames, Path(folder, "layer.exr"), scene.view_layers.keys())
-    with without_handlers():
+    with _without_handlers():
         for number, path in enumerate(files, start=1):
             image = bpy.data.images.load(path)
             saved.append(f"{folder}/{number:08}.png")
@@ -62,17 +66,20 @@ def _save_first_view(image: Any, path: Path, scene: Any) -> None:
             other.unlink()
 
 
-def use_png(settings: Any) -> None:
+def _use_png(settings: Any) -> None:
+    """Set an image format to 8-bit PNG, with the scene's colours and one file for each view."""
     if hasattr(settings, "media_type"):  # since 5.0
         settings.media_type = "IMAGE"
     settings.file_format = "PNG"
-    settings.color_mode, settings.color_depth, settings.compression = "RGB", "8", 15
+    settings.color_mode = "RGB"
+    settings.color_depth = "8"
+    settings.compression = 15
     settings.views_format = "INDIVIDUAL"
     if hasattr(settings, "color_management"):
         settings.color_management = "FOLLOW_SCENE"
 
 
-def disable_view_transform(scene: Any) -> None:
+def _disable_view_transform(scene: Any) -> None:
     """Keep all colours unchanged: the pictures already have the scene's look."""
     view = scene.view_settings
     for settings, name, value in (
@@ -86,13 +93,14 @@ def disable_view_transform(scene: Any) -> None:
         (view, "use_white_balance", False),
         (scene.render, "dither_intensity", 0.0),
     ):
-        with suppress(AttributeError, TypeError):  # another Blender, or a studio's own colours
+        # Another Blender, or a studio's own colour configuration, may lack the setting or value.
+        with suppress(AttributeError, TypeError):
             setattr(settings, name, value)
 
 
 def keep_strip_colours(scene: Any, pictures: Sequence[Any], colour_space: str) -> None:
-    """Make picture strips look as their files do. `colour_space`: the one that these name."""
-    disable_view_transform(scene)
+    """Make picture strips look as their files do, which name the given colour space."""
+    _disable_view_transform(scene)
     if scene.view_settings.view_transform == "Standard":
         # The display decides the video's tags. Each of Blender's has a colour space of its name.
         for name in ("sRGB", colour_space):
@@ -104,7 +112,7 @@ def keep_strip_colours(scene: Any, pictures: Sequence[Any], colour_space: str) -
                     strip.use_float = name != "sRGB"  # bytes would pass through sRGB
                 scene.sequencer_colorspace_settings.name = name
         return
-    # A studio's own colour settings: every view may change colours, but not non-colour data.
+    # With a studio's own colour settings, every view may change colours, but not non-colour data.
     with suppress(TypeError):
         scene.view_settings.view_transform = "Raw"
         for strip in pictures:

@@ -14,12 +14,13 @@ import bpy
 
 from ..protocol.videos import SCENE_SETTINGS, VideoRequest
 
-MAX_VOLUME = 100  # of a scene or a strip
+_MAX_VOLUME = 100  # no scene or strip can be louder
 
-MIXING_SILENCE_S = 120  # for so long, a file that is being mixed may not grow
-WAVE_HEADER_BYTES = 44
-WAVE_FORMAT_AT = 20  # bytes from the beginning of the file
-WAVE_FORMAT_PCM, WAVE_FORMAT_EXTENSIBLE = b"\x01\x00", b"\xfe\xff"
+_MIXING_SILENCE_S = 120  # for so long, a file that is being mixed may not grow
+_WAVE_HEADER_BYTES = 44
+_WAVE_FORMAT_AT = 20  # bytes from the beginning of the file
+_WAVE_FORMAT_PCM = b"\x01\x00"
+_WAVE_FORMAT_EXTENSIBLE = b"\xfe\xff"
 
 
 def live_speakers(scene: Any, request: VideoRequest) -> set[Any]:
@@ -31,7 +32,7 @@ def live_speakers(scene: Any, request: VideoRequest) -> set[Any]:
     is_whole = request.video == SCENE_SETTINGS and request.sound and len(request.runs) == 1
     if not is_whole or request.runs[0][0] < 0 or scene.audio_volume != 1 or scene.animation_data:
         return set()
-    return {one.data for one in scene.objects if one.type == "SPEAKER" and not one.data.muted}
+    return {obj.data for obj in scene.objects if obj.type == "SPEAKER" and not obj.data.muted}
 
 
 def lower_volume(scene: Any) -> float:
@@ -39,11 +40,12 @@ def lower_volume(scene: Any) -> float:
 
     A mixdown, even of floats, clips peaks that the video's volume would bring into range.
     """
-    volume, scene.audio_volume = scene.audio_volume, MAX_VOLUME
+    volume = scene.audio_volume
+    scene.audio_volume = _MAX_VOLUME
     scene.frame_set(scene.frame_current)
-    if scene.audio_volume != MAX_VOLUME:  # keys or a driver set it
+    if scene.audio_volume != _MAX_VOLUME:  # keys or a driver set it
         return 1
-    factor: float = max(scene.render.ffmpeg.audio_volume, 1 / MAX_VOLUME)
+    factor: float = max(scene.render.ffmpeg.audio_volume, 1 / _MAX_VOLUME)
     scene.audio_volume = volume * factor
     return 1 / factor
 
@@ -53,56 +55,75 @@ def save_sound(scene: Any, path: str, runs: Sequence[Sequence[int]]) -> bool:
 
     A run is a first frame and a number of frames. Returns False if everything is silent.
     """
-    before = scene.frame_start, scene.frame_end
     first = min(start for start, _ in runs)
-    scene.frame_start, scene.frame_end = first, max(start + count for start, count in runs)
-    scene.audio_doppler_factor = 0  # only a mixdown has this effect, Blender's videos do not
-    scene.frame_set(first)
-    whole = f"{path}.whole.wav"
-    try:
-        bpy.ops.sound.mixdown(
-            filepath=whole, container="WAV", codec="PCM", format="S16", **sound_settings(scene)
-        )
-        wait_until_mixed(Path(whole))
-    finally:
-        scene.frame_start, scene.frame_end = before
-    use_plain_header(whole)
-    per_second = scene.render.fps / scene.render.fps_base
-    has_sound = False
-    with wave.open(whole) as mixed, wave.open(path, "wb") as cut:
-        cut.setparams(mixed.getparams())
-        size = mixed.getsampwidth() * mixed.getnchannels()
-        done = written = 0
-        for start, count in runs:
-            done += count
-            count_needed = round(done / per_second * mixed.getframerate()) - written
-            at = round((start - first) / per_second * mixed.getframerate())
-            mixed.setpos(min(at, mixed.getnframes()))
-            for part in read_padded(mixed, count_needed, size):
-                has_sound = has_sound or bool(part.strip(b"\0"))
-                cut.writeframesraw(part)
-            written += count_needed
-    Path(whole).unlink()
+    end = max(start + count for start, count in runs)
+    mixdown = f"{path}.whole.wav"
+    _mix_down(scene, mixdown, first, end)
+    _use_plain_header(mixdown)
+    runs_in_mixdown = [(start - first, count) for start, count in runs]
+    has_sound = _copy_runs(mixdown, path, runs_in_mixdown, scene.render.fps / scene.render.fps_base)
+    Path(mixdown).unlink()
     if not has_sound:
         Path(path).unlink()
     return has_sound
 
 
-def wait_until_mixed(path: Path) -> None:
-    """Blender 5.2 may go on mixing in a thread. It writes the file's length into it last."""
-    size, grown_s = 0, time.monotonic()
-    while time.monotonic() - grown_s < MIXING_SILENCE_S:
+def _mix_down(scene: Any, path: str, first: int, end: int) -> None:
+    """Mix the scene's sound of a range of frames into a WAV file."""
+    own_range = scene.frame_start, scene.frame_end
+    scene.frame_start, scene.frame_end = first, end
+    scene.audio_doppler_factor = 0  # only a mixdown has this effect, Blender's videos do not
+    scene.frame_set(first)
+    try:
+        bpy.ops.sound.mixdown(
+            filepath=path, container="WAV", codec="PCM", format="S16", **_sound_settings(scene)
+        )
+        _wait_until_mixed(Path(path))
+    finally:
+        scene.frame_start, scene.frame_end = own_range
+
+
+def _copy_runs(source: str, target: str, runs: list[tuple[int, int]], fps: float) -> bool:
+    """Copy runs of frames, counted from 0, between WAV files; return whether any has sound."""
+    has_sound = False
+    with wave.open(source) as mixed, wave.open(target, "wb") as cut:
+        cut.setparams(mixed.getparams())
+        sample_bytes = mixed.getsampwidth() * mixed.getnchannels()
+        sample_rate = mixed.getframerate()
+        total_frames = written_samples = 0
+        for start, count in runs:
+            total_frames += count
+            samples = round(total_frames / fps * sample_rate) - written_samples
+            position = round(start / fps * sample_rate)
+            mixed.setpos(min(position, mixed.getnframes()))
+            for part in _read_padded(mixed, samples, sample_bytes):
+                has_sound = has_sound or bool(part.strip(b"\0"))
+                cut.writeframesraw(part)
+            written_samples += samples
+    return has_sound
+
+
+def _wait_until_mixed(path: Path) -> None:
+    """Wait until a mixdown is complete, as Blender 5.2 may go on mixing in a thread.
+
+    Blender writes the file's length into its header last.
+    """
+    last_size = 0
+    grown_s = time.monotonic()
+    while time.monotonic() - grown_s < _MIXING_SILENCE_S:
         with suppress(OSError), path.open("rb") as file:
-            length = int.from_bytes(file.read(8)[4:], "little") + 8
-            if (now := file.seek(0, os.SEEK_END)) == length > WAVE_HEADER_BYTES:
+            stated_size = int.from_bytes(file.read(8)[4:], "little") + 8
+            size = file.seek(0, os.SEEK_END)
+            if size == stated_size and stated_size > _WAVE_HEADER_BYTES:
                 return
-            if now != size:
-                size, grown_s = now, time.monotonic()
+            if size != last_size:
+                last_size = size
+                grown_s = time.monotonic()
         time.sleep(0.02)
     raise TimeoutError("Blender has not finished mixing the sound.")
 
 
-def sound_settings(scene: Any) -> dict[str, Any]:
+def _sound_settings(scene: Any) -> dict[str, Any]:
     """Return the settings with which Blender mixes the sound of the scene's own videos."""
     if "mixrate" not in bpy.ops.sound.mixdown.get_rna_type().properties:
         return {}  # before 5.0, Blender takes them from the scene
@@ -110,18 +131,21 @@ def sound_settings(scene: Any) -> dict[str, Any]:
     return {"channels": video.audio_channels, "mixrate": video.audio_mixrate}
 
 
-def use_plain_header(path: str) -> None:
-    """Before 3.12, `wave` refuses the format number for over two channels; the rest is equal."""
+def _use_plain_header(path: str) -> None:
+    """Mark a WAV file as plain PCM, so that `wave` reads it.
+
+    Before Python 3.12, `wave` refuses the format number for over two channels; the rest is equal.
+    """
     with Path(path).open("r+b") as file:
-        file.seek(WAVE_FORMAT_AT)
-        if file.read(2) == WAVE_FORMAT_EXTENSIBLE:
-            file.seek(WAVE_FORMAT_AT)
-            file.write(WAVE_FORMAT_PCM)
+        file.seek(_WAVE_FORMAT_AT)
+        if file.read(2) == _WAVE_FORMAT_EXTENSIBLE:
+            file.seek(_WAVE_FORMAT_AT)
+            file.write(_WAVE_FORMAT_PCM)
 
 
-def read_padded(mixed: Any, count: int, size: int) -> Iterator[bytes]:
+def _read_padded(mixed: wave.Wave_read, count: int, sample_bytes: int) -> Iterator[bytes]:
     """Yield this many samples, with silence after the end."""
     while count > 0:
         chunk = min(count, 1_000_000)
-        yield mixed.readframes(chunk).ljust(chunk * size, b"\0")
+        yield mixed.readframes(chunk).ljust(chunk * sample_bytes, b"\0")
         count -= chunk

@@ -27,7 +27,7 @@ from ..scene.sequencer import top_strips
 from .colours import keep_strip_colours, save_pictures
 from .sound import live_speakers, lower_volume, save_sound
 
-ODD_SIZE_CODECS = (
+_ODD_SIZE_CODECS = (
     "FFV1",
     "HUFFYUV",
     "PNG",
@@ -39,20 +39,20 @@ ODD_SIZE_CODECS = (
     "MPEG4",
     "FLASH",
 )
-"""Codecs for pictures of any size; others need even numbers of pixels."""
+"""These codecs take pictures of any size; others need even numbers of pixels."""
 
-MOVIES = ("FFMPEG", "AVI_JPEG", "AVI_RAW")
+_MOVIES = ("FFMPEG", "AVI_JPEG", "AVI_RAW")
 
-COMMON_FORMATS = (("MPEG4", "H264"), ("MPEG4", "MPEG4"))
-"""Containers and codecs, best first: all players support the first one, every FFmpeg the last."""
+_COMMON_FORMATS = (("MPEG4", "H264"), ("MPEG4", "MPEG4"))
+"""All players support the first of these containers and codecs, and every FFmpeg the last."""
 
-FORMAT_CHANGED = "This Blender cannot make videos with the scene's codec, so the video uses {}."
-SCALED = "The frames differ in size; the video shows all at {} by {} pixels, like the first."
-SOUND_CUT = "The sound ends with the last picture; with a frame step, Blender's own goes on."
-NOT_SPLIT = "The video is one file: the farm ignores Autosplit Output."
-SIZE_CHANGED = "The video has {} by {} pixels, as its codec needs an even width and height."
+_FORMAT_CHANGED = "This Blender cannot make videos with the scene's codec, so the video uses {}."
+_SCALED = "The frames differ in size; the video shows all at {} by {} pixels, like the first."
+_SOUND_CUT = "The sound ends with the last picture; with a frame step, Blender's own goes on."
+_NOT_SPLIT = "The video is one file: the farm ignores Autosplit Output."
+_SIZE_CHANGED = "The video has {} by {} pixels, as its codec needs an even width and height."
 
-HDR_LOSSES = {
+_HDR_LOSSES = {
     "Rec.2100-PQ": "The HDR video has no metadata about the mastering display.",
     "Rec.2100-HLG": "The HDR video has no metadata about the mastering display, and its brightest "
     "highlights may be clipped. The display Rec.2100-PQ keeps them.",
@@ -76,39 +76,43 @@ def run_video_request(request_path: str) -> None:
     for speaker in live:
         speaker.muted = True
         speaker.update_tag()
-    current, output, camera = scene.frame_current, scene.render.filepath, scene.camera
+    current_frame = scene.frame_current
+    output_path = scene.render.filepath
+    camera = scene.camera
     gain = lower_volume(scene) if sound and request.video else 1
     if sound and not save_sound(scene, sound, request.runs):
         sound = ""
-    scene.frame_current = current  # it decides where a speaker with animated pitch begins
+    scene.frame_current = current_frame  # it decides where a speaker with animated pitch begins
     if request.video:
         for speaker in bpy.data.speakers:
             speaker.muted = speaker not in live  # else it is in the saved sound already
-        remove_handlers(keeps_movement=bool(live))
+        _remove_handlers(keeps_movement=bool(live))
         # Blender names a video before scripts and markers see any frame.
-        scene.render.filepath, scene.camera = output, camera
+        scene.render.filepath = output_path
+        scene.camera = camera
         start = request.runs[0][0] if live else 1
-        views = frames_of_views(scene, frames) if request.video == SCENE_SETTINGS else {"": frames}
+        views = _frames_of_views(scene, frames) if request.video == SCENE_SETTINGS else {"": frames}
         for view, files in views.items():
-            path = save_video(scene, files, sound, request, start=start, gain=gain, view=view)
+            path = _save_video(scene, files, sound, request, start=start, gain=gain, view=view)
             sys.stdout.write(f"{lines.VIDEO}{path}\n")
 
 
-def remove_handlers(*, keeps_movement: bool) -> None:
+def _remove_handlers(*, keeps_movement: bool) -> None:
     """Keep the file's scripts from setting paths and writing files again, for other numbers."""
     for name in dir(bpy.app.handlers):
         if name.startswith("render_") or (name.startswith("frame_change") and not keeps_movement):
             getattr(bpy.app.handlers, name).clear()
 
 
-def frames_of_views(scene: Any, frames: Sequence[str]) -> dict[str, Sequence[str]]:
-    """Return the frames of all views that were saved, by suffix. `frames`: those of one view."""
+def _frames_of_views(scene: Any, frames: Sequence[str]) -> dict[str, Sequence[str]]:
+    """Return the frames of all saved views by their suffix, given the frames of one view."""
     suffixes = [view.file_suffix for view in scene.render.views if view.use]
     paths = [*map(Path, frames)]
-    given = max((one for one in suffixes if paths[0].stem.endswith(one)), key=len, default="")
-    views: dict[str, Sequence[str]] = {given: frames}
+    matching = [suffix for suffix in suffixes if paths[0].stem.endswith(suffix)]
+    given_suffix = max(matching, key=len, default="")
+    views: dict[str, Sequence[str]] = {given_suffix: frames}
     for suffix in suffixes if scene.render.use_multiview else ():
-        files = [path.with_stem(path.stem.removesuffix(given) + suffix) for path in paths]
+        files = [path.with_stem(path.stem.removesuffix(given_suffix) + suffix) for path in paths]
         if files[0].exists():
             views[suffix] = [*map(str, files)]
     if len(views) > 1:
@@ -119,7 +123,7 @@ def frames_of_views(scene: Any, frames: Sequence[str]) -> dict[str, Sequence[str
     return {suffixes[0] if has_suffix and suffixes else "": frames}
 
 
-def save_video(
+def _save_video(
     scene: Any,
     frames: Sequence[str],
     sound: str,
@@ -130,94 +134,113 @@ def save_video(
     view: str,
 ) -> str:
     """Render a video of pictures with the scene's settings, from frame `start`; return its path."""
-    copy = scene.copy()
-    copy.animation_data_clear()  # pictures and sound have these effects already
-    copy.audio_volume = 1
-    render = copy.render
+    edit = scene.copy()
+    edit.animation_data_clear()  # pictures and sound have these effects already
+    edit.audio_volume = 1
+    render = edit.render
     if request.video != SCENE_SETTINGS:
         render.fps = math.ceil(request.per_second - 0.0001)
         render.fps_base = render.fps / request.per_second
-        if not sound or render.image_settings.file_format not in MOVIES:
+        if not sound or render.image_settings.file_format not in _MOVIES:
             render.ffmpeg.audio_codec = "AAC" if sound else "NONE"
-    copy.sequence_editor_clear()
-    copy.sequence_editor_create()
-    strips = top_strips(copy)
-    first = bpy.data.images.load(frames[0])
-    pictures = add_pictures(strips, frames, start, [*first.size])
+    edit.sequence_editor_clear()
+    edit.sequence_editor_create()
+    strips = top_strips(edit)
+    first_image = bpy.data.images.load(frames[0])
+    pictures = _add_pictures(strips, frames, start, [*first_image.size])
     if sound:
         strips.new_sound("sound", sound, 2, start).volume = gain
-    keep_strip_colours(copy, pictures, first.colorspace_settings.name)
-    render.ffmpeg.use_autosplit = False
-    render.resolution_percentage = 100
-    copy.frame_start, copy.frame_end, copy.frame_step = start, start + len(frames) - 1, 1
-    render.use_sequencer, render.use_compositing = True, False
-    render.use_border = render.use_multiview = render.use_stamp = False
-    render.use_stamp_filename = False  # the metadata would name this machine's copy
-    render.use_overwrite, render.use_file_extension = True, False
-    if hasattr(render, "save_output"):  # since 5.2
-        render.save_output = True
-    path = encode(copy, scene, request, [*first.size], view)
-    size = [render.resolution_x, render.resolution_y]
-    differences = (  # from Blender's own video
-        any(one.transform.scale_x != 1 for one in pictures) and SCALED.format(*first.size),
-        HDR_LOSSES.get(first.colorspace_settings.name),
-        size != [*first.size] and SIZE_CHANGED.format(*size),
-        scene.render.ffmpeg.use_autosplit and NOT_SPLIT,
-        sound and scene.frame_step > 1 and SOUND_CUT,
-    )
-    for remark in filter(None, differences if request.video == SCENE_SETTINGS else ()):
-        sys.stdout.write(f"{lines.REMARK}{remark}\n")
+    keep_strip_colours(edit, pictures, first_image.colorspace_settings.name)
+    _render_only_strips(edit, start, len(frames))
+    path = _encode(edit, scene, request, [*first_image.size], view)
+    if request.video == SCENE_SETTINGS:
+        for remark in _differences(edit, scene, pictures, first_image, has_sound=bool(sound)):
+            sys.stdout.write(f"{lines.REMARK}{remark}\n")
     return path
 
 
-def add_pictures(strips: Any, frames: Sequence[str], place: int, size: list[int]) -> list[Any]:
-    """Return new strips that show the frames from `place` on, each fitted into `size`."""
+def _render_only_strips(edit: Any, start: int, frame_count: int) -> None:
+    """Set an edit to render its strips as they are, into one file."""
+    render = edit.render
+    render.ffmpeg.use_autosplit = False
+    render.resolution_percentage = 100
+    edit.frame_start = start
+    edit.frame_end = start + frame_count - 1
+    edit.frame_step = 1
+    render.use_sequencer = True
+    render.use_compositing = False
+    render.use_border = render.use_multiview = render.use_stamp = False
+    render.use_stamp_filename = False  # the metadata would name this machine's copy
+    render.use_overwrite = True
+    render.use_file_extension = False
+    if hasattr(render, "save_output"):  # since 5.2
+        render.save_output = True
+
+
+def _differences(
+    edit: Any, scene: Any, pictures: list[Any], first_image: Any, *, has_sound: bool
+) -> list[str]:
+    """Return a sentence for each way in which an edit's video differs from Blender's own."""
+    remarks = []
+    if any(strip.transform.scale_x != 1 for strip in pictures):
+        remarks.append(_SCALED.format(*first_image.size))
+    if loss := _HDR_LOSSES.get(first_image.colorspace_settings.name):
+        remarks.append(loss)
+    size = [edit.render.resolution_x, edit.render.resolution_y]
+    if size != list(first_image.size):
+        remarks.append(_SIZE_CHANGED.format(*size))
+    if scene.render.ffmpeg.use_autosplit:
+        remarks.append(_NOT_SPLIT)
+    if has_sound and scene.frame_step > 1:
+        remarks.append(_SOUND_CUT)
+    return remarks
+
+
+def _add_pictures(strips: Any, frames: Sequence[str], start: int, size: list[int]) -> list[Any]:
+    """Return new strips that show the frames from `start` on, each fitted into `size`."""
     added = []
-    for (folder, own), group in groupby(map(Path, frames), lambda one: (one.parent, png_size(one))):
+    groups = groupby(map(Path, frames), lambda path: (path.parent, _png_size(path)))
+    for (folder, own_size), group in groups:
         names = [frame.name for frame in group]
-        strip = strips.new_image("frames", str(folder / names[0]), 1, place)
+        strip = strips.new_image("frames", str(folder / names[0]), 1, start)
         for name in names[1:]:
             strip.elements.append(name)
-        if own and own != size:  # as after an override; Blender would crop them
-            scale = min(size[0] / own[0], size[1] / own[1])
+        if own_size and own_size != size:  # an override may cause this; Blender would crop them
+            scale = min(size[0] / own_size[0], size[1] / own_size[1])
             strip.transform.scale_x = strip.transform.scale_y = scale
         added.append(strip)
-        place += len(names)
+        start += len(names)
     return added
 
 
-def png_size(path: Path) -> list[int] | None:
+def _png_size(path: Path) -> list[int] | None:
     """Return width and height; None for other formats, from which only previews are made."""
     with path.open("rb") as file:
         head = file.read(24)
     return [*struct.unpack(">II", head[16:])] if head.startswith(b"\x89PNG") else None
 
 
-def size_for_codec(render: Any, size: list[int]) -> list[int]:
+def _size_for_codec(render: Any, size: list[int]) -> list[int]:
+    """Return width and height, rounded up to even numbers if the codec needs that."""
     uses_ffmpeg = render.image_settings.file_format == "FFMPEG"
-    needs_even = uses_ffmpeg and render.ffmpeg.codec not in ODD_SIZE_CODECS
-    return [side + side % 2 * needs_even for side in size]
+    needs_even = uses_ffmpeg and render.ffmpeg.codec not in _ODD_SIZE_CODECS
+    return [side + side % 2 for side in size] if needs_even else size
 
 
-def encode(edit: Any, scene: Any, request: VideoRequest, size: list[int], view: str) -> str:
+def _encode(edit: Any, scene: Any, request: VideoRequest, size: list[int], view: str) -> str:
     """Render an edit in the scene's video format, or else in the next best one; return its path.
 
     Codecs come and go with Blender's versions and builds, and a container takes only some of them.
     """
-    container = scene.render.ffmpeg.format  # "": one that Blender had before 2.80
-    kind = edit.render.image_settings.file_format
-    formats: list[tuple[str, str] | None] = [*COMMON_FORMATS]
-    # A scene that saves pictures has any container, which need not suit the name of a preview.
-    if container and (kind in MOVIES or request.video == SCENE_SETTINGS):
-        formats.insert(0, (container, "H264"))
-    if kind in MOVIES and (container or kind != "FFMPEG"):
-        formats.insert(0, None)
+    container = scene.render.ffmpeg.format  # it is "" for one that Blender had before 2.80
+    file_format = edit.render.image_settings.file_format
+    formats = _formats_to_try(file_format, container, request)
     written: list[int] = []
     bpy.app.handlers.render_write.append(lambda *_: written.append(edit.frame_current))
     for choice in formats:
         if choice is not None:
-            use_video_format(edit.render, *choice)
-        edit.render.resolution_x, edit.render.resolution_y = size_for_codec(edit.render, size)
+            _use_video_format(edit.render, *choice)
+        edit.render.resolution_x, edit.render.resolution_y = _size_for_codec(edit.render, size)
         path = video_path(scene, edit.render, request, view)
         edit.render.filepath = escape_braces(path)
         # Blender puts the frames' numbers in place of a "#", which is part of the name here.
@@ -234,26 +257,44 @@ def encode(edit: Any, scene: Any, request: VideoRequest, size: list[int], view: 
             continue
         if saved != Path(path):
             saved.replace(path)
-        had_format = kind in MOVIES or (not container and request.video == SCENE_SETTINGS)
+        had_format = file_format in _MOVIES or (not container and request.video == SCENE_SETTINGS)
         if choice is not None and had_format:
-            sys.stdout.write(f"{lines.REMARK}{FORMAT_CHANGED.format(choice[1])}\n")
+            sys.stdout.write(f"{lines.REMARK}{_FORMAT_CHANGED.format(choice[1])}\n")
         return path
     raise AssertionError
 
 
+def _formats_to_try(
+    file_format: str, container: str, request: VideoRequest
+) -> list[tuple[str, str] | None]:
+    """Return pairs of container and codec, the best first. None stands for the scene's own."""
+    formats: list[tuple[str, str] | None] = []
+    is_movie = file_format in _MOVIES
+    if is_movie and (container or file_format != "FFMPEG"):
+        formats.append(None)
+    # A scene that saves pictures has any container, which need not suit the name of a preview.
+    if container and (is_movie or request.video == SCENE_SETTINGS):
+        formats.append((container, "H264"))
+    return [*formats, *_COMMON_FORMATS]
+
+
 def _end_if_format_is_overridden(overrides: str) -> None:
+    """End Blender if an override has set the format that failed, instead of trying another."""
     if name := re.search(r"render\.ffmpeg\.(codec|audio_codec|format)\b", overrides):
         why = "Blender cannot make a video with these codecs in this container"
         print_on_new_line(lines.override_fails(name[0], why))
         sys.exit(1)
 
 
-def use_video_format(render: Any, container: str, codec: str) -> None:
+def _use_video_format(render: Any, container: str, codec: str) -> None:
+    """Set a container and a codec with high quality, and AAC if the video has sound."""
     if hasattr(render.image_settings, "media_type"):
         render.image_settings.media_type = "VIDEO"
     render.image_settings.file_format = "FFMPEG"
-    render.ffmpeg.format, render.ffmpeg.codec = container, codec
-    render.ffmpeg.constant_rate_factor, render.ffmpeg.gopsize = "HIGH", 18
+    render.ffmpeg.format = container
+    render.ffmpeg.codec = codec
+    render.ffmpeg.constant_rate_factor = "HIGH"
+    render.ffmpeg.gopsize = 18
     if render.ffmpeg.audio_codec != "NONE":
         render.ffmpeg.audio_codec = "AAC"
 
@@ -261,7 +302,7 @@ def use_video_format(render: Any, container: str, codec: str) -> None:
 def video_path(scene: Any, video: Any, request: VideoRequest, view: str) -> str:
     """Return the path of the video, with Blender's own name for it in the job's folder.
 
-    `video`: the render settings with the video's format, which decides the name's end.
+    `video` holds the render settings with the video's format, which decides the name's end.
     """
     if request.video != SCENE_SETTINGS:
         return request.video
