@@ -1,1 +1,1 @@
-"""Forms of paths and files, shared with the node. They need no Blender."""
+"""Read and write the formats of paths and files. The node does so, too, without Blender."""

@@ -16,7 +16,9 @@ DEVICE: Final = r"(?i:con|conin\$|conout\$|prn|aux|nul|com[0-9¹²³]|lpt[0-9¹�
 
 _FORBIDDEN: Final = rf'[<>:"|?*\\\x00-\x1f]|[. ]\Z|\A(?={DEVICE}\Z).'
 _STAND_INS: Final = 0xEF00  # Cygwin and file servers for Macs use those from 0xF000
-_ORIGINALS: Final = {_STAND_INS + code: code for code in (*range(1, 32), *b'<>:"|?*\\. acnlpACNLP')}
+# The letters are those with which the names of devices begin.
+_REPLACED_CODES: Final = (*range(1, 32), *b'<>:"|?*\\. acnlpACNLP')
+_ORIGINALS: Final = {_STAND_INS + code: code for code in _REPLACED_CODES}
 
 
 def escaped(path: str) -> str:
@@ -40,6 +42,8 @@ def template_with_stand_ins(path: str) -> str:
 
 
 def _replaced(path: str, form: str, offset: int) -> str:
+    """Replace each forbidden character with its code plus `offset`, formatted by `form`."""
+
     def replacement(found: re.Match[str]) -> str:
         return form.format(offset + ord(found[0]))
 
