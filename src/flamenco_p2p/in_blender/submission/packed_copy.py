@@ -11,14 +11,14 @@ from ..protocol import lines
 
 
 def _origins_of_appended_data() -> set[str]:
-    """Blender lists these files among the used ones, but never reads them."""
+    """Return the files that data was appended from. Blender lists them as used, but reads none."""
     origins = {
-        os.path.normpath(bpy.path.abspath(origin.filepath, library=one.library))
-        for one in bpy.data.user_map()
-        if (origin := getattr(one, "library_weak_reference", None))
+        os.path.normpath(bpy.path.abspath(origin.filepath, library=block.library))
+        for block in bpy.data.user_map()
+        if (origin := getattr(block, "library_weak_reference", None))
     }
-    linked = (one.filepath for one in bpy.data.libraries if not one.packed_file)
-    return origins - {os.path.normpath(bpy.path.abspath(one)) for one in linked}
+    linked = (library.filepath for library in bpy.data.libraries if not library.packed_file)
+    return origins - {os.path.normpath(bpy.path.abspath(path)) for path in linked}
 
 
 def save_packed_copy(path: str) -> None:
@@ -28,5 +28,5 @@ def save_packed_copy(path: str) -> None:
     bpy.ops.wm.save_as_mainfile(filepath=path, copy=True, compress=True)
     listed = bpy.utils.blend_paths(absolute=True, packed=False, local=False)
     unused = _origins_of_appended_data()
-    used = [one for one in listed if os.path.normpath(one) not in unused]
+    used = [file for file in listed if os.path.normpath(file) not in unused]
     print_on_new_line(lines.NOT_PACKED + json.dumps([file for file in used if Path(file).exists()]))

@@ -32,19 +32,19 @@ _MAX_NAMES = 30
 def _output_settings(keys: set[str], frames: list[int], *, is_still: bool) -> dict[str, Any]:
     """Return those settings among `keys` with which a job writes to where Blender itself would.
 
-    Or only "refusal", with a problem and its remedy.
+    If the output path cannot be used, the only key is "refusal", with the problem and its remedy.
     """
     with_nodes = NODE_FOLDERS in keys
     try:
         output = output_of(bpy, bpy.context.scene, with_nodes=with_nodes, frames=frames)
     except BadOutputPath as error:
         return {"refusal": error.args}
-    if is_still and output.video:  # among the video's frames, it would be deleted with them
+    if is_still and output.video:  # an image among the video's frames would be deleted with them
         output = replace(output, pattern=f"{Path(output.video).with_suffix('')}_######", video="")
     return {key: value for key, value in output.settings.items() if key in keys}
 
 
-def apply_overrides(scripts: dict[str, str]) -> dict[str, str]:
+def _apply_overrides(scripts: dict[str, str]) -> dict[str, str]:
     """Set the overrides as a worker does; return what is wrong with the first that fails."""
     if not scripts:
         return {}
@@ -62,7 +62,7 @@ def _existing_names(override: str, script: str) -> str:
     names = {"bpy": bpy, "scene": bpy.context.scene}
     known = []
     if override == "camera":
-        known = [one.name for one in bpy.context.scene.objects if one.type == "CAMERA"]
+        known = [obj.name for obj in bpy.context.scene.objects if obj.type == "CAMERA"]
     elif override == "view_layers":
         known = bpy.context.scene.view_layers.keys()
     for node in ast.walk(ast.parse(script)):
@@ -75,32 +75,43 @@ def _existing_names(override: str, script: str) -> str:
             elif isinstance(node, ast.Attribute) and not hasattr(owner, node.attr):
                 import difflib
 
-                close = difflib.get_close_matches(node.attr, owner.bl_rna.properties.keys(), 5, 0)
+                properties = owner.bl_rna.properties.keys()
+                close = difflib.get_close_matches(node.attr, properties, n=5, cutoff=0)
                 return f". The closest names are: {', '.join(close)}"
     more = f" and {len(known) - _MAX_NAMES:,} more" if len(known) > _MAX_NAMES else ""
     return f". There are: {', '.join(known[:_MAX_NAMES])}{more}" if known else ""
 
 
 def answer_questions(answer_path: str) -> None:
-    """Answer requests. If Blender could not open the file, or nobody asks, write no answer."""
+    """Answer the questions on stdin, then end Blender.
+
+    If Blender could not open the file, or nobody asks, no answer is written.
+    """
     if not bpy.data.filepath or not (line := sys.stdin.buffer.readline()):
         return
-    before: SceneQuestion = json.loads(line)
-    write_answer(before, answer_path)
-    for line in sys.stdin.buffer if before["stays"] else ():
-        request: SceneQuestion = json.loads(line)
-        file = request["blendfile"]
-        is_other = file != before["blendfile"]
-        if is_other or not ("contents" in before or _replaces_all(before, request)):
-            with suppress(RuntimeError):  # also for mere warnings
-                bpy.ops.wm.open_mainfile(filepath=file, load_ui=False, use_scripts=False)
-            if not Path(file).samefile(bpy.data.filepath):
-                break
-        write_answer(before := request, answer_path)
+    first: SceneQuestion = json.loads(line)
+    _write_answer(first, answer_path)
+    if first["stays"]:
+        _answer_further_questions(first, answer_path)
     os._exit(0)  # Blender would first free its memory
 
 
-def _replaces_all(before: SettingsQuestion, request: SceneQuestion) -> bool:
+def _answer_further_questions(before: SceneQuestion, answer_path: str) -> None:
+    """Answer until stdin ends or a file cannot be opened. Opening undoes earlier overrides."""
+    for line in sys.stdin.buffer:
+        request: SceneQuestion = json.loads(line)
+        file = request["blendfile"]
+        is_other_file = file != before["blendfile"]
+        if is_other_file or not ("contents" in before or _changes_only_camera(before, request)):
+            with suppress(RuntimeError):  # Blender also raises it for mere warnings
+                bpy.ops.wm.open_mainfile(filepath=file, load_ui=False, use_scripts=False)
+            if not Path(file).samefile(bpy.data.filepath):
+                return
+        _write_answer(request, answer_path)
+        before = request
+
+
+def _changes_only_camera(before: SettingsQuestion, request: SceneQuestion) -> bool:
     """Return whether only the camera changes, so that a large file need not be opened again."""
     if "contents" in request:
         return False
@@ -113,35 +124,45 @@ def _replaces_all(before: SettingsQuestion, request: SceneQuestion) -> bool:
 
 
 def answer_and_forget(request: SceneQuestion, folder: str, answer_path: str) -> None:
-    """Answer in a Blender that renders afterwards: leave nothing behind. `folder`: to work in."""
+    """Answer a question, and leave nothing behind, as this Blender renders afterwards.
+
+    `folder` is the working directory of the submission.
+    """
     own_folder = Path.cwd()
     try:
         os.chdir(folder)
         bpy.ops.wm.open_mainfile(filepath=request["blendfile"], load_ui=False, use_scripts=False)
-        write_answer(request, answer_path)
+        _write_answer(request, answer_path)
     finally:
         os.chdir(own_folder)
         bpy.ops.wm.read_homefile(use_empty=True, use_factory_startup=True, load_ui=False)
 
 
-def write_answer(request: SceneQuestion, answer_path: str) -> None:
+def _write_answer(request: SceneQuestion, answer_path: str) -> None:
+    """Write the answer to a question as JSON. The file appears only when it is complete."""
     answer = read_contents(bpy) if "contents" in request else asdict(_evaluate(request))
     unfinished = Path(f"{answer_path}.new")
     unfinished.write_text(json.dumps(answer), encoding="utf-8")
     unfinished.replace(answer_path)
 
 
-def _evaluate(request: SettingsQuestion) -> SceneAnswer:
-    keys = {setting["key"] for setting in request["settings"]}
-    if "single_layer" in keys and any(one.render.use_single_layer for one in bpy.data.scenes):
+def _show_scene(name: str, *, needs_active_layer: bool) -> None:
+    """Make the scene of this name the open one, if the file has it."""
+    if needs_active_layer and any(scene.render.use_single_layer for scene in bpy.data.scenes):
         # Only the file's window knows the active view layer.
-        with suppress(RuntimeError):  # warnings, which the first opening has had, too
+        with suppress(RuntimeError):  # the first opening has had the same warnings
             bpy.ops.wm.open_mainfile(filepath=bpy.data.filepath, load_ui=True, use_scripts=False)
-    chosen = bpy.data.scenes.get(request["scene"])
+    chosen = bpy.data.scenes.get(name)
     # The open scene may be linked, and have the name of another one.
     if chosen is not None and chosen.name != bpy.context.scene.name:
         bpy.context.window.scene = chosen
-    wrong_overrides = apply_overrides(request["overrides"])
+
+
+def _evaluate(request: SettingsQuestion) -> SceneAnswer:
+    """Evaluate a job's settings in the requested scene, with the job's overrides set."""
+    keys = {setting["key"] for setting in request["settings"]}
+    _show_scene(request["scene"], needs_active_layer="single_layer" in keys)
+    wrong_overrides = _apply_overrides(request["overrides"])
     names = setting_values.names_for(bpy, request["blendfile"], request["job_name"])
     given = dict(request["given"])
     if request["scene_output"]:
@@ -149,7 +170,7 @@ def _evaluate(request: SettingsQuestion) -> SceneAnswer:
             keys, request.get("ends", []), is_still=request.get("job_type") == "render-image"
         )
     refusal = given.pop("refusal", None)
-    spreads = given.get("whole_shot_first", bpy.context.scene.get(WHOLE_SHOT_FIRST))
+    whole_shot_first = given.get("whole_shot_first", bpy.context.scene.get(WHOLE_SHOT_FIRST))
     given |= order_settings(bpy.context.scene, request.get("job_type", ""), given)
     values, errors = setting_values.evaluate_all(request["settings"], given, names)
     scene = bpy.context.scene
@@ -158,7 +179,7 @@ def _evaluate(request: SettingsQuestion) -> SceneAnswer:
         overwrite=scene.render.use_overwrite or scene.render.is_movie_format,
         gpu=wants_card(scene),
         scenes=tuple(sorted(bpy.data.scenes.keys())),
-        whole_shot_first=bool(spreads),
+        whole_shot_first=bool(whole_shot_first),
     )
     return SceneAnswer(values, errors, wrong_overrides, summary, refusal)
 

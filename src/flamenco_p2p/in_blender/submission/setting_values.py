@@ -1,4 +1,4 @@
-"""Evaluates the settings of a job type, and defines the names that their expressions can use.
+"""Evaluate the settings of a job type, and define the names that their expressions can use.
 
 A setting has the chosen value, if there is one. Otherwise it has its expression's value, if it is
 hidden in Blender, linked to the scene, read-only, or without a default; and else its default.
@@ -15,8 +15,9 @@ from pathlib import Path
 from types import CodeType
 from typing import Any
 
-INT32 = (-(2**31), 2**31 - 1)
-UNSET: Mapping[str, Any] = {"string": "", "int32": 0, "float": 0.0, "bool": False}
+_MIN_INT32 = -(2**31)
+_MAX_INT32 = 2**31 - 1
+_UNSET: Mapping[str, Any] = {"string": "", "int32": 0, "float": 0.0, "bool": False}
 _NOT_ON_WINDOWS = r'(?i)[<>:"|?*]|[. ]$|^(?=(con|prn|aux|nul|com\d|lpt\d) *(\.|$))'
 
 
@@ -48,13 +49,13 @@ def converted(setting: Mapping[str, Any], value: Any) -> Any:
     number = min(max(number, limits.get("min", -math.inf)), limits.get("max", math.inf))
     if kind == "float":
         return number
-    if number != int(number) or not INT32[0] <= number <= INT32[1]:
+    if number != int(number) or not _MIN_INT32 <= number <= _MAX_INT32:
         raise NoValue(f"{value!r} is not a whole number of 32 bits.")
     return int(number)
 
 
 class Settings:
-    """The object `settings` in expressions; each setting is an attribute.
+    """Expressions see this object as `settings`; each setting is an attribute.
 
     Values are evaluated when they are first read, so an expression can use later settings, too.
     """
@@ -75,8 +76,8 @@ class Settings:
             raise AttributeError(f'the job type has no setting "{key}"')
         if key not in self._values:
             setting = self._described[key]
-            # The value that circular expressions read.
-            self._values[key] = self._start(setting)
+            # A circular expression reads this value.
+            self._values[key] = self._default(setting)
             try:
                 self._values[key] = self._evaluate(setting)
             except BaseException:
@@ -84,29 +85,32 @@ class Settings:
                 raise
         return self._values[key]
 
-    def _start(self, setting: Mapping[str, Any]) -> Any:
+    def _default(self, setting: Mapping[str, Any]) -> Any:
+        """Return a setting's default, or else its first choice, or the empty value of its type."""
         choices = setting.get("choices") or []
-        unset = choices[0] if choices else UNSET.get(setting.get("type", ""))
+        unset = choices[0] if choices else _UNSET.get(setting.get("type", ""))
         default = setting.get("default")
         return converted(setting, unset if default is None else default)
 
     def _evaluate(self, setting: Mapping[str, Any]) -> Any:
-        key, expression = setting["key"], setting.get("eval")
+        """Return a setting's value, by the rule at the top of this module."""
+        key = setting["key"]
+        expression = setting.get("eval")
         if key in self._given:
             return converted(setting, self._given[key])
-        computed = (
+        is_computed = (
             setting.get("visible", "visible") in ("web", "hidden")
             or (setting.get("evalInfo") or {}).get("showLinkButton")
             or setting.get("editable") is False
             or not self._values[key]
         )
-        if not (expression and computed):
+        if not (expression and is_computed):
             return self._values[key]
         names = dict(self._names)
         if os.name == "nt" and setting.get("subtype") in ("file_path", "dir_path", "file_name"):
             names["jobname"] = re.sub(_NOT_ON_WINDOWS, "_", names.get("jobname", ""))
-        # As globals, so that comprehensions in the expression can use the names, too.
-        value = eval(_compiled(expression), names)  # noqa: S307 - the job type's
+        # The names are globals, so that comprehensions in the expression can use them, too.
+        value = eval(_compiled(expression), names)  # noqa: S307 - the job type has this code
         if key == "frames":
             value = _with_frame_step(value, self._names["C"].scene)
         return converted(setting, value)
@@ -145,8 +149,9 @@ def names_for(bpy: Any, blendfile: str, job_name: str) -> dict[str, Any]:
     """Return the names that expressions can use, except for `settings`."""
 
     def abspath(path: str | Path) -> Path:
-        if os.name != "nt" and (str(path).startswith("\\\\") or str(path)[1:3] in (":\\", ":/")):
-            return Path(path)  # of Windows: it is no path below this folder
+        is_of_windows = str(path).startswith("\\\\") or str(path)[1:3] in (":\\", ":/")
+        if os.name != "nt" and is_of_windows:
+            return Path(path)  # this system would take it for a path below the working directory
         return Path(os.path.abspath(bpy.path.abspath(str(path))))  # noqa: PTH100 - keeps symlinks
 
     def last_n_dir_parts(n: int, file_path: str | Path | None = None) -> Path:

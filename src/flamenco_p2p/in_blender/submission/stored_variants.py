@@ -20,21 +20,24 @@ Variants = dict[str, dict[str, Any]]
 
 
 class BadChoice(Exception):
-    """A problem and its remedy. The program and the add-on each make their own error of it."""
+    """This error holds a problem and its remedy; program and add-on each make their own of it."""
 
     def __init__(self, problem: str, remedy: str) -> None:
         super().__init__(problem, remedy)
-        self.problem, self.remedy = problem, remedy
+        self.problem = problem
+        self.remedy = remedy
 
 
 def parse_variants(text: str) -> Variants:
-    """Raises `BadChoice`."""
+    """Return the variants in a JSON text. Raises `BadChoice`."""
     remedy = 'Correct it in Blender\'s Text Editor; an example: {"quick": {"samples": 16}}.'
     try:
         variants = json.loads(text.strip() or "{}")
     except ValueError as error:
         raise BadChoice(f"The text “{TEXT_NAME}” is not valid JSON: {error}.", remedy) from None
-    if not isinstance(variants, dict) or not all(isinstance(v, dict) for v in variants.values()):
+    if not isinstance(variants, dict) or not all(
+        isinstance(overrides, dict) for overrides in variants.values()
+    ):
         raise BadChoice(f"The text “{TEXT_NAME}” does not list variants.", remedy)
     return variants
 
@@ -45,7 +48,7 @@ def read_variants(bpy: Any) -> Variants:
 
 
 def _stored_text(bpy: Any) -> str:
-    text = bpy.data.texts.get((TEXT_NAME, None))  # not that of a library
+    text = bpy.data.texts.get((TEXT_NAME, None))  # None leaves out the texts of libraries
     return "" if text is None else str(text.as_string())
 
 
@@ -57,12 +60,20 @@ def write_variants(bpy: Any, variants: Variants) -> None:
     text = bpy.data.texts.get((TEXT_NAME, None)) or bpy.data.texts.new(TEXT_NAME)
     text.from_string(json.dumps(variants, indent=2, ensure_ascii=False))
     text.use_fake_user = True
+    blocks = _used_blocks(bpy, variants)
+    text["uses"] = {str(number): block for number, block in enumerate(blocks)}
+
+
+def _used_blocks(bpy: Any, variants: Variants) -> list[Any]:
+    """Return the data-blocks that the values of variants name."""
     values = [value for overrides in variants.values() for value in overrides.values()]
-    values += [f"worlds[{one['world']!r}]" for one in variants.values() if "world" in one]
+    values += [
+        f"worlds[{overrides['world']!r}]" for overrides in variants.values() if "world" in overrides
+    ]
     blocks = []
     for kind, name in filter(None, map(named_data_block, values)):
-        blocks += [one for one in getattr(bpy.data, kind, ()) if one.name == name]
-    text["uses"] = {str(number): block for number, block in enumerate(blocks)}
+        blocks += [block for block in getattr(bpy.data, kind, ()) if block.name == name]
+    return blocks
 
 
 def named_data_block(path: object) -> tuple[str, str] | None:
@@ -72,14 +83,15 @@ def named_data_block(path: object) -> tuple[str, str] | None:
 
 
 def read_contents(bpy: Any) -> Contents:
-    """Return what the open file offers. This looks at all objects."""
+    """Return the open file's scenes, cameras, view layers and variants. This visits all objects."""
     scenes: dict[str, SceneContents] = {
         scene.name: {
-            "cameras": sorted({one.name for one in scene.objects if one.type == "CAMERA"}),
+            "cameras": sorted({obj.name for obj in scene.objects if obj.type == "CAMERA"}),
             "view_layers": {layer.name: layer.use for layer in scene.view_layers},
             "composed_layers": sorted(composed_layers(scene)),
             "percentage": scene.render.resolution_percentage,
         }
-        for scene in (*bpy.data.scenes, bpy.context.scene)  # a linked one may have its name
+        # The open scene comes last, as a linked scene may have the same name.
+        for scene in (*bpy.data.scenes, bpy.context.scene)
     }
     return {"scene": bpy.context.scene.name, "scenes": scenes, "variants": _stored_text(bpy)}

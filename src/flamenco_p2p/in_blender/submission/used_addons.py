@@ -14,19 +14,23 @@ from ..protocol.scenes import AddonFacts
 
 _OURS = "flamenco"  # begins the names of add-ons that submit the scene
 _WHILE_RENDERING = (
-    "frame_change_pre", "frame_change_post", "render_init", "render_pre", "render_post",
-    "render_write", "render_complete",
-)  # fmt: skip
-_HANDLERS = {
+    "frame_change_pre",
+    "frame_change_post",
+    "render_init",
+    "render_pre",
+    "render_post",
+    "render_write",
+    "render_complete",
+)
+_WHILE_OPENING = ("load_post", "depsgraph_update_pre", "depsgraph_update_post")
+_HANDLER_REASONS = {
     _WHILE_RENDERING: "it changes frames while they are rendered",
-    (
-        "load_post", "depsgraph_update_pre", "depsgraph_update_post",
-    ): "it changes the scene when the file is opened",
-}  # fmt: skip
+    _WHILE_OPENING: "it changes the scene when the file is opened",
+}
 _OWN_PROPERTY = re.compile(r"\btypes\.\w+\.\w+\s*=[^=]")
-_NODE_TREES = ("materials", "worlds", "lights", "linestyles", "textures", "scenes")
+_WITH_NODE_TREES = ("materials", "worlds", "lights", "linestyles", "textures", "scenes")
 _WITH_PROPERTIES = ("scenes", "objects", "worlds", "materials", "collections")
-_OF_BLENDER = ("_RNA_UI", "cycles", "cycles_visibility", "cycles_curves")
+_PROPERTIES_OF_BLENDER = ("_RNA_UI", "cycles", "cycles_visibility", "cycles_curves")
 _PREFERENCE_TYPES = ("BOOLEAN", "INT", "FLOAT", "ENUM")
 
 
@@ -34,7 +38,7 @@ def used_addons(bpy: Any) -> list[AddonFacts]:
     """Return each used add-on once, with the first reason that was found."""
     found: dict[str, AddonFacts] = {}
     for name, reason in _uses(bpy):
-        module = _addon_of(name, also_bundled=reason == _HANDLERS[_WHILE_RENDERING])
+        module = _addon_of(name, also_bundled=reason == _HANDLER_REASONS[_WHILE_RENDERING])
         if module is not None and module.__name__ not in found:
             found[module.__name__] = {
                 "module": module.__name__,
@@ -54,18 +58,27 @@ def _uses(bpy: Any) -> Iterator[tuple[str, str]]:
             yield engine.__module__, "it renders the scene"
     yield from _uses_by_nodes(bpy)
     yield from _uses_by_drivers(bpy)
+    yield from _uses_by_handlers(bpy)
+
+
+def _uses_by_handlers(bpy: Any) -> Iterator[tuple[str, str]]:
+    """Yield the add-ons whose handlers act on this file, each with a reason."""
     names = frozenset(_custom_property_names(bpy))
-    for kinds, reason in _HANDLERS.items():
+    for kinds, reason in _HANDLER_REASONS.items():
         functions = (function for kind in kinds for function in getattr(bpy.app.handlers, kind, ()))
         is_in_frames = kinds is _WHILE_RENDERING
-        for module in {_addon_of(_module_of(one), also_bundled=is_in_frames) for one in functions}:
+        modules = {
+            _addon_of(_module_of(function), also_bundled=is_in_frames) for function in functions
+        }
+        for module in modules:
             if module and _acts_on(module, names, always=is_in_frames):
                 yield module.__name__, reason
 
 
 def _uses_by_nodes(bpy: Any) -> Iterator[tuple[str, str]]:
+    """Yield the modules that define the file's node trees and nodes, each with a reason."""
     trees = [(group.name, group) for group in bpy.data.node_groups]
-    for kind in _NODE_TREES:
+    for kind in _WITH_NODE_TREES:
         for block in getattr(bpy.data, kind):
             tree = getattr(block, "node_tree", None)
             if tree is not None:
@@ -76,6 +89,7 @@ def _uses_by_nodes(bpy: Any) -> Iterator[tuple[str, str]]:
 
 
 def _uses_by_drivers(bpy: Any) -> Iterator[tuple[str, str]]:
+    """Yield the modules whose functions the file's drivers call, each with a reason."""
     functions = {
         name: function
         for name, function in bpy.app.driver_namespace.items()
@@ -95,26 +109,28 @@ def _uses_by_drivers(bpy: Any) -> Iterator[tuple[str, str]]:
 
 
 def _custom_property_names(bpy: Any) -> Iterator[str]:
+    """Yield the names of custom properties, except those of Blender and of submitting add-ons."""
     for kind in _WITH_PROPERTIES:
         for block in getattr(bpy.data, kind):
             stored = [block]
-            if hasattr(block, "bl_system_properties_get"):  # since 5.0, those of add-ons
+            if hasattr(block, "bl_system_properties_get"):  # since 5.0, add-ons store theirs here
                 stored.append(block.bl_system_properties_get())
             for group in stored:
-                for key in () if group is None else group.keys():
-                    if key not in _OF_BLENDER and not key.startswith(_OURS):
+                keys = () if group is None else group.keys()
+                for key in keys:
+                    if key not in _PROPERTIES_OF_BLENDER and not key.startswith(_OURS):
                         yield key
 
 
 @lru_cache
-def _acts_on(module: Any, names: frozenset[str], *, always: bool) -> bool:
+def _acts_on(module: ModuleType, names: frozenset[str], *, always: bool) -> bool:
     """Return whether an add-on's code mentions one of the properties in the file.
 
-    `always`: an add-on without own properties acts on every file.
+    With `always`, an add-on without its own properties counts as acting on every file.
     """
     place = _package_or_file(module)
     files = place.rglob("*.py") if place.is_dir() else [place]
-    code = "\n".join(one.read_text(encoding="utf-8", errors="replace") for one in files)
+    code = "\n".join(file.read_text(encoding="utf-8", errors="replace") for file in files)
     mentioned = rf"\b(?:{'|'.join(map(re.escape, sorted(names)))})\b"
     if names and re.search(mentioned, code):
         return True
@@ -128,7 +144,7 @@ def _module_of(function: Any) -> str:
 def _addon_of(name: str, *, also_bundled: bool) -> ModuleType | None:
     """Return the add-on or script of a module, unless it comes with Blender or is in the file.
 
-    `also_bundled`: also one that Blender before 4.2 brings along, but does not enable.
+    `also_bundled` includes the add-ons that Blender before 4.2 brings along, but does not enable.
     """
     parts = name.split(".")
     root = ".".join(parts[:3] if parts[0] == "bl_ext" else parts[:1])
@@ -136,14 +152,15 @@ def _addon_of(name: str, *, also_bundled: bool) -> ModuleType | None:
     file = getattr(module, "__file__", None)
     if module is None or not file or root.rpartition(".")[2].startswith((_OURS, "bpy")):
         return None
-    with_blender = Path(str(sys.modules["addon_utils"].__file__)).parents[1]
-    if also_bundled and root != "cycles" and Path(file).is_relative_to(with_blender / "addons"):
+    bundled_scripts = Path(str(sys.modules["addon_utils"].__file__)).parents[1]
+    if also_bundled and root != "cycles" and Path(file).is_relative_to(bundled_scripts / "addons"):
         return module
-    standard = {Path(one).resolve() for one in (with_blender, sys.prefix, sys.base_prefix)}
+    standard = {Path(folder).resolve() for folder in (bundled_scripts, sys.prefix, sys.base_prefix)}
     return None if standard.intersection(Path(file).resolve().parents) else module
 
 
 def _title(module: ModuleType) -> str:
+    """Return an add-on's name and version, as people know them."""
     info = sys.modules["addon_utils"].module_bl_info(module)
     version = ".".join(map(str, info.get("version", ())))
     name = str(info.get("name", "")) or module.__name__.rpartition(".")[2]
@@ -162,10 +179,11 @@ def _preferences(bpy: Any, module: str) -> dict[str, Any]:
     if preferences is None:
         return {}
     found = {}
-    for one in preferences.bl_rna.properties:
-        is_single = not getattr(one, "is_array", False) and not getattr(one, "is_enum_flag", False)
-        if one.type in _PREFERENCE_TYPES and is_single and not one.is_readonly:
-            value = getattr(preferences, one.identifier)
-            if value != one.default:
-                found[one.identifier] = value
+    for definition in preferences.bl_rna.properties:
+        is_array = getattr(definition, "is_array", False)
+        is_single = not is_array and not getattr(definition, "is_enum_flag", False)
+        if definition.type in _PREFERENCE_TYPES and is_single and not definition.is_readonly:
+            value = getattr(preferences, definition.identifier)
+            if value != definition.default:
+                found[definition.identifier] = value
     return found
