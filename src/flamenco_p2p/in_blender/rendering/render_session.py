@@ -21,7 +21,7 @@ from typing import Any
 import bpy
 
 from ..console import end_answer, flush_output, print_lines, silence
-from ..handlers import forgets_frames
+from ..handlers import forgets_frames, is_ours
 from ..holds.held_frames import HeldFrames
 from ..outputs import render_outputs
 from ..outputs.paths import escape_braces
@@ -317,7 +317,9 @@ def _remove_guards() -> None:
     """Undo `_end_if_a_script_fails`."""
     sys.excepthook = sys.__excepthook__
     handlers = bpy.app.handlers.frame_change_post
-    handlers[:] = [handler for handler in handlers if getattr(handler, "__name__", "") != "guard"]
+    handlers[:] = [
+        handler for handler in handlers if not (is_ours(handler) and handler.__name__ == "guard")
+    ]
 
 
 def _print_progress(text: str | None, _: Any = None) -> None:
