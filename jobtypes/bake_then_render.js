@@ -139,6 +139,11 @@ for cache in caches:
 if caches:
     print("Baking physics", flush=True)
     run(bpy.ops.ptcache.bake_all, dict(scene=scene), bake=True)
+for system in (one.particle_system for obj, one in modifiers if one.type == "PARTICLE_SYSTEM"):
+    cache = system.point_cache
+    if system.settings.type == "HAIR" and system.use_hair_dynamics and not (cache.is_baked or cache.use_external):  # bake_all skips hair
+        print("Baking the hair of", system.id_data.name, flush=True)
+        run(bpy.ops.ptcache.bake, dict(point_cache=cache), bake=True)
 
 for number, (obj, domain) in enumerate(fluids):
     has_files = os.path.isdir(os.path.join(bpy.path.abspath(domain.cache_directory, library=obj.library), "data"))
