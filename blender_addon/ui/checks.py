@@ -11,6 +11,7 @@ import bpy
 from bpy.props import EnumProperty
 
 from flamenco_p2p.farm.notices import warnings, words
+from flamenco_p2p.in_blender.scene import simulations
 from flamenco_p2p.in_blender.scene.compositor import composed_scenes
 from flamenco_p2p.in_blender.submission.frame_order import order_settings
 from flamenco_p2p.in_blender.submission.scene_output import renders_sequencer
@@ -27,7 +28,6 @@ PAUSE_S = 1.0  # between two checks; no handler tells of a bake, or of a painted
 CHUNK = 200  # objects between two checks of the time
 
 NODE_TREES = {"ShaderNodeTree", "CompositorNodeTree", "TextureNodeTree", "GeometryNodeTree"}
-SIMULATIONS = {"CLOTH", "SOFT_BODY"}
 SAVE_AS = "wm.save_as_mainfile"
 MEND = "flamenco_p2p.mend"
 BUTTONS = {
@@ -50,6 +50,7 @@ class Finding:
     blocks: bool = False
     hint: bool = False
     details: str = ""
+    kind: str = ""  # as in the node's problems, if the node checks the same
 
     @property
     def order(self):
@@ -69,7 +70,9 @@ def _findings(facts, *, is_own=True, **job):
         if not (is_own and is_solved(kind, **job)):
             button = BUTTONS.get(warning.code, ()) if is_own else ()
             blocks = weight is warnings.Weight.BLOCKS
-            yield Finding(words(warning).line, *button, blocks=blocks, hint=not (blocks or button))
+            yield Finding(
+                words(warning).line, *button, blocks=blocks, hint=not (blocks or button), kind=kind
+            )
 
 
 def check_camera(scene, overridden=()):
@@ -114,12 +117,17 @@ def _check_images(_scene):
 def _check_simulations(scene):
     count = 0
     for start in range(0, len(scene.objects), CHUNK):
-        count += sum(1 for _ in unbaked(scene.objects[start : start + CHUNK]))
+        count += len(_objects_to_bake(scene.objects[start : start + CHUNK]))
         yield None  # check the time
-    world = scene.rigidbody_world
-    moves = world is not None and world.enabled and world.collection is not None
-    bodies = moves and _is_unbaked(world.point_cache)
-    facts = SceneFacts(scene.name, unbaked=count, has_unbaked_bodies=bodies)
+    has_bodies = False
+    for start in range(0, len(simulations.simulated_objects(scene.rigidbody_world)), CHUNK):
+        world = scene.rigidbody_world  # the artist may remove it between two slices
+        objects = simulations.simulated_objects(world)[start : start + CHUNK]
+        if any(body.should_bake for body in simulations.unbaked_bodies(world, objects)):
+            has_bodies = True
+            break
+        yield None
+    facts = SceneFacts(scene.name, unbaked=count, has_unbaked_bodies=has_bodies)
     yield from _findings(facts, job_type=scene.flamenco_p2p.job_type)
 
 
@@ -160,28 +168,10 @@ def unsaved_images_warning():
     return f"Submitted without the unsaved changes of {join_names(names)}. {remedy}"
 
 
-def unbaked(objects):
-    """Yield objects that would move differently on each machine."""
-    for one in objects:
-        modifiers = () if one.hide_render else [each for each in one.modifiers if each.show_render]
-        caches = [each.point_cache for each in modifiers if each.type in SIMULATIONS]
-        systems = [each.particle_system for each in modifiers if each.type == "PARTICLE_SYSTEM"]
-        caches += [
-            each.point_cache
-            for each in systems
-            if each.settings.type == "EMITTER" and each.settings.physics_type != "NO"
-        ]
-        fluids = [
-            each.domain_settings
-            for each in modifiers
-            if each.type == "FLUID" and each.fluid_type == "DOMAIN"
-        ]
-        if any(map(_is_unbaked, caches)) or not all(each.has_cache_baked_data for each in fluids):
-            yield one
-
-
-def _is_unbaked(cache):
-    return not (cache.is_baked or cache.use_external)
+def _objects_to_bake(objects):
+    """Return the objects whose simulations the artist should bake, each once."""
+    found = simulations.unbaked_simulations(objects)
+    return list(dict.fromkeys(unbaked.owner for unbaked in found if unbaked.should_bake))
 
 
 class SceneCheck:
@@ -284,7 +274,7 @@ class FLAMENCO_P2P_OT_mend(bpy.types.Operator):
             for image in list(unsaved_images()):
                 image.pack()
         else:
-            found = list(unbaked(scene.objects))
+            found = _objects_to_bake(scene.objects)
             for one in context.view_layer.objects:
                 one.select_set(one in found)
             context.view_layer.objects.active = found[0] if found else None

@@ -9,13 +9,14 @@ import bpy
 from bpy.props import StringProperty
 
 from flamenco_p2p.in_blender.submission.used_addons import used_addons
+from flamenco_p2p.rules.jobs.scene_warnings import is_solved
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.system.blender_variables import chosen_colours
 
 from ..core.background import Background
 from ..core.formatting import counted
 from ..core.submission import NeedsConsent
-from .checks import Finding
+from .checks import Finding, checks
 from .scene_properties import awaited_job
 from .session import has_unsaved_changes, preferences, session
 
@@ -24,8 +25,9 @@ MAX_WATCHED = 50
 WATCH_EVERY_S = 2.0
 SLOWNESS_FACTOR = 3  # the pause after a slow report, as a multiple of its time
 # `checks` finds these problems in the open scene.
-CHECKED_LIVE = {"unsaved", "unbaked", "camera", "layers", "engine"}
+CHECKED_LIVE = {"unsaved", "camera", "layers", "engine"}
 UNSHOWN = CHECKED_LIVE | {"outside", "built", "awaited"}  # these need no action
+UNBAKED = "unbaked"  # `checks` finds only some of these
 BUTTONS = {
     "addon": ("Copy It", "flamenco_p2p.copy_addon"),
     "folder": ("Copy It", "flamenco_p2p.copy_folder"),
@@ -39,6 +41,7 @@ class SavedFile:
     def __init__(self):
         self.preflight = None
         self.changed = True
+        self.was_unbaked_live = False  # `checks` has warned of a simulation since the last save
         self._request = self._profile = None
         self._path = self._after = ""
         self._states = {}  # of the files with problems, just before the last report
@@ -46,6 +49,7 @@ class SavedFile:
 
     def update(self):
         """Request a report if needed; return whether one has arrived."""
+        self.was_unbaked_live |= any(finding.kind == UNBAKED for finding in checks.findings)
         path = bpy.data.filepath
         if path != self._path:
             self._path, self.preflight, self.changed = path, None, True
@@ -68,9 +72,21 @@ class SavedFile:
                 self._begin(path, after, unless_states=self._states)
         return False
 
+    def _shown_problems(self):
+        """Return the problems that need action, and that `checks` does not show.
+
+        Only the node sees whether a simulation zone is baked, or a bake has lost its files. But
+        once `checks` has warned of a simulation, the report would repeat that, even after a bake.
+        """
+        job_type = bpy.context.scene.flamenco_p2p.job_type
+        unshown = UNSHOWN
+        if self.was_unbaked_live or is_solved(UNBAKED, job_type=job_type):
+            unshown = UNSHOWN | {UNBAKED}
+        return [problem for problem in self.problems if problem.kind not in unshown]
+
     def _watched(self):
         """Return the files that the artist may restore or move without saving the scene again."""
-        shown = [one for one in self.problems if one.kind not in UNSHOWN][:MAX_WATCHED]
+        shown = [one for one in self._shown_problems() if one.kind != UNBAKED][:MAX_WATCHED]
         return [path for one in shown for path in (one.path, one.found_at) if path]
 
     def _begin(self, path, after, *, unless_states):
@@ -111,7 +127,7 @@ class SavedFile:
 
     def findings(self):
         """Return the worst problems."""
-        problems = [one for one in self.problems if one.kind not in UNSHOWN]
+        problems = self._shown_problems()
         problems.sort(key=lambda one: not one.blocks)
         found = [_finding(one) for one in problems[:MAX_SHOWN]]
         if len(problems) > MAX_SHOWN:
@@ -155,6 +171,7 @@ saved_file = SavedFile()
 @bpy.app.handlers.persistent
 def mark_changed(*_):
     saved_file.changed, saved_file.preflight = True, None
+    saved_file.was_unbaked_live = False
     session().submission_error = None  # it was about the file as it was before
     session().saves += 1
     session().edited_s = min(session().edited_s, time.monotonic())

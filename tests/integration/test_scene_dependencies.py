@@ -70,6 +70,7 @@ async def test_caches_movies_strips_volumes_and_files_of_nodes_are_found(
     }  # fmt: skip
     assert {(one.kind, one.used_by, one.blocks) for one in needed.problems} == {
         ("unbaked", "object “cloth”", False),
+        ("unbaked", "object “domain”", False),  # it has a file, but no bake
         ("missing", "image “gone”", False),  # no scene shows it
     }
 

@@ -126,3 +126,51 @@ def test_only_rendered_simulations_have_to_be_baked():
     assert not findings()
     cloth.show_render, cube.hide_render = True, True
     assert not findings()
+
+
+def test_dynamic_paint_has_to_be_baked_but_passive_bodies_do_not():
+    saved_scene()
+    bpy.ops.rigidbody.object_add(type="PASSIVE")
+    assert not findings()
+    bpy.context.object.modifiers.new("Paint", "DYNAMIC_PAINT")
+    bpy.ops.dpaint.type_toggle(type="CANVAS")
+    assert [*findings()] == ["A simulation is not baked"]
+    bpy.context.object.rigid_body.type = "ACTIVE"
+    assert "The rigid bodies are not baked" in findings()
+
+
+def report_after_saving():
+    """Save the scene, and return the node's report once it names an unbaked simulation."""
+    saved_scene()
+    choose("simple-blender-render")
+    report = module("saved_file").saved_file
+    until(lambda: report.update() and any(problem.kind == "unbaked" for problem in report.problems))
+    return report
+
+
+def test_a_simulation_that_only_the_node_finds_is_shown():
+    cube = bpy.data.objects["Cube"]
+    cloth = cube.copy()
+    cloth.hide_render = True
+    bpy.context.collection.objects.link(cloth)
+    cloth.modifiers.new("Cloth", "CLOTH")
+    cube.modifiers.new("Follow", "SHRINKWRAP").target = cloth
+    report = report_after_saving()
+    assert not findings()
+    (finding,) = report.findings()
+    assert f"“{cloth.name}” is not baked" in finding.sentence
+    choose("bake-then-render")
+    assert not report.findings()
+
+
+def test_the_nodes_report_neither_repeats_a_warning_nor_outlasts_its_bake():
+    bpy.data.objects["Cube"].modifiers.new("Cloth", "CLOTH").point_cache.frame_end = 2
+    report = report_after_saving()
+    checks = module("checks").checks
+    until(lambda: checks.run_slice(bpy.context.scene) or checks.findings)
+    report.update()
+    assert not report.findings()
+    bpy.ops.ptcache.bake_all(bake=True)
+    until(lambda: checks.run_slice(bpy.context.scene) and not checks.findings, within_s=20)
+    report.update()
+    assert not report.findings()

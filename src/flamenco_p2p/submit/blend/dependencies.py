@@ -338,7 +338,7 @@ class DependencyTracer:
             elif not without_content and path in self._without_content:
                 without_content = path
             self._follow_links(path, shown=shown)
-        if without_content and shown and named.seen:
+        if without_content and shown and (named.seen or named.needed):
             why = self._without_content[without_content]
             self._missing.add_without_content(without_content, why, used_by, needed=named.needed)
         if self.awaited.add(named, target, used_by, shown=shown):

@@ -196,7 +196,7 @@ class MissingFiles:
                 self.problems[path] = problems.problem(
                     warnings.MOVED if there else code, path, used_by, blocks=needed, there=there
                 )
-            elif needed:
+            elif needed and named.seen:
                 self.problems[path] = problems.problem(warnings.UNBAKED, path, used_by)
 
     def _new_place(self, path: str) -> str:

@@ -13,6 +13,7 @@ from typing import Any, Final
 from blender_asset_tracer.blendfile import BlendFileBlock
 from blender_asset_tracer.blendfile.dna import FieldPath
 
+from flamenco_p2p.in_blender.tables.simulation_kinds import PHYSICS_WITHOUT_BAKE, SimulationKind
 from flamenco_p2p.submit.blend.data_blocks import (
     Blend,
     DataBlock,
@@ -35,7 +36,12 @@ _BAKED, _ON_DISK, _EXTERNAL, _BESIDE_MAIN_FILE = 1, 64, 512, 2048  # flags of a 
 _PACKED_BAKE: Final = 1
 _OWN_FOLDER: Final = 2  # flag of a bake
 _BAKE_TEMPLATES_VERSION: Final = 503
-_EMITTER, _STILL = 0, 0
+_EMITTER: Final = 0  # a type of particles
+_HAIR_DYNAMICS: Final = 4  # flag of a particle system
+_CANVAS: Final = 1  # a type of Dynamic Paint modifiers
+_ACTIVE_SURFACE: Final = 1  # flag of a surface of a canvas
+_VERTEX_SURFACE: Final = 1  # its format; the other one bakes images, and has no cache
+_BAKED_FLUID: Final = 2  # flag of a domain's cache
 _MUTED_WORLD, _ACTIVE_BODY = 1, 0
 
 _SEPARATORS: Final = "/\\"
@@ -49,8 +55,12 @@ _CUSTOM_CAMERA: Final = 3
 
 def file_references(blend: Blend, data_block: DataBlock) -> Iterator[Finding]:
     unrendered: set[int] | None = None
+    # Hair keeps a cloth modifier of its own, also after its dynamics were turned off.
+    systems = blend.pieces_of(data_block, b"ParticleSystem") if data_block.kind == b"OB" else ()
+    cloth_of_hair = {system[b"clmd"] for system in systems}
     for piece in data_block.pieces:
-        if (reader := READERS.get(blend.structure(piece))) is None:
+        reader = READERS.get(blend.structure(piece))
+        if reader is None or piece.addr_old in cloth_of_hair:
             continue
         for one in array_items(piece):
             for finding in reader(blend, one):
@@ -112,16 +122,38 @@ def _moves_bodies(blend: Blend, world: BlendFileBlock) -> bool:
 
 
 def _particles(blend: Blend, system: BlendFileBlock) -> Iterator[Finding]:
+    """Read an emitter or hair. If its settings are in another file, only hair is recognised."""
     part = blend.follow(system, b"part")
-    if part is None or blend.structure(part) != b"ParticleSettings":
-        return  # linked, and so is the cache
-    if part[b"type"] == _EMITTER and part[b"phystype"] != _STILL:
+    if (
+        part is not None
+        and blend.structure(part) == b"ParticleSettings"
+        and part[b"type"] == _EMITTER
+    ):
+        can_bake = part[b"phystype"] not in PHYSICS_WITHOUT_BAKE.values()
+    else:
+        can_bake = bool(system[b"flag"] & _HAIR_DYNAMICS)
+    if can_bake:
         yield from _unbaked(b"pointcache")(blend, system)
 
 
+def _dynamic_paint(blend: Blend, modifier: BlendFileBlock) -> Iterator[Finding]:
+    canvas = blend.follow(modifier, b"canvas")
+    if canvas is None or modifier[b"type"] != _CANVAS:
+        return
+    for surface in list_items(blend, canvas, b"surfaces"):
+        if surface[b"flags"] & _ACTIVE_SURFACE and surface[b"format"] == _VERTEX_SURFACE:
+            yield from _unbaked(b"pointcache")(blend, surface)
+
+
 def _fluid(blend: Blend, domain: BlendFileBlock) -> Iterator[Finding]:
+    """Read a domain. Files in its folder do not prove a bake: playing it leaves some, too."""
+    is_baked = bool(domain[b"cache_flag"] & _BAKED_FLUID)
+    if not is_baked:
+        yield SceneWarning.UNBAKED
     matching = "(config|data|noise|mesh|particles|guiding)/.*"
-    yield from path_in(blend, domain, b"cache_directory", ReferenceKind.FOLDER, matching=matching)
+    yield from path_in(
+        blend, domain, b"cache_directory", ReferenceKind.FOLDER, matching=matching, seen=is_baked
+    )
 
 
 def _ocean(blend: Blend, ocean: BlendFileBlock) -> Iterator[Finding]:
@@ -298,13 +330,14 @@ READERS: Final[Mapping[bytes, Reader]] = {
     b"Sequence": _strip,
     b"Text": _script,
     b"PointCache": _point_cache,
-    b"ClothModifierData": _unbaked(b"point_cache"),
-    b"SoftBody_Shared": _unbaked(b"pointcache"),
-    b"RigidBodyWorld": _rigid_bodies,
-    b"ParticleSystem": _particles,
-    b"FluidDomainSettings": _fluid,
+    SimulationKind.CLOTH.structure: _unbaked(b"point_cache"),
+    SimulationKind.SOFT_BODY.structure: _unbaked(b"pointcache"),
+    SimulationKind.PARTICLES.structure: _particles,
+    SimulationKind.DYNAMIC_PAINT.structure: _dynamic_paint,
+    SimulationKind.FLUID.structure: _fluid,
+    SimulationKind.ZONE.structure: _node_bakes,
+    SimulationKind.RIGID_BODIES.structure: _rigid_bodies,
     b"OceanModifierData": _ocean,
-    b"NodesModifierData": _node_bakes,
     b"bNodeSocketValueString": _socket,
     b"IDProperty": _property,
 }
