@@ -8,6 +8,10 @@ from random import Random
 
 import bpy
 
+runpy.run_path(str(Path(__file__).parents[2] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
+
+from flamenco_p2p_in_blender.scene.simulation_zones import simulated_by_nodes  # noqa: E402
+
 folder = Path(sys.argv[-1])
 scenes = runpy.run_path(str(Path(__file__).parents[1] / "holds/scenes.py"))
 parts = {name: one for name, one in scenes["TIMED"].items() if "zone" in name or "fur" in name}
@@ -18,3 +22,5 @@ for state in ("on", "off"):
 for name, make in parts.items():
     make(scenes["Shot"](Random(1), folder))
     bpy.ops.wm.save_as_mainfile(filepath=str(folder / f"{name}.blend"), compress=False)
+    if simulated_by_nodes(bpy.data.objects):
+        (folder / f"{name}.runs").touch()

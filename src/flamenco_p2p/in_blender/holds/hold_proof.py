@@ -27,14 +27,13 @@ from ..handlers import is_ours
 from ..scene.judged_settings import Judged, used_blocks
 from ..scene.simulation_zones import simulated_by_nodes
 from ..tables import timeless_types
+from ..tables.engines import BUILT_IN_ENGINES, NEWEST_DENOISER
 
-_ENGINES = ("CYCLES", "BLENDER_EEVEE", "BLENDER_EEVEE_NEXT", "BLENDER_WORKBENCH")
 _EVENTS_OUTSIDE_RENDERS = (
     *("_extension", "animation_playback", "annotation", "blend_import", "load", "object_bake"),
     *("depsgraph_update", "redo", "save", "translation", "undo", "version", "xr"),
 )
 _STILL_IMAGES = ("FILE", "GENERATED", "TILED")
-_NEWEST_DENOISER = 4  # OpenImageDenoise; DLSS remembers earlier frames
 _SEED = "cycles.seed"
 # These choose the files of a frame, and `held_frames` sees them only as in the open frame.
 _FILE_SETTINGS = (
@@ -189,7 +188,7 @@ class HoldProof:
 
     def _read_scene(self, scene: Any) -> None:
         render, cycles, setting = scene.render, getattr(scene, "cycles", None), self._setting
-        _require(render.engine in _ENGINES, f"the render engine {render.engine}")
+        _require(render.engine in BUILT_IN_ENGINES, f"the render engine {render.engine}")
         _require(not setting(render, "use_stamp"), "the burnt-in metadata")
         _require(not setting(render, "use_freestyle"), "Freestyle")
         is_mapped = setting(render, "frame_map_old") != setting(render, "frame_map_new")
@@ -203,7 +202,7 @@ class HoldProof:
             _require(not setting(cycles, "time_limit"), "the time limit")
             _require(not setting(cycles, "use_guiding"), "path guiding")
             # By its number: to tell its name, Cycles would start the drivers of graphics cards.
-            _require(scene.cycles.get("denoiser", 0) <= _NEWEST_DENOISER, "the denoiser")
+            _require(scene.cycles.get("denoiser", 0) <= NEWEST_DENOISER, "the denoiser")
             _require(not setting(cycles, "use_pixel_jitter"), "pixel jitter")
             if setting(cycles, "use_animated_seed"):
                 self._seeds.append(_Channel(float))

@@ -9,19 +9,17 @@ from typing import Any
 
 import bpy
 
-_ZONE = "GeometryNodeSimulationOutput"
-_ZONE_INPUTS = ("RepeatInput", "ElementInput", "ClosureInput")
-_SWITCHES = ("GeometryNodeSwitch", "GeometryNodeMenuSwitch", "NodeEnableOutput")
+from ..tables.zone_nodes import END_SUFFIXES, MENU_SWITCH, OLDEST_BLENDER, SWITCHES, ZONE
 
 
 def simulated_by_nodes(objects: Iterable[Any]) -> Any:
     """Return an object that needs a simulation zone; fur has one that a menu switches off."""
-    is_old = bpy.app.version < (4, 5)  # with other switches
+    is_old = bpy.app.version < OLDEST_BLENDER
 
     @cache
     def has_zone(tree: Any) -> bool:
         groups = (getattr(one, "node_tree", None) for one in tree.nodes)
-        return any(one.bl_idname == _ZONE for one in tree.nodes) or any(
+        return any(one.bl_idname == ZONE for one in tree.nodes) or any(
             map(has_zone, filter(None, groups))
         )
 
@@ -55,17 +53,16 @@ def _needs_zone(tree: Any, given: dict[str, Any], has_zone: Callable[[Any], bool
     for link in tree.links:
         links.setdefault(link.to_socket, []).append(link)
     fixed = partial(_fixed, links=links, given=given)
-    # No link leads from the input of a zone to its output.
-    nodes = [one for one in tree.nodes if one.bl_idname.endswith(("GroupOutput", *_ZONE_INPUTS))]
+    nodes = [one for one in tree.nodes if one.bl_idname.endswith(END_SUFFIXES)]
     for node in nodes:  # grows meanwhile
         inputs, group = node.inputs[:], getattr(node, "node_tree", None)
-        if node.bl_idname == _ZONE:
+        if node.bl_idname == ZONE:
             return True
         if group and has_zone(group):
             if _needs_zone(group, {one.identifier: fixed(one) for one in inputs}, has_zone):
                 return True
-        elif node.bl_idname in _SWITCHES and not node.mute:
-            if (choice := fixed(inputs[0])) is not None and node.type == "MENU_SWITCH":
+        elif node.bl_idname in SWITCHES and not node.mute:
+            if (choice := fixed(inputs[0])) is not None and node.bl_idname == MENU_SWITCH:
                 inputs = [one for one in inputs if _is_item(one, choice)]
             elif choice is not None:
                 inputs = inputs[-1:] if choice else inputs[1:-1]
@@ -82,7 +79,7 @@ def _fixed(socket: Any, links: dict[Any, list[Any]], given: dict[str, Any]) -> A
     node, source = link.from_node, link.from_socket
     if link.is_muted or not link.is_valid or node.mute or source.type != socket.type:
         return None
-    is_item = node.type == "MENU_SWITCH" and source != node.outputs[0]  # whether it is chosen
+    is_item = node.bl_idname == MENU_SWITCH and source != node.outputs[0]  # whether it is chosen
     if is_item or node.type == "REROUTE":
         value = _fixed(node.inputs[0], links, given)
         return _is_item(source, value) if is_item and value is not None else value

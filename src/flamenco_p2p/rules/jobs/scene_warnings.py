@@ -10,9 +10,9 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.notices import Notice, warnings
+from flamenco_p2p.in_blender.tables.engines import BUILT_IN_ENGINES
 
-DRAWING_ENGINES: Final = frozenset({"BLENDER_EEVEE", "BLENDER_EEVEE_NEXT", "BLENDER_WORKBENCH"})
-ENGINES: Final = DRAWING_ENGINES | {"CYCLES", ""}  # "": Blender chooses it
+ENGINES: Final = BUILT_IN_ENGINES | {""}  # "": Blender chooses it
 BAKES_FIRST: Final = "bake-then-render"  # the job type; in a step of its own
 
 _SOLVED_BY: Final = {"camera": {"camera", "scene.camera"}, "layers": {"view_layers"}}

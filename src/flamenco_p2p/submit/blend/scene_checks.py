@@ -16,8 +16,9 @@ from msgspec import structs
 
 from flamenco_p2p.farm.devices import CYCLES, DENOISER, NO_DEVICE_NEED, OSL, DeviceNeed
 from flamenco_p2p.farm.notices import warnings
+from flamenco_p2p.in_blender.tables.engines import DRAWING_ENGINES
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
-from flamenco_p2p.rules.jobs.scene_warnings import DRAWING_ENGINES, SceneFacts, scene_warnings
+from flamenco_p2p.rules.jobs.scene_warnings import SceneFacts, scene_warnings
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend import compositor
 from flamenco_p2p.submit.blend import render_visibility as visibility

@@ -12,24 +12,24 @@ from typing import Final
 
 from blender_asset_tracer.blendfile import BlendFileBlock
 
+from flamenco_p2p.in_blender.tables import zone_nodes
 from flamenco_p2p.submit.blend.compositor import MUTED_NODE
 from flamenco_p2p.submit.blend.data_blocks import Blend, list_items
 
-ZONE: Final = b"GeometryNodeSimulationOutput"
-_ENDS: Final = (b"GroupOutput", b"RepeatInput", b"ElementInput", b"ClosureInput")
-_MENU: Final = b"GeometryNodeMenuSwitch"
-_SWITCHES: Final = (_MENU, b"GeometryNodeSwitch", b"NodeEnableOutput")
+ZONE: Final = zone_nodes.ZONE.encode()
+_ENDS: Final = tuple(suffix.encode() for suffix in zone_nodes.END_SUFFIXES)
+_MENU: Final = zone_nodes.MENU_SWITCH.encode()
+_SWITCHES: Final = tuple(name.encode() for name in zone_nodes.SWITCHES)
 _CHOICES: Final = (b"NodeSocketBool", b"NodeSocketMenu")
 _VALID_LINK, _MUTED_LINK = 2, 16
 _VALUE: Final = 1  # the type of a modifier's input that is no attribute
-_OLDEST: Final = 405
 
 
 def needs_zone(blend: Blend, modifier: BlendFileBlock) -> bool:
-    """Return True also if that is unknown."""
-    return blend.version < _OLDEST or _needs(
-        blend, modifier[b"node_group"], _inputs(blend, modifier)
-    )
+    """Return whether a modifier runs a simulation zone; True also if that is unknown."""
+    if divmod(blend.version, 100) < zone_nodes.OLDEST_BLENDER:
+        return True
+    return _needs(blend, modifier[b"node_group"], _inputs(blend, modifier))
 
 
 def _inputs(blend: Blend, modifier: BlendFileBlock) -> dict[bytes, int | None]:

@@ -12,8 +12,10 @@ def is_reported(path):
         return any(SceneWarning.UNBAKED in READERS[kind](blend, one) for one in modifiers)
 
 
-def test_only_zones_that_can_run_are_reported(tmp_path):
+def test_both_readers_report_only_the_zones_that_can_run(tmp_path):
     run_script("embedded", "make_zones", tmp_path)
     files = list(tmp_path.glob("*.blend"))
     assert len(files) >= 9
     assert {one.stem for one in files if not is_reported(one)} == {"fur", "offBool", "offMenu"}
+    found_in_blender = {path.stem for path in tmp_path.glob("*.runs")}
+    assert found_in_blender == {path.stem for path in files if is_reported(path)}

@@ -11,30 +11,45 @@ from typing import Final
 
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices import changes as codes
-from flamenco_p2p.in_blender.tables import timeless_types
+from flamenco_p2p.in_blender.tables import timeless_types, zone_nodes
+from flamenco_p2p.in_blender.tables.engines import BUILT_IN_ENGINES, NEWEST_DENOISER
 from flamenco_p2p.rules.changes.fingerprints import REACHING, RELIED_ON, without_names
 from flamenco_p2p.submit.blend.fingerprint.animation import PLAIN_PROPERTIES, Channel, channel
 from flamenco_p2p.submit.blend.fingerprint.pieces import DataBlock, File, Piece
 
 # Besides the timeless ones: those that read only the present time, or have other names in files.
-_MORE_MODIFIERS: Final = """
-    Build GreasePencilLength GreasePencilLineart GreasePencilMulti GreasePencilNoise
-    GreasePencilThick GreasePencilWeightAngle GreasePencilWeightProximity MeshCache MeshSeqCache
-    Wave WeightVGEdit WeightVGMix WeightVGProximity
-"""
-_MODIFIERS: Final = {
-    one.replace("_", "").lower() for one in (*timeless_types.MODIFIERS, *_MORE_MODIFIERS.split())
+_MORE_MODIFIERS: Final = {
+    "Build",
+    "GreasePencilLength",
+    "GreasePencilLineart",
+    "GreasePencilMulti",
+    "GreasePencilNoise",
+    "GreasePencilThick",
+    "GreasePencilWeightAngle",
+    "GreasePencilWeightProximity",
+    "MeshCache",
+    "MeshSeqCache",
+    "Wave",
+    "WeightVGEdit",
+    "WeightVGMix",
+    "WeightVGProximity",
 }
-_MORE_NODES: Final = """
-    CompositorNodeLensdist CompositorNodeMask CompositorNodeMovieClip CompositorNodeSceneTime
-    CompositorNodeTime GeometryNodeInputSceneTime GeometryNodeSampleSoundFrequencies
-"""
-_NODES: Final = timeless_types.NODES | {*_MORE_NODES.split()}
-_SIMULATING: Final = ("cloth", "softbody", "GeometryNodeSimulationOutput")
+_MODIFIERS: Final = {
+    one.replace("_", "").lower() for one in timeless_types.MODIFIERS | _MORE_MODIFIERS
+}
+_MORE_NODES: Final = {
+    "CompositorNodeLensdist",
+    "CompositorNodeMask",
+    "CompositorNodeMovieClip",
+    "CompositorNodeSceneTime",
+    "CompositorNodeTime",
+    "GeometryNodeInputSceneTime",
+    "GeometryNodeSampleSoundFrequencies",
+}
+_NODES: Final = timeless_types.NODES | _MORE_NODES
+_SIMULATING: Final = ("cloth", "softbody", zone_nodes.ZONE)
 _NEWEST_CONSTRAINT: Final = 31  # up to this type, none remembers
 _RANDOM_TEXTURE: Final = 7  # the old type Noise, which is seeded by the clock
-_NEWEST_DENOISER: Final = 4  # OpenImageDenoise; DLSS remembers earlier frames
-_ENGINES: Final = ("CYCLES", "BLENDER_EEVEE", "BLENDER_EEVEE_NEXT", "BLENDER_WORKBENCH")
 _FUNCTIONS: Final = """
     abs acos asin atan atan2 ceil clamp cos cosh degrees e exp floor fmod frame hypot int lerp log
     max min pi pow radians round sin sinh smoothstep sqrt tan tanh tau trunc and else if not or
@@ -129,7 +144,7 @@ def _of_nodes(file: File, block: DataBlock) -> Iterator[_Limit]:
 
 def _of_scene(block: DataBlock) -> Iterator[_Limit]:
     scene = block.head
-    if scene.text("r.engine") not in _ENGINES or block.of_type["FreestyleModuleConfig"]:
+    if scene.text("r.engine") not in BUILT_IN_ENGINES or block.of_type["FreestyleModuleConfig"]:
         yield codes.READS_ALL, "the render engine"
     if scene["r.stamp"] & _BURNT_IN and scene["r.stamp"] & ~_SAME_STAMPS:
         yield codes.STAMP, "the metadata"
@@ -142,7 +157,7 @@ def _of_scene(block: DataBlock) -> Iterator[_Limit]:
         "the time stretching": scene["r.images"] != scene["r.framapto"] or scene["r.subframe"],
         "the Freestyle lines": scene["r.mode"] & _FREESTYLE,
         "the strips": not has_only_sound(scene),
-        "the denoiser": any(k == "denoiser" and v > _NEWEST_DENOISER for k, v in settings),
+        "the denoiser": any(k == "denoiser" and v > NEWEST_DENOISER for k, v in settings),
         "the pixel jitter": ("use_pixel_jitter", 1) in settings,  # it may count rendered frames
     }.items():
         if is_used:
