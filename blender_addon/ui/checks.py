@@ -11,10 +11,11 @@ import bpy
 from bpy.props import EnumProperty
 
 from flamenco_p2p.farm.notices import warnings, words
+from flamenco_p2p.in_blender.devices.device_choice import wants_card
 from flamenco_p2p.in_blender.scene import simulations
 from flamenco_p2p.in_blender.scene.compositor import composed_scenes
+from flamenco_p2p.in_blender.scene.sequencer import renders_sequencer
 from flamenco_p2p.in_blender.submission.frame_order import order_settings
-from flamenco_p2p.in_blender.submission.scene_output import renders_sequencer
 from flamenco_p2p.rules.jobs.scene_warnings import SceneFacts, is_solved, scene_warnings
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 
@@ -90,12 +91,8 @@ def check_camera(scene, overridden=()):
 
 def _check_engine(scene):
     yield from _findings(SceneFacts(scene.name, engine=scene.render.engine))
-    if uses_gpu(scene) and not scene.flamenco_p2p.allow_cpu and _has_other_workers():
+    if wants_card(scene) and not scene.flamenco_p2p.allow_cpu and _has_other_workers():
         yield Finding("Only graphics cards render this scene, if there are any", hint=True)
-
-
-def uses_gpu(scene):
-    return scene.render.engine == "CYCLES" and scene.cycles.device == "GPU"
 
 
 def _has_other_workers():

@@ -3,6 +3,8 @@
 import bpy
 from bpy.props import EnumProperty
 
+from flamenco_p2p.in_blender.scene.animation import played_curves
+
 from ..core.frames import frames_text
 from ..core.growing_image import IMAGE_JOB_TYPE
 from .job_settings import FRAMES, current_job_type
@@ -48,19 +50,10 @@ def _selected_keys(objects):
             data = getattr(animated, "animation_data", None)
             if data is None or data.action is None:
                 continue
-            for curve in _curves(data):
+            for curve in played_curves(data):
                 yield from (
                     round(key.co.x) for key in curve.keyframe_points if key.select_control_point
                 )
-
-
-def _curves(animation):
-    """Return a data-block's curves. Since Blender 4.4, several can share an action, by slots."""
-    if not hasattr(animation, "action_slot"):
-        return animation.action.fcurves
-    strips = (strip for layer in animation.action.layers for strip in layer.strips)
-    bags = (bag for strip in strips for bag in strip.channelbags)
-    return [curve for bag in bags if bag.slot == animation.action_slot for curve in bag.fcurves]
 
 
 class FLAMENCO_P2P_OT_choose_frames(bpy.types.Operator):

@@ -9,6 +9,8 @@ from contextlib import suppress
 
 import bpy
 
+from flamenco_p2p.in_blender.scene.sequencer import all_strips
+
 _KINDS = ("images", "libraries", "movieclips", "fonts", "cache_files", "volumes", "sounds")
 _WITH_NODES = ("materials", "lights", "worlds")
 
@@ -63,5 +65,4 @@ def _path_properties():
 
 def _strips():
     for scene in _local("scenes"):
-        editor = scene.sequence_editor
-        yield from getattr(editor, "strips_all", getattr(editor, "sequences_all", ()))
+        yield from all_strips(scene)

@@ -8,6 +8,7 @@ from pathlib import Path
 import bpy
 from bpy.props import StringProperty
 
+from flamenco_p2p.in_blender.devices.device_choice import wants_card
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 
 from ..core.answers import SPEED_UPS
@@ -19,7 +20,7 @@ from ..core.remedies import CANCEL, earlier_versions, job_to_speed_up, supersede
 from ..core.submission import FilesMoved, FramesExist, NeedsConsent
 from ..core.watch import VIEWED_PAUSE_S
 from . import combinations, farm, job_settings, widgets
-from .checks import Finding, checks, uses_gpu
+from .checks import Finding, checks
 from .job_request import TEST_FIRST
 from .job_settings import FRAMES, has_scene_output, shown_value, value_row
 from .jobs import CHANGE, SUBMIT, draw_newest, draw_row
@@ -281,7 +282,7 @@ class FLAMENCO_P2P_PT_options(Subpanel, bpy.types.Panel):
         column.prop(chosen, "comment")
         column.prop(chosen, "test_percentage")
         column.prop(chosen, "paused")
-        if uses_gpu(scene):
+        if wants_card(scene):
             column.prop(chosen, "allow_cpu")
         column.prop(chosen, "also_copy")
         if text := saved_file.text():

@@ -24,7 +24,9 @@ from typing import Any, NamedTuple
 import bpy
 
 from ..handlers import is_ours
+from ..scene.animation import played_curves
 from ..scene.judged_settings import Judged, used_blocks
+from ..scene.sequencer import top_strips
 from ..scene.simulation_zones import simulated_by_nodes
 from ..tables import timeless_types
 from ..tables.engines import BUILT_IN_ENGINES, NEWEST_DENOISER
@@ -195,8 +197,8 @@ class HoldProof:
         _require(not is_mapped and not scene.frame_subframe, "time stretching")
         bodies = scene.rigidbody_world and scene.rigidbody_world.collection
         _require(not (bodies and bodies.all_objects), "the rigid body simulation")
-        if (editor := scene.sequence_editor) and setting(render, "use_sequencer"):
-            for strip in editor.strips if hasattr(editor, "strips") else editor.sequences:
+        if scene.sequence_editor and setting(render, "use_sequencer"):
+            for strip in top_strips(scene):
                 _require(strip.type == "SOUND", f"the strip “{strip.name}”")
         if render.engine == "CYCLES":
             _require(not setting(cycles, "time_limit"), "the time limit")
@@ -328,16 +330,11 @@ def _kind(block: Any) -> str:
 
 
 def _curves(user: Any) -> list[Any]:
-    """Return the F-curves that animation data or a strip plays."""
-    if not (action := user.action):
-        return []
-    if not getattr(action, "layers", None):  # before Blender 4.4
-        return [one for one in getattr(action, "fcurves", ()) if not one.mute]
-    strips = [strip for layer in action.layers for strip in layer.strips]
-    _require([one.type for one in strips] in ([], ["KEYFRAME"]), f"the action “{action.name}”")
-    bags = (bag for strip in strips for bag in strip.channelbags)
-    bags = (bag for bag in bags if bag.slot_handle == user.action_slot_handle)
-    return [one for bag in bags for one in bag.fcurves if not one.mute]
+    """Return the unmuted F-curves of animation data or a strip, whose action must be plain."""
+    layers = getattr(user.action, "layers", ())  # since Blender 4.4
+    if strip_types := [strip.type for layer in layers for strip in layer.strips]:
+        _require(strip_types == ["KEYFRAME"], f"the action “{user.action.name}”")
+    return [curve for curve in played_curves(user) if not curve.mute]
 
 
 def _is_flat(curve: Any, start: float, end: float) -> bool:

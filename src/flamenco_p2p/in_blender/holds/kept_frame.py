@@ -17,12 +17,20 @@ from ..pictures import previews
 from ..pictures.same_pixels import differ_only_by_noise, pixels
 from ..protocol import lines
 from ..scene import compositor
+from ..scene.saved_files import extension_of, node_files, node_path, view_suffixes
+from ..scene.sequencer import top_strips
 
 # Formats that have no frame number inside, or whose metadata `formats/image_metadata` can edit.
-_EXTENSIONS = {
-    "PNG": ".png", "JPEG": ".jpg", "OPEN_EXR": ".exr", "OPEN_EXR_MULTILAYER": ".exr",
-    "TIFF": ".tif", "BMP": ".bmp", "TARGA": ".tga", "TARGA_RAW": ".tga",
-}  # fmt: skip
+_COPIED_FORMATS = {
+    "BMP",
+    "JPEG",
+    "OPEN_EXR",
+    "OPEN_EXR_MULTILAYER",
+    "PNG",
+    "TARGA",
+    "TARGA_RAW",
+    "TIFF",
+}
 _LAST_HASHES = re.compile(r"#+(?=[^#/\\]*$)")
 
 
@@ -118,28 +126,14 @@ def _paths(scene: Any, frame: int) -> list[Path]:
 
 def _outputs_of(node: Any) -> list[tuple[str, Any]]:
     """Return the path and the format of each file that a File Output node saves."""
-    is_new = hasattr(node, "directory")  # since 5.0
-    start = bpy.path.abspath(node.directory if is_new else node.base_path)
-    start += f"/{node.file_name}" if is_new else ""
-    if node.format.file_format == "OPEN_EXR_MULTILAYER":
-        return [(start, node.format)]
-    if is_new:
-        return [
-            (start + one.name, one.format if one.override_node_format else node.format)
-            for one, socket in zip(node.file_output_items, node.inputs, strict=False)
-            if socket.is_linked
-        ]
-    return [
-        (f"{start}/{one.path}", node.format if one.use_node_format else one.format)
-        for one, socket in zip(node.file_slots, node.inputs, strict=True)
-        if socket.is_linked
-    ]
+    files = node_files(node, bpy.path.abspath(node_path(node)))
+    return [(file.stem, file.settings) for file in files if file.is_saved]
 
 
 def _extension(settings: Any) -> str:
-    if settings.file_format not in _EXTENSIONS:
+    if settings.file_format not in _COPIED_FORMATS:
         raise ValueError(f"files of the format {settings.file_format} are not copied")
-    return _EXTENSIONS[settings.file_format]
+    return extension_of(settings)
 
 
 def _numbered(name: str, frame: int, extension: str) -> Path:
@@ -149,19 +143,15 @@ def _numbered(name: str, frame: int, extension: str) -> Path:
 
 
 def _views(scene: Any, path: Path, settings: Any) -> list[Path]:
-    render = scene.render
-    views = render.stereo_views if render.views_format == "STEREO_3D" else render.views
-    suffixes = [view.file_suffix for view in views if view.use]
-    if not render.use_multiview or settings.views_format != "INDIVIDUAL" or len(suffixes) < 2:
-        return [path]
-    return [path.with_stem(path.stem + suffix) for suffix in suffixes]
+    """Return the file of each view, such as the left and the right eye."""
+    return [path.with_stem(path.stem + suffix) for suffix in view_suffixes(scene, settings)]
 
 
 def _stamps(scene: Any, frame: int) -> dict[bytes, bytes]:
     """Return the metadata that depends on the frame, as Blender writes it."""
-    render, editor = scene.render, scene.sequence_editor
-    strips = getattr(editor, "strips", None) or getattr(editor, "sequences", ())
-    if render.use_stamp_sequencer_strip and any(one.type != "SOUND" for one in strips):
+    render = scene.render
+    strips = top_strips(scene)
+    if render.use_stamp_sequencer_strip and any(strip.type != "SOUND" for strip in strips):
         raise ValueError("the metadata names strips")
     fps = render.fps / render.fps_base
     seconds = ctypes.c_float(render.fps_base * frame / render.fps).value

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 
 import bpy
 
+from ..outputs.paths import artists_file
 from ..protocol import lines
 from .muting import mute_animation
 from .obstacles import comes_from_bake, rivals, shown_scenes, why_ignored
@@ -129,8 +130,7 @@ class Overrides:
     ) -> None:
         self._needs_files = needs_files
         self._scene = bpy.context.scene
-        submitted = bpy.path.abspath(self._scene.get("baked_from", bpy.data.filepath))
-        self._folder = Path(submitted).parent
+        self._folder = Path(artists_file()).parent
         self._statements: list[tuple[str, Any, bool]] = []
         self._override = _UNNAMED
         for node in ast.parse(script).body:

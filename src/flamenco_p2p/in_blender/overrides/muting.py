@@ -7,6 +7,7 @@ from typing import Any
 
 import bpy
 
+from ..scene.animation import action_users, played_curves
 from .properties import Property
 
 
@@ -26,24 +27,14 @@ def mute_animation(target: Property) -> bool:
         return False
 
     curves = list(filter(sets_it, animation.drivers))
-    users = [animation, *(strip for track in animation.nla_tracks for strip in track.strips)]
-    for user in users:  # grows meanwhile
-        users += getattr(user, "strips", ())
-        if any(map(sets_it, _curves(user))):
+    for user in action_users(animation):
+        if any(map(sets_it, played_curves(user))):
             if user.action.users - user.action.use_fake_user > 1:
                 _copy_action(user)
-            curves += filter(sets_it, _curves(user))
+            curves += filter(sets_it, played_curves(user))
     for curve in curves:
         curve.mute = True
     return bool(curves)
-
-
-def _curves(user: Any) -> list[Any]:
-    if not hasattr(user, "action_slot") or user.action is None:  # slots: since 4.4
-        return list(getattr(user.action, "fcurves", ()))
-    strips = (strip for layer in user.action.layers for strip in layer.strips)
-    bags = (strip.channelbag(user.action_slot) for strip in strips if user.action_slot)
-    return [curve for bag in bags if bag for curve in bag.fcurves]
 
 
 def _copy_action(user: Any) -> None:

@@ -7,6 +7,7 @@ from typing import Any
 import bpy
 
 from ..scene import compositor
+from ..scene.sequencer import all_strips
 from .properties import Property
 
 
@@ -43,8 +44,7 @@ def comes_from_bake(target: Property) -> bool:
 
 
 def _strips(scene: Any) -> list[Any]:
-    editor = scene.sequence_editor if scene.render.use_sequencer else None
-    strips = getattr(editor, "strips_all", getattr(editor, "sequences_all", ()))
+    strips = all_strips(scene) if scene.render.use_sequencer else ()
     return [one for one in strips if one.type != "SOUND"]
 
 

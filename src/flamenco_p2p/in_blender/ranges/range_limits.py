@@ -7,6 +7,7 @@ from typing import Any
 import bpy
 
 from ..scene.judged_settings import RENDER_SETTINGS, Judged, used_blocks
+from ..scene.sequencer import top_strips
 from . import range_merging
 
 OTHER_DENOISER = "another denoiser than OpenImageDenoise, or one that this Blender lacks"
@@ -46,10 +47,9 @@ def why_in_one_piece(scene: Any) -> str:
     render = scene.render
     if render.engine != "CYCLES":
         return "another engine than Cycles"
-    editor, is_denoised = scene.sequence_editor, bool(denoised_layers(scene))
-    strips = getattr(editor, "strips", getattr(editor, "sequences", ()))
+    is_denoised = bool(denoised_layers(scene))
     reasons = {
-        "the sequencer": render.use_sequencer and len(strips) > 0,
+        "the sequencer": render.use_sequencer and len(top_strips(scene)) > 0,
         "Grease Pencil": any(one.type in ("GPENCIL", "GREASEPENCIL") for one in _used_objects()),
         # One that this Blender lacks has no name.
         OTHER_DENOISER: is_denoised and scene.cycles.denoiser != "OPENIMAGEDENOISE",

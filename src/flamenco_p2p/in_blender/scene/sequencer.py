@@ -19,3 +19,15 @@ def all_strips(scene: Any) -> Any:
     if editor is None:
         return ()
     return editor.strips_all if hasattr(editor, "strips_all") else editor.sequences_all
+
+
+def renders_sequencer(scene: Any) -> bool:
+    """Return whether a scene's picture is made of its strips, and not by its camera."""
+    if not scene.render.use_sequencer:
+        return False
+    channels = getattr(scene.sequence_editor, "channels", ())  # since Blender 3.3
+    muted = {number for number, channel in enumerate(channels) if channel.mute}
+    return any(
+        strip.type != "SOUND" and not strip.mute and strip.channel not in muted
+        for strip in top_strips(scene)
+    )

@@ -21,6 +21,8 @@ from urllib.parse import urlencode
 
 from ..formats.path_templates import PathTemplates, safe_name
 from ..scene.compositor import nodes as compositor_nodes
+from ..scene.saved_files import extension_of, node_files, node_path, path_names_file, view_suffixes
+from ..scene.sequencer import all_strips, renders_sequencer
 
 PROBE = 1_234_567  # a frame whose number is recognised in a path
 DEFAULT_DIGITS = 4  # of frame numbers in a name without "#"
@@ -29,10 +31,6 @@ NODE_FOLDERS = "node_folders"  # job types with this setting tell machines where
 PATIENCE_S = 3.0  # with a drive that does not answer
 _looks: dict[frozenset[str], futures.Future[str]] = {}  # at folders, under way
 _SAVING = re.compile(r"""filepath|base_path|\.directory|abspath|["']//""")
-_EXTENSIONS = {
-    **{"OPEN_EXR": "exr", "OPEN_EXR_MULTILAYER": "exr", "JPEG": "jpg", "JPEG2000": "jp2"},
-    **{"TIFF": "tif", "TARGA": "tga", "TARGA_RAW": "tga", "CINEON": "cin", "IRIS": "rgb"},
-}
 
 
 class BadOutputPath(Exception):
@@ -182,10 +180,6 @@ def _with_all_names(
 ) -> SceneOutput:
     """Add the names that frames have for each view and camera, to find those that exist."""
     render, project = scene.render, os.path.dirname(bpy.data.filepath)
-    views = [""]
-    if render.use_multiview and render.image_settings.views_format == "INDIVIDUAL":
-        chosen = render.stereo_views if render.views_format == "STEREO_3D" else render.views
-        views = [view.file_suffix for view in chosen if view.use]
     path = output.video or _pattern(lambda frame: render.frame_path(frame=frame))
     cuts, template = {0: path}, templates.resolve(render.filepath, **_names(bpy, scene))
     template = template if templates.split(template)[1] and not output.video else ""
@@ -206,7 +200,7 @@ def _with_all_names(
     if template and render.filepath.startswith("{") and not template.startswith(("{", "//")):
         with suppress(ValueError):  # other machines may have other paths for a shared folder
             template = "//" + os.path.relpath(f"{template}_", templates.escape(project))[:-1]
-    views = views if len(views) > 1 else [""]
+    views = view_suffixes(scene, render.image_settings)
     files = [(at, view.join(os.path.splitext(one))) for at, one in cuts.items() for view in views]
     return replace(
         output,
@@ -307,16 +301,6 @@ def _existing(folder: str) -> str:
     return folder
 
 
-def renders_sequencer(scene: Any) -> bool:
-    editing = scene.sequence_editor if scene.render.use_sequencer else None
-    if editing is None:
-        return False
-    strips = editing.strips if hasattr(editing, "strips") else editing.sequences
-    channels = getattr(editing, "channels", ())  # since Blender 3.3
-    muted = {number for number, channel in enumerate(channels) if channel.mute}
-    return any(one.type != "SOUND" and not one.mute and one.channel not in muted for one in strips)
-
-
 def _file_output_nodes(first: Any) -> Iterator[tuple[Any, Any]]:
     """Yield the nodes that save files for a scene or its strips, each after its own scene."""
     scenes = [first]
@@ -324,34 +308,23 @@ def _file_output_nodes(first: Any) -> Iterator[tuple[Any, Any]]:
         for node in compositor_nodes(scene):
             if node.type == "OUTPUT_FILE" and any(socket.is_linked for socket in node.inputs):
                 yield scene, node
-        editor = scene.sequence_editor if first.render.use_sequencer else None
-        for strip in getattr(editor, "strips_all", getattr(editor, "sequences_all", ())):
+        for strip in all_strips(scene) if first.render.use_sequencer else ():
             if strip.type == "SCENE" and not strip.mute and strip.scene not in (None, *scenes):
                 scenes.append(strip.scene)
 
 
 def _node_output(bpy: Any, templates: PathTemplates, scene: Any, node: Any) -> NodeOutput:
-    is_new = hasattr(node, "directory")  # since Blender 5
-    named, names = node.directory if is_new else node.base_path, _names(bpy, scene, node)
+    named = node_path(node)
+    names = _names(bpy, scene, node)
     path = templates.resolve(named, names["library"]).replace("\\", os.sep)
-    start = os.path.join(path, node.file_name if is_new else "")
-    if node.format.file_format == "OPEN_EXR_MULTILAYER":
-        parts = [(start if is_new else path, node.format)]
-    elif is_new:
-        items = node.file_output_items
-        parts = [
-            (start + one.name, (one if one.override_node_format else node).format) for one in items
-        ]
-    else:
-        slots = node.file_slots
-        parts = [(start + one.path, (node if one.use_node_format else one).format) for one in slots]
     files = []
-    for stem, settings in parts:
-        extension = "." + _EXTENSIONS.get(settings.file_format, settings.file_format.lower())
-        stem, unknown = templates.split(templates.resolve(stem, **names))
-        name = stem.removesuffix(extension) if "#" in os.path.basename(stem) else f"{stem}####"
-        files += [] if unknown else [os.path.normpath(bpy.path.abspath(name + extension))]
-    if not is_new and node.format.file_format == "OPEN_EXR_MULTILAYER":
+    for file in node_files(node, path):
+        stem, unknown = templates.split(templates.resolve(file.stem, **names))
+        if not unknown:
+            extension = extension_of(file.settings)
+            name = stem.removesuffix(extension) if "#" in os.path.basename(stem) else f"{stem}####"
+            files.append(os.path.normpath(bpy.path.abspath(name + extension)))
+    if path_names_file(node):
         path = os.path.dirname(path)
     # Nodes with the same path share their place, so their own names stay variables.
     folder, rest = templates.split(path)
