@@ -8,13 +8,15 @@ from pathlib import Path
 import bpy
 
 sys.path.insert(0, str(Path(__file__).parent))
-from images_in_ranges import FRAME, plain_scene, script
+from images_in_ranges import FRAME, plain_scene
 
 
 def judge_settings():
     """Return why scenes with unknown things are not shared."""
-    scene, settings = plain_scene(), script("range_rendering")
-    why = functools.partial(settings.why_in_one_piece, scene)
+    from flamenco_p2p_in_blender.ranges.range_limits import why_in_one_piece
+
+    scene = plain_scene()
+    why = functools.partial(why_in_one_piece, scene)
     found = {}
     type(scene.cycles).use_novelty = bpy.props.BoolProperty(default=True)
     found["new"] = why()
