@@ -13,19 +13,23 @@ from typing import Any
 def trees(scene: Any) -> list[Any]:
     """Return the node trees that a render runs, in their order."""
     if hasattr(scene, "compositor_effects"):
-        found = [one.node_group for one in scene.compositor_effects if one.enable_for_render]
+        found = [
+            effect.node_group for effect in scene.compositor_effects if effect.enable_for_render
+        ]
     elif hasattr(scene, "compositing_node_group"):
         found = [scene.compositing_node_group]
     else:
         found = [scene.node_tree if scene.use_nodes else None]
-    return [one for one in found if one is not None and scene.render.use_compositing]
+    return [tree for tree in found if tree is not None and scene.render.use_compositing]
 
 
 def nodes(scene: Any) -> Iterator[Any]:
     """Yield the nodes that a render runs, also those in groups."""
     found = list(dict.fromkeys(trees(scene)))
-    for tree in found:  # grows meanwhile
-        for node in (one for one in tree.nodes if not one.mute):
+    for tree in found:  # the list grows by the groups that are found
+        for node in tree.nodes:
+            if node.mute:
+                continue
             yield node
             if getattr(node, "node_tree", None) not in (None, *found):
                 found.append(node.node_tree)
@@ -33,12 +37,14 @@ def nodes(scene: Any) -> Iterator[Any]:
 
 def _sources(scene: Any) -> Iterator[tuple[Any, Any, str]]:
     """Yield the nodes for which Blender renders a scene, with that scene and their view layer."""
-    own, is_stack = trees(scene), hasattr(scene, "compositor_effects")
-    for node in own[0].nodes if own and is_stack else ():  # later effects get the earlier result
-        if node.type == "GROUP_INPUT":
-            yield node, scene, scene.view_layers[0].name
+    own_trees = trees(scene)
+    is_stack = hasattr(scene, "compositor_effects")
+    if own_trees and is_stack:
+        for node in own_trees[0].nodes:  # later effects get the result of the one before
+            if node.type == "GROUP_INPUT":
+                yield node, scene, scene.view_layers[0].name
     for node in nodes(scene):
-        if node.type == "R_LAYERS" and (is_stack or node.id_data in own):
+        if node.type == "R_LAYERS" and (is_stack or node.id_data in own_trees):
             yield node, node.scene or scene, node.layer
 
 

@@ -15,7 +15,9 @@ def find_drivers() -> Iterator[tuple[Any, Any]]:
     """Yield the curve of each driver in the file, with the data-block that has it."""
     for name in dir(bpy.data):
         collection = getattr(bpy.data, name)
-        for block in collection if isinstance(collection, bpy.types.bpy_prop_collection) else ():
+        if not isinstance(collection, bpy.types.bpy_prop_collection):
+            continue
+        for block in collection:
             for owner in (block, getattr(block, "node_tree", None)):
                 if animation := getattr(owner, "animation_data", None):
                     yield from ((owner, curve) for curve in animation.drivers)
@@ -32,7 +34,7 @@ def keep_driver_values(drivers: Sequence[tuple[Any, Any]]) -> None:
     values = []
     for owner, curve in drivers:
         if owner in owners:
-            with suppress(ValueError, IndexError):  # it is gone, so Blender ignores the driver
+            with suppress(ValueError, IndexError):  # Blender ignores a driver without a property
                 value = owner.path_resolve(curve.data_path)
                 if not isinstance(value, (bool, int, float, str)):
                     value = value[curve.array_index]
@@ -49,19 +51,21 @@ def keep_driver_values(drivers: Sequence[tuple[Any, Any]]) -> None:
 
 
 def _reads_itself(owner: Any, curve: Any) -> bool:
+    """Return whether a driver may read the property that it drives."""
     if curve.driver.use_self:
         return True
     return any(
-        target.id == owner and _is_same(curve, variable.type, target)
+        target.id == owner and _is_driven_property(curve, variable.type, target)
         for variable in curve.driver.variables
         for target in variable.targets
     )
 
 
-def _is_same(curve: Any, kind: str, target: Any) -> bool:
-    if kind == "TRANSFORMS":
+def _is_driven_property(curve: Any, variable_type: str, target: Any) -> bool:
+    """Return whether the target of a driver's variable is the property that the curve drives."""
+    if variable_type == "TRANSFORMS":
         return not target.bone_target and curve.data_path in _TRANSFORMS
-    return kind == "SINGLE_PROP" and target.data_path.startswith(curve.data_path)
+    return variable_type == "SINGLE_PROP" and target.data_path.startswith(curve.data_path)
 
 
 def _set(owner: Any, path: str, index: int, value: Any) -> None:

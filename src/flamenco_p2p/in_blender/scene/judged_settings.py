@@ -14,17 +14,23 @@ from typing import Any, NamedTuple
 
 import bpy
 
-ANY = "*"
+_ANY = "*"
 RENDER_SETTINGS = (
-    *("RenderSettings", "ViewLayer", "CyclesRenderSettings", "CyclesCurveRenderSettings"),
+    "RenderSettings",
+    "ViewLayer",
+    "CyclesRenderSettings",
+    "CyclesCurveRenderSettings",
     "CyclesRenderLayerSettings",
 )
-FULLY_LISTED = (4, 5)  # of older Blenders, only the `RENDER_SETTINGS` are
-_OF_BLENDER = ("bpy.types", "bpy_types", "_bpy_types", "cycles.properties")  # classes' modules
+FULLY_LISTED = (4, 5)  # for older Blenders, the list has only the `RENDER_SETTINGS`
+_BLENDERS_MODULES = ("bpy.types", "bpy_types", "_bpy_types", "cycles.properties")
 
 
 class Unjudged(NamedTuple):
-    """A property of `owner`, or its type. `is_used`: it is not at its default."""
+    """Names a property of `owner`, or its type, that the list lacks.
+
+    `is_used`: the property is not at its default. `what`: describes it for people.
+    """
 
     owner: Any
     name: str
@@ -37,7 +43,7 @@ class Unjudged(NamedTuple):
 
 
 class Gaps(NamedTuple):
-    """What may be unjudged in a type, with the values that are listed of each enum and menu."""
+    """Holds what may be unjudged in a type, with the listed values of each enum and menu."""
 
     defaults: dict[str, object]  # of the properties that are not listed
     enums: dict[str, set[str]]
@@ -46,12 +52,16 @@ class Gaps(NamedTuple):
 
 
 class Judged:
-    """The list, and how this Blender differs from it."""
+    """Reads the list, and finds how this Blender differs from it.
+
+    It is a context manager, as it adds node trees to the file, which it removes at the end.
+    """
 
     def __init__(self) -> None:
         self.words: dict[str, dict[str, set[str]]] = {}
         self._gaps: dict[type, Gaps | None] = {}
-        self._trees: dict[str, Any] = {}  # for new nodes; to remove one takes long in a large file
+        # New nodes share these trees, as removing a tree takes long in a large file.
+        self._trees: dict[str, Any] = {}
         text = Path(__file__).with_suffix(".txt").read_text("utf-8")
         words: dict[str, set[str]] = {}  # of the present type
         for word in re.sub("#.*", "", text).split():
@@ -76,52 +86,66 @@ class Judged:
                 yield from self._find_in(block, is_listed=is_listed)
 
     def _find_in(self, block: Any, *, is_listed: bool) -> Iterator[Unjudged]:
-        seen, waiting = {block}, [(block, "")]
+        """Yield what is not listed of one data-block. `is_listed`: see `FULLY_LISTED`."""
+        seen = {block}
+        waiting = [(block, "")]
         while waiting:
             owner, expected = waiting.pop()
             if (kind := type(owner)) not in self._gaps:
-                is_judged = kind.__module__ in _OF_BLENDER and self.matters(owner.bl_rna)
+                is_judged = kind.__module__ in _BLENDERS_MODULES and self.matters(owner.bl_rna)
                 self._gaps[kind] = self.gaps_of(owner) if is_judged else None
             if (gaps := self._gaps[kind]) is None:
                 continue
             name = kind.__name__
             if is_listed and name != expected and name not in self.words:
                 yield Unjudged(owner, "", is_used=True, what=f"type {name}")
-            if any(gaps[:3]) and (is_listed or name in RENDER_SETTINGS):
+            has_gaps = gaps.defaults or gaps.enums or gaps.sockets
+            if has_gaps and (is_listed or name in RENDER_SETTINGS):
                 yield from _unjudged(owner, gaps)
-            for path, one in gaps.parts.items():
+            for path, definition in gaps.parts.items():
                 found = getattr(owner, path)
-                for part in found if one.type == "COLLECTION" else (found,):
+                for part in found if definition.type == "COLLECTION" else (found,):
                     is_other_block = not getattr(part, "is_embedded_data", True)
                     if not (part is None or is_other_block or part in seen):
                         seen.add(part)
-                        waiting.append((part, one.fixed_type.identifier))
+                        waiting.append((part, definition.fixed_type.identifier))
 
     def matters(self, struct: Any) -> bool:
-        return not any(ANY in self.words.get(one, ()) for one in _lineage(struct))
+        """Return whether a type may affect a render: neither it nor a base is listed with `*`."""
+        return not any(_ANY in self.words.get(name, ()) for name in _lineage(struct))
 
     def gaps_of(self, owner: Any) -> Gaps:
         """Return the gaps of a type, given as its class or as an instance."""
-        struct, gaps = owner.bl_rna, Gaps({}, {}, {}, {})
+        struct = owner.bl_rna
+        gaps = Gaps({}, {}, {}, {})
         kind = getattr(bpy.types, struct.identifier, None)
-        words = {k: v for one in _lineage(struct) for k, v in self.words.get(one, {}).items()}
-        node = self._new_node(owner)  # only it shows the sockets, and the true defaults
-        for one in struct.properties:
-            name, leads_on = one.identifier, one.type == "POINTER" and one.is_readonly
-            leads_on |= one.type == "COLLECTION" and "ID" not in _lineage(one.fixed_type)
-            if one.is_runtime and hasattr(kind, name) and not name.startswith("cycles"):
-                continue  # an add-on's; only its handlers, drivers or engine can read it
-            if leads_on and self.matters(one.fixed_type):
-                gaps.parts[name] = one
-            if name not in words and (one.type == "COLLECTION" or not one.is_readonly):
-                gaps.defaults[name] = _value(node, name) if node else _default(one)
-            elif one.type == "ENUM" and not one.is_readonly and ANY not in words[name]:
-                values = {*map(as_word, one.enum_items_static.keys())}
+        words = {}
+        for base in _lineage(struct):
+            words.update(self.words.get(base, {}))
+        node = self._new_node(owner)  # only a new node shows the sockets, and the true defaults
+        for definition in struct.properties:
+            name = definition.identifier
+            leads_on = definition.type == "POINTER" and definition.is_readonly
+            leads_on |= definition.type == "COLLECTION" and "ID" not in _lineage(
+                definition.fixed_type
+            )
+            if definition.is_runtime and hasattr(kind, name) and not name.startswith("cycles"):
+                continue  # only its add-on's handlers, drivers or engine can read this property
+            if leads_on and self.matters(definition.fixed_type):
+                gaps.parts[name] = definition
+            if name not in words and (
+                definition.type == "COLLECTION" or not definition.is_readonly
+            ):
+                gaps.defaults[name] = _value(node, name) if node else _default(definition)
+            elif (
+                definition.type == "ENUM" and not definition.is_readonly and _ANY not in words[name]
+            ):
+                values = {*map(as_word, definition.enum_items_static.keys())}
                 if not (values and values <= words[name]):  # some are only known at runtime
                     gaps.enums[name] = words[name]
         for word, socket in sockets(node).items() if node else ():
-            listed = words.get(word, words.get(word[0] + ANY))
-            if listed is None or (socket.type == "MENU" and ANY not in listed):
+            listed = words.get(word, words.get(word[0] + _ANY))
+            if listed is None or (socket.type == "MENU" and _ANY not in listed):
                 gaps.sockets[word] = _value(socket, "default_value"), listed
         return gaps
 
@@ -136,33 +160,38 @@ class Judged:
 
 
 def _unjudged(owner: Any, gaps: Gaps) -> Iterator[Unjudged]:
+    """Yield the gaps of a type as one instance has them, each with whether it is used."""
     kind = type(owner).__name__
     for name, default in gaps.defaults.items():
         yield Unjudged(owner, name, _value(owner, name) != default, f"setting {kind}.{name}")
     for name, listed in gaps.enums.items():
         value = _value(owner, name)
-        for one in value if isinstance(value, set) else [value]:
-            is_new = bool(one) and as_word(one) not in listed
-            yield Unjudged(owner, name, is_new, f"value {one} of {kind}.{name}")
+        for choice in value if isinstance(value, set) else [value]:
+            is_new = bool(choice) and as_word(choice) not in listed
+            yield Unjudged(owner, name, is_new, f"value {choice} of {kind}.{name}")
     for word, socket in sockets(owner).items() if gaps.sockets else ():
         if word in gaps.sockets:
-            (default, menu), value = gaps.sockets[word], _value(socket, "default_value")
-            is_used, what = socket.is_linked or value != default, f"socket {socket.name} of {kind}"
-            if menu is not None:
-                is_used, what = (
-                    bool(value) and as_word(value) not in menu,
-                    f"value {value} of {kind}",
-                )
+            default, menu = gaps.sockets[word]
+            value = _value(socket, "default_value")
+            if menu is None:
+                is_used = socket.is_linked or value != default
+                what = f"socket {socket.name} of {kind}"
+            else:
+                is_used = bool(value) and as_word(value) not in menu
+                what = f"value {value} of {kind}"
             yield Unjudged(socket, "default_value", is_used, what)
 
 
 def sockets(node: Any) -> dict[str, Any]:
     """Return the sockets of a node by their words."""
-    real = (one for one in (*node.inputs, *node.outputs) if one.identifier != "__extend__")
-    return {"<>"[one.is_output] + as_word(one.identifier): one for one in real}
+    real = (socket for socket in (*node.inputs, *node.outputs) if socket.identifier != "__extend__")
+    return {
+        (">" if socket.is_output else "<") + as_word(socket.identifier): socket for socket in real
+    }
 
 
 def as_word(name: str) -> str:
+    """Return a name as the list spells it, without the signs that have a meaning there."""
     return re.sub(r"[\s#:=|]", "_", name)
 
 
@@ -172,16 +201,20 @@ def _lineage(struct: Any) -> list[str]:
 
 
 def _value(owner: Any, name: str) -> Any:
+    """Return a property's value for comparisons; that of a vector or matrix as a flat list."""
     value: Any = getattr(owner, name, None)
     if isinstance(value, (str, set)) or not hasattr(value, "__len__"):
         return value
-    return [each for one in value for each in (one if hasattr(one, "__len__") else [one])]
+    return [item for row in value for item in (row if hasattr(row, "__len__") else [row])]
 
 
-def _default(one: Any) -> object:
-    if getattr(one, "is_array", False) or one.type == "COLLECTION":
-        return list(getattr(one, "default_array", ()))
-    return one.default_flag if one.is_enum_flag else getattr(one, "default", None)
+def _default(definition: Any) -> object:
+    """Return a property's default, in the form of `_value`."""
+    if getattr(definition, "is_array", False) or definition.type == "COLLECTION":
+        return list(getattr(definition, "default_array", ()))
+    return (
+        definition.default_flag if definition.is_enum_flag else getattr(definition, "default", None)
+    )
 
 
 def used_blocks(scene: Any) -> Iterator[Any]:
@@ -194,8 +227,10 @@ def used_blocks(scene: Any) -> Iterator[Any]:
             is_reference = is_empty or isinstance(user, bpy.types.Camera)
             if not (is_footage and is_reference) or getattr(block, "animation_data", None):
                 uses[user].append(block)
-    seen, waiting = {scene}, [scene]
+    seen = {scene}
+    waiting = [scene]
     while waiting:
-        yield (block := waiting.pop())
-        waiting += (one for one in uses[block] if one not in seen)
+        block = waiting.pop()
+        yield block
+        waiting += (used for used in uses[block] if used not in seen)
         seen.update(uses[block])

@@ -10,23 +10,29 @@ from typing import Any
 import bpy
 
 from ..tables.zone_nodes import END_SUFFIXES, MENU_SWITCH, OLDEST_BLENDER, SWITCHES, ZONE
+from .animation import channelbags
 
 
 def simulated_by_nodes(objects: Iterable[Any]) -> Any:
-    """Return an object that needs a simulation zone; fur has one that a menu switches off."""
+    """Return the first object that runs a simulation zone, or None.
+
+    Having a zone is not enough: Blender's fur has one that a menu switches off.
+    """
     is_old = bpy.app.version < OLDEST_BLENDER
 
     @cache
     def has_zone(tree: Any) -> bool:
-        groups = (getattr(one, "node_tree", None) for one in tree.nodes)
-        return any(one.bl_idname == ZONE for one in tree.nodes) or any(
-            map(has_zone, filter(None, groups))
-        )
+        if any(node.bl_idname == ZONE for node in tree.nodes):
+            return True
+        groups = (getattr(node, "node_tree", None) for node in tree.nodes)
+        return any(has_zone(group) for group in groups if group)
 
-    for one in (one for obj in objects for one in obj.modifiers if one.type == "NODES"):
-        may_run = one.node_group and has_zone(one.node_group)
-        if may_run and (is_old or _needs_zone(one.node_group, _inputs(one), has_zone)):
-            return one.id_data
+    for obj in objects:
+        for modifier in obj.modifiers:
+            tree = modifier.node_group if modifier.type == "NODES" else None
+            may_run = tree and has_zone(tree)
+            if may_run and (is_old or _needs_zone(tree, _inputs(modifier), has_zone)):
+                return obj
     return None
 
 
@@ -35,39 +41,64 @@ def _inputs(modifier: Any) -> dict[str, Any]:
     if hasattr(modifier, "properties"):  # since 5.2
         inputs = modifier.properties.inputs
         found = {name: getattr(inputs, name) for name in inputs.bl_rna.properties.keys()}  # noqa: SIM118
-        values = {k: v.value for k, v in found.items() if getattr(v, "type", "") == "VALUE"}
+        values = {
+            key: entry.value
+            for key, entry in found.items()
+            if getattr(entry, "type", "") == "VALUE"
+        }
     else:
-        values = {k: v for k, v in modifier.items() if not modifier.get(f"{k}_use_attribute")}
+        values = {
+            key: entry
+            for key, entry in modifier.items()
+            if not modifier.get(f"{key}_use_attribute")
+        }
     if animation := modifier.id_data.animation_data:
-        strips = (one for a in bpy.data.actions for layer in a.layers for one in layer.strips)
-        curves = (one for strip in strips for bag in strip.channelbags for one in bag.fcurves)
-        paths = (one.data_path for one in (*animation.drivers, *curves))
-        for name in re.findall(r"\w+", " ".join(p for p in paths if p.startswith("modifiers["))):
-            values.pop(name, None)
+        bags = (bag for action in bpy.data.actions for bag in channelbags(action))
+        keyed = (curve for bag in bags for curve in bag.fcurves)
+        for curve in (*animation.drivers, *keyed):
+            if curve.data_path.startswith("modifiers["):
+                for name in re.findall(r"\w+", curve.data_path):
+                    values.pop(name, None)
     return values
 
 
 def _needs_zone(tree: Any, given: dict[str, Any], has_zone: Callable[[Any], bool]) -> bool:
-    """Follow links back from the outputs, as `submit/blend/simulation_zones` does in the file."""
+    """Return whether a node group runs a zone, by following its links back from the outputs.
+
+    `given`: the group's inputs that never change. `submit/blend/simulation_zones` does the same in
+    the file.
+    """
     links: dict[Any, list[Any]] = {}
     for link in tree.links:
         links.setdefault(link.to_socket, []).append(link)
     fixed = partial(_fixed, links=links, given=given)
-    nodes = [one for one in tree.nodes if one.bl_idname.endswith(END_SUFFIXES)]
-    for node in nodes:  # grows meanwhile
-        inputs, group = node.inputs[:], getattr(node, "node_tree", None)
+    nodes = [node for node in tree.nodes if node.bl_idname.endswith(END_SUFFIXES)]
+    for node in nodes:  # the list grows by the nodes that feed these
+        inputs = node.inputs[:]
+        group = getattr(node, "node_tree", None)
         if node.bl_idname == ZONE:
             return True
         if group and has_zone(group):
-            if _needs_zone(group, {one.identifier: fixed(one) for one in inputs}, has_zone):
+            if _needs_zone(
+                group, {socket.identifier: fixed(socket) for socket in inputs}, has_zone
+            ):
                 return True
         elif node.bl_idname in SWITCHES and not node.mute:
-            if (choice := fixed(inputs[0])) is not None and node.bl_idname == MENU_SWITCH:
-                inputs = [one for one in inputs if _is_item(one, choice)]
-            elif choice is not None:
-                inputs = inputs[-1:] if choice else inputs[1:-1]
-        nodes += {link.from_node for one in inputs for link in links.get(one, ())}.difference(nodes)
+            inputs = _chosen_inputs(node, fixed(inputs[0]))
+        sources = {link.from_node for socket in inputs for link in links.get(socket, ())}
+        nodes += sources.difference(nodes)
     return False
+
+
+def _chosen_inputs(switch: Any, choice: Any) -> list[Any]:
+    """Return the inputs that a switch passes on; all of them if its choice may change."""
+    inputs = list(switch.inputs)
+    if choice is None:
+        return inputs
+    if switch.bl_idname == MENU_SWITCH:
+        return [socket for socket in inputs if _is_item(socket, choice)]
+    # The last input is for True. Enable Output has none for False.
+    return inputs[-1:] if choice else inputs[1:-1]
 
 
 def _fixed(socket: Any, links: dict[Any, list[Any]], given: dict[str, Any]) -> Any:
@@ -76,10 +107,12 @@ def _fixed(socket: Any, links: dict[Any, list[Any]], given: dict[str, Any]) -> A
         is_fixed = socket.type in ("BOOLEAN", "MENU") and not socket.id_data.animation_data
         return socket.default_value if is_fixed else None
     link = links[socket][0]
-    node, source = link.from_node, link.from_socket
+    node = link.from_node
+    source = link.from_socket
     if link.is_muted or not link.is_valid or node.mute or source.type != socket.type:
         return None
-    is_item = node.bl_idname == MENU_SWITCH and source != node.outputs[0]  # whether it is chosen
+    # The further outputs of a menu switch tell whether each item is chosen.
+    is_item = node.bl_idname == MENU_SWITCH and source != node.outputs[0]
     if is_item or node.type == "REROUTE":
         value = _fixed(node.inputs[0], links, given)
         return _is_item(source, value) if is_item and value is not None else value
@@ -87,4 +120,5 @@ def _fixed(socket: Any, links: dict[Any, list[Any]], given: dict[str, Any]) -> A
 
 
 def _is_item(socket: Any, choice: str | int) -> bool:
+    """Return whether a socket is that of a menu's item, which is given by name or by number."""
     return bool(socket.name == choice or socket.identifier == f"Item_{choice}")

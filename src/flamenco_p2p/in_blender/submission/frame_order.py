@@ -22,8 +22,12 @@ def order_settings(scene: Any, job_type: str, given: dict[str, Any]) -> dict[str
     why = ""
     if job_type != "bake-then-render" and simulates():
         why = "an unbaked simulation or a simulation zone needs the frames before"
-    elif names := [
-        t.name for t in bpy.data.texts if t.use_module and text_remembers(t.as_string())
-    ]:
+    elif names := _remembering_scripts():
         why = f"the script “{names[0]}” may remember earlier frames"
     return {"whole_shot_first": not why, "in_order_because": why}
+
+
+def _remembering_scripts() -> list[str]:
+    """Return the names of the file's registered scripts that may remember earlier frames."""
+    scripts = (text for text in bpy.data.texts if text.use_module)
+    return [script.name for script in scripts if text_remembers(script.as_string())]

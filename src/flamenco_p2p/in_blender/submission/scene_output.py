@@ -1,4 +1,4 @@
-"""Where *Render Animation* saves the files of a scene, as settings of a job.
+"""Find where *Render Animation* saves the files of a scene, as settings of a job.
 
 Blender itself names the frames, so its rules for `//` and `#` are not repeated here.
 """
@@ -24,22 +24,22 @@ from ..scene.compositor import nodes as compositor_nodes
 from ..scene.saved_files import extension_of, node_files, node_path, path_names_file, view_suffixes
 from ..scene.sequencer import all_strips, renders_sequencer
 
-PROBE = 1_234_567  # a frame whose number is recognised in a path
-DEFAULT_DIGITS = 4  # of frame numbers in a name without "#"
+_PROBE = 1_234_567  # a frame whose number is recognised in a path
+_DEFAULT_DIGITS = 4  # of frame numbers in a name without "#"
 VIDEO_FRAMES = " (farm frames)"  # ends the name of the folder for the frames of a video
 NODE_FOLDERS = "node_folders"  # job types with this setting tell machines where nodes save
-PATIENCE_S = 3.0  # with a drive that does not answer
-_looks: dict[frozenset[str], futures.Future[str]] = {}  # at folders, under way
+_PATIENCE_S = 3.0  # after this time, a drive counts as not answering
+_looks: dict[frozenset[str], futures.Future[str]] = {}  # these checks of folders still hang
 _SAVING = re.compile(r"""filepath|base_path|\.directory|abspath|["']//""")
 
 
 class BadOutputPath(Exception):
-    """Its arguments are the problem and the remedy."""
+    """Tells that a job cannot save there. Its arguments are the problem and the remedy."""
 
 
 @dataclass(frozen=True)
 class NodeOutput:
-    """What a File Output node saves."""
+    """Describes the files that a File Output node saves."""
 
     named: str  # its path as the artist typed it
     path: str  # its folder, up to the first variable of a render; absolute if that is possible here
@@ -49,6 +49,8 @@ class NodeOutput:
 
 @dataclass(frozen=True)
 class SceneOutput:
+    """Describes all files that a render of a scene saves."""
+
     folder: str  # contains all files
     pattern: str  # the path of the frames, with `#` for digits and without an extension
     extension: str = ""  # of the frames; "" for a video
@@ -79,8 +81,11 @@ class SceneOutput:
         video = dict.fromkeys(self.name_of(path) for _, path in videos)
         files = () if self.video else self.files
         rules = {"root": self.folder, "project": self.project, "template": self.template}
-        rules["only_passes"] = "1" * self.only_passes
-        rules = {key: one[:2] + one[2:].replace(os.sep, "/") for key, one in rules.items() if one}
+        rules["only_passes"] = "1" if self.only_passes else ""
+        # The first two signs stay, as a server of Windows must not look like Blender's `//`.
+        rules = {
+            key: text[:2] + text[2:].replace(os.sep, "/") for key, text in rules.items() if text
+        }
         return {
             **({"fps": 0} if self.only_passes else {}),  # no video
             "render_output_root": self.folder,
@@ -89,7 +94,7 @@ class SceneOutput:
             "video_folder": os.path.dirname(self.video),
             NODE_FOLDERS: urlencode(self.node_folders),
             "other_files": "\n".join((*video, *self.passes)),
-            "frame_files": "\n".join(f"{at} {self.name_of(path)}" for at, path in files),
+            "frame_files": "\n".join(f"{frame} {self.name_of(path)}" for frame, path in files),
             "output_rules": urlencode(rules) if self.project else "",
             "no_extension": self.no_extension,
         }
@@ -105,7 +110,7 @@ def output_of(
     *,
     with_nodes: bool,
     frames: Sequence[int] = (),
-    patience_s: float = PATIENCE_S,
+    patience_s: float = _PATIENCE_S,
 ) -> SceneOutput:
     """Return a scene's output. `with_nodes`: the job can follow its File Output nodes.
 
@@ -114,13 +119,15 @@ def output_of(
     """
     if not with_nodes:
         return _frames_output(scene, frames, with_nodes=False)
-    render, templates = scene.render, PathTemplates(bpy.app.version, bpy.data.filepath)
-    nodes = [_node_output(bpy, templates, *one) for one in _file_output_nodes(scene)]
-    near = [one.path for one in nodes if os.path.isabs(one.path)]
+    render = scene.render
+    templates = PathTemplates(bpy.app.version, bpy.data.filepath)
+    nodes = [_node_output(bpy, templates, owner, node) for owner, node in _file_output_nodes(scene)]
+    node_folders = [node.path for node in nodes if os.path.isabs(node.path)]
     # Without such nodes, or with strips, Blender would refuse to render; the job saves its frames.
-    if near and not (getattr(render, "save_output", True) or renders_sequencer(scene)):
-        project, unused = os.path.dirname(bpy.data.filepath), os.path.join(near[0], "unsaved_####")
-        output = SceneOutput(near[0], unused, project=project, only_passes=True)
+    if node_folders and not (getattr(render, "save_output", True) or renders_sequencer(scene)):
+        project = os.path.dirname(bpy.data.filepath)
+        unused = os.path.join(node_folders[0], "unsaved_####")
+        output = SceneOutput(node_folders[0], unused, project=project, only_passes=True)
     else:
         output = _frames_output(scene, frames, with_nodes=True)
         output = _with_all_names(bpy, templates, scene, output)
@@ -134,6 +141,7 @@ def output_of(
 
 
 def _frames_output(scene: Any, frames: Sequence[int], *, with_nodes: bool) -> SceneOutput:
+    """Return where a scene saves its own frames or video. Raises `BadOutputPath`."""
     render = scene.render
     try:
         render.frame_path()
@@ -153,17 +161,22 @@ def _frames_output(scene: Any, frames: Sequence[int], *, with_nodes: bool) -> Sc
 
 
 def _video_path(scene: Any, frames: Sequence[int], _frame: int) -> str:
-    """A video of other frames than the scene's is named for its own first and last one."""
-    path, named = str(scene.render.frame_path()), os.path.basename(scene.render.filepath)
+    """Return the path of a job's video.
+
+    A video of other frames than the scene's is named for its own first and last one.
+    """
+    path = str(scene.render.frame_path())
+    named = os.path.basename(scene.render.filepath)
     whole = range(scene.frame_start, scene.frame_end + 1, scene.frame_step)
     if not frames or (frames[0], frames[-1], len(frames)) == (whole[0], whole[-1], len(whole)):
         return path
     hashes = re.findall("#+", named)
-    digits = len(hashes[-1]) if hashes else DEFAULT_DIGITS
+    digits = len(hashes[-1]) if hashes else _DEFAULT_DIGITS
     old = f"{scene.frame_start:0{digits}d}-{scene.frame_end:0{digits}d}"
     if os.path.basename(path).count(old) <= named.count(old):  # its name has no range
         return path
-    return f"{frames[0]:0{digits}d}-{frames[-1]:0{digits}d}".join(path.rsplit(old, 1))
+    before, _, after = path.rpartition(old)
+    return f"{before}{frames[0]:0{digits}d}-{frames[-1]:0{digits}d}{after}"
 
 
 def _may_save_files(texts: Any) -> bool:
@@ -179,29 +192,39 @@ def _with_all_names(
     bpy: Any, templates: PathTemplates, scene: Any, output: SceneOutput
 ) -> SceneOutput:
     """Add the names that frames have for each view and camera, to find those that exist."""
-    render, project = scene.render, os.path.dirname(bpy.data.filepath)
+    render = scene.render
+    project = os.path.dirname(bpy.data.filepath)
     path = output.video or _pattern(lambda frame: render.frame_path(frame=frame))
-    cuts, template = {0: path}, templates.resolve(render.filepath, **_names(bpy, scene))
+    cuts = {0: path}
+    template = templates.resolve(render.filepath, **_names(bpy, scene))
     template = template if templates.split(template)[1] and not output.video else ""
 
     def named_for(camera: Any) -> str:
+        """Return the output path as it is while this camera is active."""
         sizes = {axis: getattr(render, axis) for axis in ("resolution_x", "resolution_y")}
         values = {axis: size * render.resolution_percentage // 100 for axis, size in sizes.items()}
         values |= {"fps": render.fps / render.fps_base, "camera_name": safe_name(camera.name)}
         text: str = bpy.path.abspath(templates.split(templates.resolve(template, **values))[0])
         return os.path.abspath(text)
 
-    markers = [one for one in scene.timeline_markers if one.camera and scene.camera and template]
-    for at, marker in enumerate(sorted(markers, key=lambda one: one.frame)):
-        own, other = named_for(scene.camera), named_for(marker.camera)
+    markers = scene.timeline_markers if scene.camera and template else ()
+    with_camera = [marker for marker in markers if marker.camera]
+    for index, marker in enumerate(sorted(with_camera, key=lambda marker: marker.frame)):
+        own = named_for(scene.camera)
+        other = named_for(marker.camera)
         # After the part that they share come Blender's number and extension.
         end = len(os.path.commonprefix([own, path]))  # noqa: RUF071
-        cuts[max(0, marker.frame) if at else 0] = other.removesuffix(own[end:]) + path[end:]
+        first_frame = max(0, marker.frame) if index else 0  # the first camera also applies before
+        cuts[first_frame] = other.removesuffix(own[end:]) + path[end:]
     if template and render.filepath.startswith("{") and not template.startswith(("{", "//")):
         with suppress(ValueError):  # other machines may have other paths for a shared folder
+            # The added sign keeps a slash at the end, which `relpath` would drop.
             template = "//" + os.path.relpath(f"{template}_", templates.escape(project))[:-1]
     views = view_suffixes(scene, render.image_settings)
-    files = [(at, view.join(os.path.splitext(one))) for at, one in cuts.items() for view in views]
+    files = []
+    for first_frame, camera_path in cuts.items():
+        stem, extension = os.path.splitext(camera_path)
+        files += [(first_frame, stem + view + extension) for view in views]
     return replace(
         output,
         files=() if files == [(0, output.shown_path)] else tuple(files),
@@ -219,7 +242,8 @@ def _names(bpy: Any, scene: Any, node: Any = None) -> dict[str, str]:
 
 
 def _pattern(path_of: Callable[[int], str]) -> str:
-    before, _, after = path_of(PROBE).rpartition(str(PROBE))
+    """Return the path of frames with `#` for digits. `path_of`: Blender's path for a frame."""
+    before, _, after = path_of(_PROBE).rpartition(str(_PROBE))
     digits = len(path_of(0)) - len(before) - len(after)
     return os.path.abspath(before + "#" * digits + after)
 
@@ -243,16 +267,19 @@ def with_node_outputs(
     output: SceneOutput,
     nodes: Iterable[NodeOutput],
     escape: Callable[[str], str] = str,
-    patience_s: float = PATIENCE_S,
+    patience_s: float = _PATIENCE_S,
 ) -> SceneOutput:
     """Return an output whose folder contains the files of File Output nodes, as far as possible."""
-    root, folders = output.folder, {output.folder}
-    placed, places = [], {}
+    root = output.folder
+    folders = {output.folder}
+    placed = []
+    places = {}
     for node in nodes:
         own = {node.path, *map(os.path.dirname, node.files)}
         places[node.named] = ""
         if all(map(os.path.isabs, own)) and (common := _in_time(folders | own, patience_s)):
-            root, folders = common, folders | own
+            root = common
+            folders = folders | own
             placed.append(node)
     for node in placed:
         places[node.named] = (escape(_below(node.path, root)) + node.rest).removeprefix("./")
@@ -262,15 +289,19 @@ def with_node_outputs(
 
 def _in_time(folders: Iterable[str], patience_s: float) -> str:
     """Call `_common_folder` in a thread, as Blender's window must not hang with a drive."""
-    key, new = frozenset(folders), futures.Future[str]()
-    if (found := _looks.pop(key, new)) is new or found.done():
-        found = new
-        Thread(target=lambda: new.set_result(_common_folder(key)), daemon=True).start()
+    key = frozenset(folders)
+    earlier = _looks.pop(key, None)
+    if earlier is not None and not earlier.done():
+        found = earlier
+        patience_s = 0  # the drive still hangs, so the window does not wait again
+    else:
+        found = futures.Future[str]()
+        Thread(target=lambda: found.set_result(_common_folder(key)), daemon=True).start()
     try:
-        return found.result(patience_s if found is new else 0)
+        return found.result(patience_s)
     except futures.TimeoutError:
         _looks[key] = found
-        names = " or ".join(f"“{one}”" for one in sorted(key))
+        names = " or ".join(f"“{folder}”" for folder in sorted(key))
         problem = f"The drive with {names} does not answer."
         raise BadOutputPath(problem, "Check its connection.") from None
 
@@ -284,18 +315,20 @@ def _common_folder(folders: Iterable[str]) -> str:
         common = os.path.commonpath([*folders])
         there = _existing(common)
         is_usable = common != os.path.dirname(common) and os.access(there, os.W_OK)
-        real, disk = os.path.realpath(common), os.stat(there).st_dev
+        real = os.path.realpath(common)
+        disk = os.stat(there).st_dev
         is_usable = is_usable and all(
-            os.path.commonpath([real, os.path.realpath(one)]) == real
-            and os.stat(_existing(one)).st_dev == disk
-            for one in folders
+            os.path.commonpath([real, os.path.realpath(folder)]) == real
+            and os.stat(_existing(folder)).st_dev == disk
+            for folder in folders
         )
-    except (OSError, ValueError):  # on other drives, or on one that is gone
+    except (OSError, ValueError):  # the folders are on different drives, or one is gone
         return ""
     return common if is_usable else ""
 
 
 def _existing(folder: str) -> str:
+    """Return a folder if it exists, or else the nearest one above it that does."""
     while not os.path.exists(folder) and folder != os.path.dirname(folder):
         folder = os.path.dirname(folder)
     return folder
@@ -304,7 +337,7 @@ def _existing(folder: str) -> str:
 def _file_output_nodes(first: Any) -> Iterator[tuple[Any, Any]]:
     """Yield the nodes that save files for a scene or its strips, each after its own scene."""
     scenes = [first]
-    for scene in scenes:  # grows meanwhile
+    for scene in scenes:  # the list grows by the scenes of strips
         for node in compositor_nodes(scene):
             if node.type == "OUTPUT_FILE" and any(socket.is_linked for socket in node.inputs):
                 yield scene, node
@@ -314,6 +347,7 @@ def _file_output_nodes(first: Any) -> Iterator[tuple[Any, Any]]:
 
 
 def _node_output(bpy: Any, templates: PathTemplates, scene: Any, node: Any) -> NodeOutput:
+    """Return the folder and the files of a File Output node, as far as they are known now."""
     named = node_path(node)
     names = _names(bpy, scene, node)
     path = templates.resolve(named, names["library"]).replace("\\", os.sep)
