@@ -20,34 +20,38 @@ from ..protocol.frames import KEPT_HOLDS, HoldFacts, HoldFinding, HoldRequest
 from .hold_proof import HoldProof
 from .kept_frame import KeptFrame
 
-_MOST_SPANS = 2000  # fit into a line; the farm does not keep later holds on one machine
+_MOST_SPANS = 2000  # so many fit into a line; the farm may split later holds among machines
 
 _FIRST_SEARCH_S = 0.05  # several ticks of Windows' clock for threads, which are 16 ms long
-_SEARCH_SHARE = 0.01  # of the render time
+_SEARCH_SHARE = 0.01  # the search may take this share of the render time
 _SEARCH_PER_FIND_S = 0.005  # a held frame saves more than that
-_SECOND_CHECK = 32  # after so many copies; then each time that their number has doubled
+_SECOND_CHECK = 32  # a check follows so many copies, and then each doubling of their number
 
 
 class HeldFrames:
-    """The holds of one job in the open file."""
+    """Finds the holds of one job in the open file, and keeps a rendered frame of each."""
 
     def __init__(self, order: HoldRequest, scene: Any) -> None:
-        self.order, self._scene = order, scene
-        self._frames = (one for start, end in order["frames"] for one in range(start, end + 1))
+        self.order = order
+        self._scene = scene
+        self._frames = (frame for start, end in order["frames"] for frame in range(start, end + 1))
         self._last_hold = [next(self._frames)]
         self._hold_of: dict[int, list[int]] = {}
         self._holds: list[list[int]] = []
         self._kept: dict[int, KeptFrame] = {}  # by the first frame of the hold; the oldest first
         self._budget_s = _FIRST_SEARCH_S
-        self._copies = self._next_check = 0
-        self._needs_fixed_seed = self._differs = self._has_given_up = False
+        self._copies = 0
+        self._next_check = 0
+        self._needs_fixed_seed = False
+        self._differs = False
+        self._has_given_up = False
 
     @cached_property
     def _proof(self) -> HoldProof:
         return HoldProof(self._scene)
 
     def copy(self, frame: int) -> bool:
-        """Save a frame as a copy, if possible."""
+        """Save a frame as a copy if that is possible, and return whether it was."""
         if self.order["is_checked"]:
             self._next_check = max(self._next_check, _SECOND_CHECK)
         kept = self._source_of(frame)
@@ -67,11 +71,12 @@ class HeldFrames:
         if len(run) > 1:
             with self._or_give_up():
                 self._search()
-        held = (at for at, frame in enumerate(run) if frame in self._hold_of)
+        held = (index for index, frame in enumerate(run) if frame in self._hold_of)
         return run[: max(1, next(held, len(run)))]
 
     def watching_render(self) -> AbstractContextManager[None]:
-        is_due = self._holds and not self._proof.is_complete  # costly, so only after a find
+        """Complete the proof during a render. That is costly, so it waits for the first hold."""
+        is_due = self._holds and not self._proof.is_complete
         return self._proof.watching_render() if is_due else nullcontext()
 
     def add_render(self, frame: int, seconds: float) -> None:
@@ -86,19 +91,28 @@ class HeldFrames:
         self._report({"finding": HoldFinding.DIFFERS} if self._differs else {})
 
     def close(self) -> None:
+        """Delete the files that were kept."""
         while self._kept:
-            self._kept.popitem()[1].delete()
+            _, kept = self._kept.popitem()
+            kept.delete()
 
     def _source_of(self, frame: int) -> KeptFrame | None:
+        """Return another frame of the same hold whose files are kept, if there is one."""
         kept = self._kept.get(self._hold_of[frame][0]) if frame in self._hold_of else None
         return None if kept is None or kept.frame == frame else kept
 
     def _keep(self, new: KeptFrame) -> None:
-        source, first = self._source_of(new.frame), self._hold_of[new.frame][0]
-        self._differs = source is not None  # also if the comparison itself fails
-        self._differs = source is not None and not source.looks_like(new)
-        if first in self._kept or len(self._kept) == KEPT_HOLDS:
-            self._kept.pop(first if first in self._kept else next(iter(self._kept))).delete()
+        """Keep a rendered frame for its hold, and compare it with the one that it replaces."""
+        source = self._source_of(new.frame)
+        first = self._hold_of[new.frame][0]
+        self._differs = source is not None  # this stays if the comparison raises an error
+        if source is not None:
+            self._differs = not source.looks_like(new)
+        if first in self._kept:
+            self._kept.pop(first).delete()
+        elif len(self._kept) == KEPT_HOLDS:
+            oldest = next(iter(self._kept))
+            self._kept.pop(oldest).delete()
         self._kept[first] = new
         if source is None:
             return
@@ -122,7 +136,8 @@ class HeldFrames:
             if (frame := next(self._frames, None)) is None:
                 break
             if proof.is_held(hold[-1], frame):
-                began_s = began_s if self._holds else time.thread_time()  # it has read all settings
+                if not self._holds:  # the first find has read all settings, which is not counted
+                    began_s = time.thread_time()
                 if len(hold) == 1:
                     self._holds.append(hold)
                 hold.append(frame)
@@ -147,12 +162,16 @@ class HeldFrames:
 
     @contextmanager
     def _or_give_up(self) -> Iterator[None]:
+        """Give up the job's holds after any error."""
         try:
             yield
         except Exception as error:  # holds only save time, so no frame fails because of them
             self.give_up(str(error))
 
     def give_up(self, why: str) -> None:
+        """Render all further frames, and print why."""
         print_lines(f"{lines.NO_HOLDS}{why}.")
-        self._has_given_up, self._hold_of, self._holds = True, {}, []
+        self._has_given_up = True
+        self._hold_of = {}
+        self._holds = []
         self.close()

@@ -32,27 +32,62 @@ from ..tables import timeless_types
 from ..tables.engines import BUILT_IN_ENGINES, NEWEST_DENOISER
 
 _EVENTS_OUTSIDE_RENDERS = (
-    *("_extension", "animation_playback", "annotation", "blend_import", "load", "object_bake"),
-    *("depsgraph_update", "redo", "save", "translation", "undo", "version", "xr"),
+    "_extension",
+    "animation_playback",
+    "annotation",
+    "blend_import",
+    "load",
+    "object_bake",
+    "depsgraph_update",
+    "redo",
+    "save",
+    "translation",
+    "undo",
+    "version",
+    "xr",
 )
 _STILL_IMAGES = ("FILE", "GENERATED", "TILED")
 _SEED = "cycles.seed"
 # These choose the files of a frame, and `held_frames` sees them only as in the open frame.
 _FILE_SETTINGS = (
-    *("enable_for_render", "override_node_format", "save_output", "use_file_extension"),
-    *("use_multiview", "use_node_format", "use_nodes"),
+    "enable_for_render",
+    "override_node_format",
+    "save_output",
+    "use_file_extension",
+    "use_multiview",
+    "use_node_format",
+    "use_nodes",
 )
 
-# What drivers may read besides custom properties and those that can be animated.
+# Drivers may read these, besides custom properties and those that can be animated.
 _FIXED_PROPERTIES = (
-    *("dimensions", "fps", "fps_base", "frame_end", "frame_start", "length"),
-    *("resolution_percentage", "resolution_x", "resolution_y"),
+    "dimensions",
+    "fps",
+    "fps_base",
+    "frame_end",
+    "frame_start",
+    "length",
+    "resolution_percentage",
+    "resolution_x",
+    "resolution_y",
 )
-_MATH = {name: one for name, one in vars(math).items() if name[0] != "_"}
-_MATH |= {one.__name__: one for one in (abs, int, max, min)}
+_MATH = {name: value for name, value in vars(math).items() if not name.startswith("_")}
+_MATH |= {"abs": abs, "int": int, "max": max, "min": min}
 _ARITHMETIC = (
-    *(ast.Expression, ast.Name, ast.Load, ast.Constant, ast.Call, ast.IfExp, ast.Compare),
-    *(ast.BinOp, ast.BoolOp, ast.UnaryOp, ast.operator, ast.boolop, ast.unaryop, ast.cmpop),
+    ast.Expression,
+    ast.Name,
+    ast.Load,
+    ast.Constant,
+    ast.Call,
+    ast.IfExp,
+    ast.Compare,
+    ast.BinOp,
+    ast.BoolOp,
+    ast.UnaryOp,
+    ast.operator,
+    ast.boolop,
+    ast.unaryop,
+    ast.cmpop,
 )
 # Blender's own evaluator agrees with Python on these, and none of them can take long.
 _OF_THE_FRAME = {"frame", "abs", "ceil", "cos", "floor", "fmod", "int", "max", "min", "pi", "sin"}
@@ -63,6 +98,12 @@ class _Obstacle(Exception):
 
 
 class _Channel(NamedTuple):
+    """Describes one way in which a scene reads the time.
+
+    `value`: returns what it gives at a time. `is_constant`: returns whether that is known to stay
+    the same from one time to another, also between frames.
+    """
+
     value: Callable[[float], object]
     is_constant: Callable[[float, float], bool] = lambda _start, _end: False
 
@@ -78,7 +119,7 @@ class HoldProof:
         self._reach = 0.0  # how many frames a picture looks ahead and back
         self._settings = {*_FILE_SETTINGS}  # names of the properties on which the proof relies
         self._animated: dict[str, set[tuple[Any, str]]] = {}  # by name: data-blocks and paths
-        self._block: Any = None  # that is being read
+        self._block: Any = None  # the data-block that is being read
         self._blocks: list[Any] = []
         with self._noting_obstacle():
             _check_handlers()
@@ -87,11 +128,12 @@ class HoldProof:
                 self._read_block(block, block.name)
                 if tree := getattr(block, "node_tree", None):  # people know it by its owner
                     self._read_block(tree, block.name)
-            for name in self._settings & self._animated.keys():
-                raise _Obstacle(f"the animated setting {name}")
+            if animated := self._settings & self._animated.keys():
+                raise _Obstacle(f"the animated setting {min(animated)}")
 
     @contextmanager
     def _noting_obstacle(self) -> Iterator[None]:
+        """Turn an obstacle, or an API that is not as expected, into the reason in `obstacle`."""
         try:
             yield
         except _Obstacle as error:
@@ -101,33 +143,42 @@ class HoldProof:
 
     @cached_property
     def _is_all_known(self) -> bool:
-        """Look at every setting. That takes longest, so it waits until two frames seem equal."""
+        """Return whether the scene uses only judged settings, and runs no simulation zone.
+
+        This check takes longest, so it waits until two frames seem equal.
+        """
         with self._noting_obstacle(), Judged() as judged:
             objects = (block for block in self._blocks if isinstance(block, bpy.types.Object))
             if obj := simulated_by_nodes(objects):
                 raise _Obstacle(f"the simulation zone of “{obj.name}”")
-            for one in judged.find(self._blocks):
-                if one.is_used or self._is_animated(one.owner, one.name):
-                    raise _Obstacle(one.words)
+            for unjudged in judged.find(self._blocks):
+                if unjudged.is_used or self._is_animated(unjudged.owner, unjudged.name):
+                    raise _Obstacle(unjudged.words)
         return not self.obstacle
 
-    def is_held(self, one: int, other: int) -> bool:
-        return self._are_equal(self._seeds, one, other, 0) and self._is_same_scene(one, other)
+    def is_held(self, frame: int, other: int) -> bool:
+        """Return whether two frames are proved to give the same picture."""
+        return self._are_equal(self._seeds, frame, other, 0) and self._is_same_scene(frame, other)
 
-    def needs_fixed_seed(self, one: int, other: int) -> bool:
+    def needs_fixed_seed(self, frame: int, other: int) -> bool:
         """Return whether only the animated seed makes two frames differ."""
-        return not self._are_equal(self._seeds, one, other, 0) and self._is_same_scene(one, other)
+        return not self._are_equal(self._seeds, frame, other, 0) and self._is_same_scene(
+            frame, other
+        )
 
-    def _is_same_scene(self, one: int, other: int) -> bool:
-        is_same = not self.obstacle and self._are_equal(self._channels, one, other, self._reach)
+    def _is_same_scene(self, frame: int, other: int) -> bool:
+        """Return whether two frames are equal in everything but their seeds."""
+        is_same = not self.obstacle and self._are_equal(self._channels, frame, other, self._reach)
         return is_same and self._is_all_known
 
     @staticmethod
-    def _are_equal(channels: list[_Channel], one: int, other: int, reach: float) -> bool:
-        start, end = min(one, other) - reach, max(one, other) + reach
-        for at, (value, is_constant) in enumerate(channels):
-            if not (is_constant(start, end) if reach else value(one) == value(other)):
-                channels.insert(0, channels.pop(at))  # it probably moves in the next frame, too
+    def _are_equal(channels: list[_Channel], frame: int, other: int, reach: float) -> bool:
+        """Return whether channels agree in two frames; with a `reach`, also all around them."""
+        start = min(frame, other) - reach
+        end = max(frame, other) + reach
+        for index, (value, is_constant) in enumerate(channels):
+            if not (is_constant(start, end) if reach else value(frame) == value(other)):
+                channels.insert(0, channels.pop(index))  # it probably moves next time, too
                 return False
         return True
 
@@ -136,16 +187,16 @@ class HoldProof:
         """Complete the proof during a render: the viewport's graph lacks hidden objects."""
         cycles: dict[object, bool] = {}
 
-        def look(_: Any, graph: Any) -> None:
+        def note_cycle(_: Any, graph: Any) -> None:
             key = graph.as_pointer(), graph.scene.name_full, graph.view_layer.name
             if graph.mode == "RENDER" and key not in cycles:
                 cycles[key] = _may_have_cycle(graph)
 
-        bpy.app.handlers.frame_change_post.append(look)
+        bpy.app.handlers.frame_change_post.append(note_cycle)
         try:
             yield
         finally:
-            bpy.app.handlers.frame_change_post.remove(look)
+            bpy.app.handlers.frame_change_post.remove(note_cycle)
         self.is_complete = True
         if any(cycles.values()):
             self.obstacle = "a dependency cycle may change each frame"
@@ -156,13 +207,17 @@ class HoldProof:
         return getattr(owner, name, None)
 
     def _is_animated(self, owner: Any, name: str) -> bool:
+        """Return whether a property has keyframes or a driver; True if that is unknown."""
         with suppress(ValueError):  # Blender knows no path to it
             paths = self._animated.get(name)
             return paths is not None and (owner.id_data, owner.path_from_id(name)) in paths
         return True
 
     def _read_block(self, block: Any, name: str) -> None:
-        self._block, kind, title = block, _kind(block), f"“{name}”"
+        """Collect the channels of a data-block, or raise `_Obstacle`. `name`: for messages."""
+        self._block = block
+        kind = _kind(block)
+        title = f"“{name}”"
         _require(kind in timeless_types.DATA_BLOCKS, f"the {block.bl_rna.name} {title}")
         match kind:
             case "Scene":
@@ -189,7 +244,10 @@ class HoldProof:
             self._read_animation(animation, title)
 
     def _read_scene(self, scene: Any) -> None:
-        render, cycles, setting = scene.render, getattr(scene, "cycles", None), self._setting
+        """Check a scene's render settings, and note its seed, reach and camera cuts."""
+        render = scene.render
+        cycles = getattr(scene, "cycles", None)
+        setting = self._setting
         _require(render.engine in BUILT_IN_ENGINES, f"the render engine {render.engine}")
         _require(not setting(render, "use_stamp"), "the burnt-in metadata")
         _require(not setting(render, "use_freestyle"), "Freestyle")
@@ -203,7 +261,7 @@ class HoldProof:
         if render.engine == "CYCLES":
             _require(not setting(cycles, "time_limit"), "the time limit")
             _require(not setting(cycles, "use_guiding"), "path guiding")
-            # By its number: to tell its name, Cycles would start the drivers of graphics cards.
+            # The number is read, as Cycles would start the cards' drivers to tell the name.
             _require(scene.cycles.get("denoiser", 0) <= NEWEST_DENOISER, "the denoiser")
             _require(not setting(cycles, "use_pixel_jitter"), "pixel jitter")
             if setting(cycles, "use_animated_seed"):
@@ -216,37 +274,43 @@ class HoldProof:
         for layer in scene.view_layers:
             passes = getattr(layer, "cycles", None)
             _require(not setting(passes, "pass_render_time"), "the pass Render Time")
-            if setting(layer, "use_pass_vector") or setting(
-                passes, "denoising_store_motion_passes"
-            ):
+            has_vectors = setting(layer, "use_pass_vector")
+            if has_vectors or setting(passes, "denoising_store_motion_passes"):
                 self._reach = max(self._reach, 1)
         for effect in getattr(scene, "compositor_effects", ()):
             _check_inputs(effect)
-        cuts = sorted(one.frame for one in scene.timeline_markers if one.camera)
+        cuts = sorted(marker.frame for marker in scene.timeline_markers if marker.camera)
         self._channels.append(_counter(partial(bisect_right, cuts)))
 
     def _read_object(self, obj: Any) -> None:
+        """Check an object's modifiers, constraints and IK solver; noise becomes a channel."""
         title = f"“{obj.name}”"
         old_modifiers = getattr(obj, "grease_pencil_modifiers", ())
-        for one in (*obj.modifiers, *old_modifiers, *obj.shader_effects):
-            _check_inputs(one)
-            if one.type in timeless_types.MODIFIERS or not self._setting(one, "show_render"):
+        for modifier in (*obj.modifiers, *old_modifiers, *obj.shader_effects):
+            _check_inputs(modifier)
+            if modifier.type in timeless_types.MODIFIERS or not self._setting(
+                modifier, "show_render"
+            ):
                 continue
-            is_noise = one.type in ("GP_NOISE", "GREASE_PENCIL_NOISE")
-            _require(is_noise, f"the modifier “{one.name}” of {title}")
-            if self._setting(one, "use_random") and self._setting(one, "random_mode") != "KEYFRAME":
-                self._channels.append(_every(self._setting(one, "step")))
+            is_noise = modifier.type in ("GP_NOISE", "GREASE_PENCIL_NOISE")
+            _require(is_noise, f"the modifier “{modifier.name}” of {title}")
+            if (
+                self._setting(modifier, "use_random")
+                and self._setting(modifier, "random_mode") != "KEYFRAME"
+            ):
+                self._channels.append(_every(self._setting(modifier, "step")))
         for owner in (obj, *(obj.pose.bones if obj.pose else ())):
-            for one in owner.constraints:
-                is_known = one.type in timeless_types.CONSTRAINTS
-                _require(is_known, f"the constraint “{one.name}” of {title}")
+            for constraint in owner.constraints:
+                is_known = constraint.type in timeless_types.CONSTRAINTS
+                _require(is_known, f"the constraint “{constraint.name}” of {title}")
         if obj.pose:
             _require(self._setting(obj.pose, "ik_solver") == "LEGACY", f"the IK solver of {title}")
 
     def _read_nodes(self, tree: Any, title: str) -> None:
-        for one in tree.interface.items_tree if hasattr(tree, "interface") else ():
-            is_known = getattr(one, "default_input", "VALUE") in timeless_types.DEFAULT_INPUTS
-            _require(is_known, f"the default of the input “{one.name}” in {title}")
+        """Check that no node or input of a tree reads the time."""
+        for item in tree.interface.items_tree if hasattr(tree, "interface") else ():
+            is_known = getattr(item, "default_input", "VALUE") in timeless_types.DEFAULT_INPUTS
+            _require(is_known, f"the default of the input “{item.name}” in {title}")
         for node in tree.nodes:
             is_known = node.bl_idname in timeless_types.NODES
             if node.bl_idname == "ShaderNodeAttribute":  # it can follow a path to the frame number
@@ -255,17 +319,19 @@ class HoldProof:
                 is_known = is_own or source == "GEOMETRY"
             elif node.bl_idname == "CompositorNodeLensdist":
                 is_known = not self._setting(node, "use_jitter")  # seeded by the clock
-            elif image := getattr(node, "image", None):  # that of a Viewer is of the last frame
+            elif image := getattr(node, "image", None):  # a Viewer's image shows the last frame
                 is_known = is_known and image.source in _STILL_IMAGES
             _require(is_known, f"the node “{node.name}” in {title}")
 
     def _read_animation(self, animation: Any, title: str) -> None:
+        """Collect the channels of a data-block's action, NLA strips and drivers."""
         for curve in _curves(animation):
             self._add(curve, _Channel(curve.evaluate, partial(_is_flat, curve)))
-        tracks = [one for one in animation.nla_tracks if one.is_solo or not one.mute]
-        is_cut = animation.action_extrapolation != "HOLD" and any(one.strips for one in tracks)
+        tracks = [track for track in animation.nla_tracks if track.is_solo or not track.mute]
+        is_cut = animation.action_extrapolation != "HOLD" and any(track.strips for track in tracks)
         _require(not (is_cut or animation.use_tweak_mode), f"the NLA of {title}")
-        for strip in (one for track in tracks for one in track.strips if one.type != "SOUND"):
+        strips = [strip for track in tracks for strip in track.strips if strip.type != "SOUND"]
+        for strip in strips:
             is_plain = strip.type == "CLIP" and not (strip.fcurves or strip.modifiers)
             _require(is_plain, f"the NLA strip “{strip.name}” of {title}")
             self._channels.append(_strip(strip))
@@ -274,26 +340,32 @@ class HoldProof:
         driven = {curve.data_path for curve in animation.drivers}
         for curve in animation.drivers:
             what = f"the driver of {curve.data_path} in {title}"
-            for one in curve.driver.variables:
-                _require(_is_timeless(one) and not _feeds_back(one, curve, driven), what)
+            for variable in curve.driver.variables:
+                _require(_is_timeless(variable) and not _feeds_back(variable, curve, driven), what)
             self._add(curve, _expression(curve.driver, what))
 
     def _add(self, curve: Any, channel: _Channel | None) -> None:
+        """Note that a curve animates its property, and keep its channel if it has one."""
         path = curve.data_path
         self._animated.setdefault(path.rpartition(".")[2], set()).add((self._block, path))
         _require("animation_data" not in curve.data_path, "an animated NLA setting")
         _require(not re.match(r"(nodes|links)\[.*muted?$", curve.data_path), "muting nodes by keys")
         if channel:
-            (self._seeds if curve.data_path == _SEED else self._channels).append(channel)
+            channels = self._seeds if path == _SEED else self._channels
+            channels.append(channel)
 
 
 def _require(is_safe: object, otherwise: str) -> None:
+    """Raise `_Obstacle` with these words unless something is safe."""
     if not is_safe:
         raise _Obstacle(otherwise)
 
 
 def _check_inputs(owner: Any) -> None:
-    """Since Blender 5.2, each node group has types of its own for them, which no list can have."""
+    """Check that no input of a modifier or compositor effect reads the time.
+
+    Since Blender 5.2, each node group has its own types for inputs, which no list can have.
+    """
     inputs = getattr(getattr(owner, "properties", None), "inputs", None)
     for name in inputs.bl_rna.properties.keys() if inputs else ():
         kind = getattr(getattr(inputs, name), "type", "VALUE")
@@ -301,12 +373,13 @@ def _check_inputs(owner: Any) -> None:
 
 
 def _check_handlers() -> None:
+    """Check that only the farm's own Python handlers run during a render."""
     for event in dir(bpy.app.handlers):
         handlers = getattr(bpy.app.handlers, event)
         if isinstance(handlers, list) and not event.startswith(_EVENTS_OUTSIDE_RENDERS):
-            for one in handlers:
-                name = getattr(one, "__name__", event)
-                _require(is_ours(one), f"the Python handler {name}")
+            for handler in handlers:
+                name = getattr(handler, "__name__", event)
+                _require(is_ours(handler), f"the Python handler {name}")
 
 
 def _may_have_cycle(graph: Any) -> bool:
@@ -339,11 +412,12 @@ def _curves(user: Any) -> list[Any]:
 
 def _is_flat(curve: Any, start: float, end: float) -> bool:
     """Return whether an F-curve has one value at all times in a span, also between frames."""
-    value, keys = curve.evaluate(start), curve.keyframe_points
+    value = curve.evaluate(start)
+    keys = curve.keyframe_points
     if curve.modifiers or curve.sampled_points or curve.evaluate(end) != value:
         return False
-    first = max(0, bisect_right(keys, start, key=lambda one: one.co.x) - 1)
-    near = keys[first : bisect_right(keys, end, key=lambda one: one.co.x) + 1]
+    first = max(0, bisect_right(keys, start, key=lambda point: point.co.x) - 1)
+    near = keys[first : bisect_right(keys, end, key=lambda point: point.co.x) + 1]
     heights = [key.co.y for key in near if start <= key.co.x <= end]
     for left, right in itertools.pairwise(near):
         if left.interpolation not in ("CONSTANT", "LINEAR", "BEZIER"):
@@ -361,18 +435,22 @@ def _counter(count: Callable[[float], object]) -> _Channel:
 
 
 def _every(frames: int) -> _Channel:
+    """Return the channel of something that changes each time that so many frames have passed."""
     return _counter(lambda time: time // frames if time >= 0 and frames else time)
 
 
 def _drawings(layer: Any) -> _Channel:
-    step = partial(bisect_right, sorted(one.frame_number for one in layer.frames))
-    can_end = hasattr(layer, "get_frame_at")  # before the next drawing; since Blender 4.3
+    """Return the channel that tells which drawing a Grease Pencil layer shows."""
+    step = partial(bisect_right, sorted(drawing.frame_number for drawing in layer.frames))
+    can_end = hasattr(layer, "get_frame_at")  # since 4.3, a drawing can end before the next
     return _counter(lambda time: (step(time), can_end and not layer.get_frame_at(int(time // 1))))
 
 
 def _strip(strip: Any) -> _Channel:
     """Return the channel of an NLA strip. Only one that just shifts its action has holds inside."""
-    first, last, curves = strip.frame_start, strip.frame_end, _curves(strip)
+    first = strip.frame_start
+    last = strip.frame_end
+    curves = _curves(strip)
     shift = strip.action_frame_start - first
     is_shifted = first % 1 == shift % 1 == 0 and last + shift == strip.action_frame_end
     is_shifted &= strip.scale == strip.repeat == 1
@@ -435,9 +513,10 @@ def _expression(driver: Any, what: str) -> _Channel | None:
         tree = ast.parse(driver.expression.strip() or "0", mode="eval")
     except (SyntaxError, ValueError):
         raise _Obstacle(what) from None
-    nodes, variables = list(ast.walk(tree)), set(driver.variables.keys())
-    names = {one.id for one in nodes if isinstance(one, ast.Name)}
-    _require(all(isinstance(one, _ARITHMETIC) for one in nodes), what)
+    nodes = list(ast.walk(tree))
+    variables = set(driver.variables.keys())
+    names = {node.id for node in nodes if isinstance(node, ast.Name)}
+    _require(all(isinstance(node, _ARITHMETIC) for node in nodes), what)
     if not driver.is_simple_expression:  # Python evaluates it, where scripts can replace names
         for name in names - variables - {"frame"}:
             known = _MATH.get(name)

@@ -20,7 +20,7 @@ from ..scene import compositor
 from ..scene.saved_files import extension_of, node_files, node_path, view_suffixes
 from ..scene.sequencer import top_strips
 
-# Formats that have no frame number inside, or whose metadata `formats/image_metadata` can edit.
+# These formats have no frame number inside, or `formats/image_metadata` can edit their metadata.
 _COPIED_FORMATS = {
     "BMP",
     "JPEG",
@@ -35,19 +35,20 @@ _LAST_HASHES = re.compile(r"#+(?=[^#/\\]*$)")
 
 
 class KeptFrame:
-    """The files that Blender has just saved. `seconds`: how long it took for them.
+    """Keeps the files that Blender has just saved. `seconds`: how long their render took.
 
     Anything that is not known to give Blender's own files raises an error; the frame is rendered.
     """
 
     def __init__(self, scene: Any, frame: int, seconds: float) -> None:
-        self.frame, self.seconds = frame, seconds
+        self.frame = frame
+        self.seconds = seconds
         self._is_exact = not count_cards(scene)
         self._folder = Path(tempfile.mkdtemp(dir=bpy.app.tempdir))
         self._preview = self._folder / "preview.jpg"
         self._files = [
-            Path(shutil.copyfile(path, self._folder / f"{at}{path.suffix}"))
-            for at, path in enumerate(_paths(scene, frame))
+            Path(shutil.copyfile(path, self._folder / f"{index}{path.suffix}"))
+            for index, path in enumerate(_paths(scene, frame))
         ]
         if scene.render.image_settings.file_format.startswith("OPEN_EXR"):
             previews.save_picture(scene, self._preview)
@@ -57,12 +58,14 @@ class KeptFrame:
 
     def copy_to(self, scene: Any, frame: int) -> list[str]:
         """Save the files for another frame; return the lines that a render would print."""
-        old, new, paths = _stamps(scene, self.frame), _stamps(scene, frame), _paths(scene, frame)
+        old_stamps = _stamps(scene, self.frame)
+        new_stamps = _stamps(scene, frame)
+        paths = _paths(scene, frame)
 
         def change(key: bytes, text: bytes) -> list[tuple[bytes, bytes]]:
-            if old.get(key, text) != text:
+            if old_stamps.get(key, text) != text:
                 raise ValueError(f"the metadata “{key.decode()}” has an unknown form")
-            return [(key, new.get(key, text))]
+            return [(key, new_stamps.get(key, text))]
 
         for kept, path in zip(self._files, paths, strict=True):
             with kept.open("rb") as source:
@@ -78,40 +81,46 @@ class KeptFrame:
         printed = [*(f"Saved: '{path}'" for path in paths), "Time: 00:00.00"]
         if self._preview.exists():
             preview = Path(bpy.app.tempdir, Path(scene.render.frame_path(frame=frame)).name)
-            printed.append(
-                f"{lines.PREVIEW}{shutil.copyfile(self._preview, str(preview) + '.jpg')}"
-            )
+            copied = shutil.copyfile(self._preview, f"{preview}.jpg")
+            printed.append(f"{lines.PREVIEW}{copied}")
         return printed
 
     def looks_like(self, other: KeptFrame) -> bool:
+        """Return whether all files of two frames show the same, whatever their metadata."""
         pairs = list(zip(self._files, other._files, strict=True))
         if self._preview.exists():
             pairs.append((self._preview, other._preview))
         return all(
-            self._content(one) == self._content(two) or self._have_same_pixels(one, two)
-            for one, two in pairs
+            self._content(ours) == self._content(theirs) or self._have_same_pixels(ours, theirs)
+            for ours, theirs in pairs
         )
 
     def _content(self, path: Path) -> bytes:
+        """Return the bytes of a file after its metadata."""
         with path.open("rb") as file:
             edited_header(file, lambda key, text: [(key, text)])
             return file.read()
 
-    def _have_same_pixels(self, *paths: Path) -> bool:
-        one, other = map(pixels, paths)
-        if not one:  # a file with layers; on a card, the frame or its preview decides
+    def _have_same_pixels(self, path: Path, other_path: Path) -> bool:
+        """Return whether two files have equal pixels; those of a graphics card may have noise."""
+        ours = pixels(path)
+        theirs = pixels(other_path)
+        if not ours:  # the file has layers; on a card, the frame or its preview decides
             return not self._is_exact
         if self._is_exact:
-            return bool(one.tobytes() == other.tobytes())
-        return bool(differ_only_by_noise(one, other))
+            return ours.tobytes() == theirs.tobytes()
+        return differ_only_by_noise(ours, theirs)
 
 
 def _paths(scene: Any, frame: int) -> list[Path]:
     """Return the files of a frame, those of File Output nodes first."""
-    render, paths = scene.render, []
-    if "{camera_name" in render.filepath and any(one.camera for one in scene.timeline_markers):
+    render = scene.render
+    paths = []
+    if "{camera_name" in render.filepath and any(
+        marker.camera for marker in scene.timeline_markers
+    ):
         raise ValueError("the output path has the name of a camera that markers switch")
-    nodes = [one for one in compositor.nodes(scene) if one.type == "OUTPUT_FILE"]
+    nodes = [node for node in compositor.nodes(scene) if node.type == "OUTPUT_FILE"]
     for name, settings in (output for node in nodes for output in _outputs_of(node)):
         if bpy.app.version >= (4, 5):
             if "{" in name.replace("{{", ""):
@@ -131,12 +140,14 @@ def _outputs_of(node: Any) -> list[tuple[str, Any]]:
 
 
 def _extension(settings: Any) -> str:
+    """Return the extension of an image format. Raises `ValueError` if it cannot be copied."""
     if settings.file_format not in _COPIED_FORMATS:
         raise ValueError(f"files of the format {settings.file_format} are not copied")
     return extension_of(settings)
 
 
 def _numbered(name: str, frame: int, extension: str) -> Path:
+    """Return the path of a node's file with the frame number, where Blender puts it."""
     name = name if _LAST_HASHES.search(name) else f"{name}####"
     name = _LAST_HASHES.sub(lambda hashes: f"{frame:0{len(hashes[0])}}", name)
     return Path(name.removesuffix(extension) + extension)
@@ -154,12 +165,12 @@ def _stamps(scene: Any, frame: int) -> dict[bytes, bytes]:
     if render.use_stamp_sequencer_strip and any(strip.type != "SOUND" for strip in strips):
         raise ValueError("the metadata names strips")
     fps = render.fps / render.fps_base
-    seconds = ctypes.c_float(render.fps_base * frame / render.fps).value
-    time = seconds // 3600, seconds // 60 % 60, seconds % 60, seconds % 1 * fps + 0.5
-    markers = [one for one in scene.timeline_markers if one.frame <= frame]
-    marker = max(markers, key=lambda one: one.frame).name if markers else "<none>"
+    seconds = ctypes.c_float(render.fps_base * frame / render.fps).value  # Blender has 32 bits
+    timecode = seconds // 3600, seconds // 60 % 60, seconds % 60, seconds % 1 * fps + 0.5
+    markers = [marker for marker in scene.timeline_markers if marker.frame <= frame]
+    marker_name = max(markers, key=lambda marker: marker.frame).name if markers else "<none>"
     return {
         b"Frame": b"%0*d" % (len(str(scene.frame_end)), frame),
-        b"Time": b"%02d:%02d:%02d:%02d" % time,
-        b"Marker": marker.encode(),
+        b"Time": b"%02d:%02d:%02d:%02d" % timecode,
+        b"Marker": marker_name.encode(),
     }
