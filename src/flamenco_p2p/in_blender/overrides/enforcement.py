@@ -38,8 +38,15 @@ from .properties import (
 )
 
 _EVENTS = (
-    *("render_init", "render_pre", "frame_change_pre", "frame_change_post", "render_post"),
-    *("render_write", "render_complete", "depsgraph_update_pre", "depsgraph_update_post"),
+    "render_init",
+    "render_pre",
+    "frame_change_pre",
+    "frame_change_post",
+    "render_post",
+    "render_write",
+    "render_complete",
+    "depsgraph_update_pre",
+    "depsgraph_update_post",
 )
 # These also apply to the scenes of strips and of the compositor.
 _QUALITY = re.compile(
@@ -50,10 +57,12 @@ _UNNAMED = "of the job"  # older managers name no override
 
 
 class DoesNotHold(Exception):
-    """Its arguments are the name of an override, and the reason."""
+    """Tells that an override has no effect. Its arguments are the name and the reason."""
 
 
 class _Wanted(NamedTuple):
+    """Holds the value that an override gives to one property."""
+
     override: str
     target: Property
     value: Any
@@ -81,7 +90,10 @@ def set_for_video(script: str, without: tuple[str, ...] = ()) -> None:
 
 @contextmanager
 def _or_exit() -> Iterator[None]:
-    """After an exception in a handler, Blender would save the frame nevertheless."""
+    """End Blender with a message if an override does not hold.
+
+    After a mere exception in a handler, Blender would save the frame nevertheless.
+    """
     try:
         yield
     except DoesNotHold as error:
@@ -92,6 +104,7 @@ def _or_exit() -> Iterator[None]:
 
 @contextmanager
 def _blamed_on(override: str) -> Iterator[None]:
+    """Turn any error into `DoesNotHold` for this override, without Blender's prefixes."""
     try:
         yield
     except Exception as error:
@@ -106,6 +119,7 @@ class _Interception(ast.NodeTransformer):
     is_quality = False
 
     def visit(self, node: Any) -> Any:
+        """Rewrite a node if it is the target of an assignment, and note if it sets quality."""
         is_target = isinstance(getattr(node, "ctx", None), ast.Store)
         if not is_target or isinstance(node, (ast.Name, ast.Tuple)):
             return self.generic_visit(node)
@@ -114,7 +128,8 @@ class _Interception(ast.NodeTransformer):
         while not isinstance(node, ast.Name):
             is_key = isinstance(node, ast.Subscript)
             step = ast.unparse(node.slice) if is_key else repr(node.attr)
-            steps, node = f", ({is_key}, ({step})){steps}", node.value
+            steps = f", ({is_key}, ({step})){steps}"
+            node = node.value
         return ast.parse(f"overrides[{node.id}{steps}]", mode="eval").body
 
 
@@ -136,7 +151,8 @@ class Overrides:
         for node in ast.parse(script).body:
             if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
                 self._override = str(node.value.value)
-            interception, moved = _Interception(), ast.parse(with_moved_inputs(ast.unparse(node)))
+            interception = _Interception()
+            moved = ast.parse(with_moved_inputs(ast.unparse(node)))
             code = compile(ast.unparse(interception.visit(moved)), "override", "exec")
             if self._override not in without:
                 self._statements.append((self._override, code, interception.is_quality))
@@ -149,9 +165,9 @@ class Overrides:
         self._collect()
         self._is_first = False
         self._enforce()
-        for one in self._wanted.values():
-            if why := why_ignored(one.target, one.value, self._scene):
-                raise DoesNotHold(one.override, why)
+        for wanted in self._wanted.values():
+            if why := why_ignored(wanted.target, wanted.value, self._scene):
+                raise DoesNotHold(wanted.override, why)
 
     def __setitem__(self, path: tuple[Any, ...], value: Any) -> None:
         """Take an assignment of the script."""
@@ -163,15 +179,14 @@ class Overrides:
             value += os.sep if target.name == "directory" else ""
             if self._is_first and self._needs_files:
                 use_file(target.owner, value)
-        for part, one in converted_value(target, value):
-            if self._is_first and not is_same_value(
-                part.read(), one
-            ):  # later paths may lead through it
+        for part, part_value in converted_value(target, value):
+            # The value is set at once, as the paths of later overrides may lead through it.
+            if self._is_first and not is_same_value(part.read(), part_value):
                 if part.is_of("bpy_struct") and comes_from_bake(part):
                     raise ValueError("the simulation was baked with another value; delete the bake")
-                part.write(one)
+                part.write(part_value)
             if not is_set_once(part):
-                self._wanted[part.key] = _Wanted(self._override, part, one)
+                self._wanted[part.key] = _Wanted(self._override, part, part_value)
 
     def _collect(self) -> None:
         """Find the properties anew: in each frame, `camera.data.lens` may be another one."""
@@ -181,7 +196,8 @@ class Overrides:
             self._wanted = {}
             for override, code, is_quality in self._statements:
                 if is_quality or scene == self._scene:
-                    self._override, names["scene"] = override, scene
+                    self._override = override
+                    names["scene"] = scene
                     with _blamed_on(override):
                         exec(code, names)  # noqa: S102 -- a part of the command line
             return self._wanted
@@ -191,25 +207,25 @@ class Overrides:
             self._scenes = shown_scenes(self._scene)
         for other in self._scenes[1:]:
             wanted = run(other) | wanted
-        for one in list(wanted.values()):
-            for target, value in rivals(one.target, self._scenes):
-                wanted.setdefault(target.key, _Wanted(one.override, target, value))
+        for entry in list(wanted.values()):
+            for target, value in rivals(entry.target, self._scenes):
+                wanted.setdefault(target.key, _Wanted(entry.override, target, value))
         self._wanted = wanted
 
     def _enforce(self) -> bool:
         """Give all properties their values; return whether any had another one."""
         changed: tuple[str, ...] = ()
-        for attempt in range(4):  # one may change another, or the path to it
+        for attempt in range(4):  # a property may change another one, or the path to it
             self._collect()
             changed = ()
             for key, (override, target, value) in self._wanted.items():
                 value = self._by_the_farm.get(key, value)
                 with _blamed_on(override):
-                    if mute_animation(target) | (not is_same_value(found := target.read(), value)):
-                        changed = (
-                            override,
-                            f"Blender makes {value_text(found)} of {value_text(value)}",
-                        )
+                    was_animated = mute_animation(target)
+                    found = target.read()
+                    if was_animated or not is_same_value(found, value):
+                        why = f"Blender makes {value_text(found)} of {value_text(value)}"
+                        changed = (override, why)
                         target.write(value)
             if not changed:
                 self._last = self._scene_settings()
@@ -218,19 +234,27 @@ class Overrides:
 
     def _scene_settings(self) -> dict[Any, Any]:
         """Return the present values of the overridden properties that the farm may change."""
-        own = (one.target for one in self._wanted.values() if not one.target.is_of("ViewLayer"))
-        return {one.key: one.read() for one in own if one.owner.id_data == self._scene}
+        targets = (wanted.target for wanted in self._wanted.values())
+        return {
+            target.key: target.read()
+            for target in targets
+            if not target.is_of("ViewLayer") and target.owner.id_data == self._scene
+        }
 
     def watch(self) -> None:
         """Surround the file's handlers with ours, until another file is opened."""
-        # For job types, and for `render_outputs`, which moves output paths and so has to hold them.
+        # Job types read this. So does `render_outputs`, which moves output paths and holds them.
         bpy.app.driver_namespace[HELD_OVERRIDES] = {
             name: self._output_paths.get(name) for name, *_ in self._statements if name != _UNNAMED
         }
         for event in _EVENTS:
             handlers = getattr(bpy.app.handlers, event)
-            # Those of the farm come last, and shall see the overrides.
-            ends = [at for at, one in enumerate(handlers, 1) if not hasattr(one, "forgets_frames")]
+            # The farm's other handlers come last, so that they see the overrides.
+            ends = [
+                position
+                for position, handler in enumerate(handlers, 1)
+                if not hasattr(handler, "forgets_frames")
+            ]
             if ends or event in ("render_pre", "frame_change_pre", "frame_change_post"):
                 handlers.insert(max(ends, default=0), _handler(self._after, event, is_last=True))
                 handlers.insert(0, _handler(self._before, event, is_last=False))
@@ -249,11 +273,12 @@ class Overrides:
         self._running.add(event)
 
     def _after(self, event: str, depsgraph: Any) -> None:
+        """Set the values again after the file's handlers, and check what the engine gets."""
         is_stale = self._enforce()  # then Blender evaluates the scene once more
         self._running.discard(event)
         if event == "render_pre":  # scripts may have added handlers
             for handlers in (bpy.app.handlers.frame_change_pre, bpy.app.handlers.frame_change_post):
-                handlers.sort(key=lambda one: hasattr(one, "is_last") and one.is_last)
+                handlers.sort(key=lambda handler: getattr(handler, "is_last", False))
         if event == "frame_change_post" and depsgraph.mode == "RENDER" and not is_stale:
             for key, (override, target, value) in self._wanted.items():
                 found = evaluated_value(target, depsgraph)
@@ -266,9 +291,12 @@ class Overrides:
 
 
 def _handler(method: Any, event: str, *, is_last: bool) -> Any:
+    """Return a handler that calls a method, and ends Blender if an override does not hold."""
+
     def handle(_: Any, depsgraph: Any = None) -> None:
         with _or_exit():
             method(event, depsgraph)
 
-    vars(handle).update(forgets_frames=True, is_last=is_last)  # the first is for `earlier_frames`
+    # Without `forgets_frames`, the worker would evaluate all earlier frames for this handler.
+    vars(handle).update(forgets_frames=True, is_last=is_last)
     return handle

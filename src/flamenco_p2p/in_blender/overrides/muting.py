@@ -16,22 +16,24 @@ def mute_animation(target: Property) -> bool:
     block = target.owner.id_data
     if (animation := getattr(block, "animation_data", None)) is None:
         return False
-    end = f'["{bpy.utils.escape_identifier(target.name)}"]' if target.is_custom else target.name
+    path_end = (
+        f'["{bpy.utils.escape_identifier(target.name)}"]' if target.is_custom else target.name
+    )
 
-    def sets_it(curve: Any) -> bool:
-        if curve.data_path.endswith(end) and target.item in (None, curve.array_index):
-            path = curve.data_path.removesuffix(end).removesuffix(".")
+    def animates_target(curve: Any) -> bool:
+        if curve.data_path.endswith(path_end) and target.item in (None, curve.array_index):
+            path = curve.data_path.removesuffix(path_end).removesuffix(".")
             with suppress(ValueError):
                 owner = block.path_resolve(path) if path else block
                 return owner == target.owner and not curve.mute
         return False
 
-    curves = list(filter(sets_it, animation.drivers))
+    curves = list(filter(animates_target, animation.drivers))
     for user in action_users(animation):
-        if any(map(sets_it, played_curves(user))):
+        if any(map(animates_target, played_curves(user))):
             if user.action.users - user.action.use_fake_user > 1:
                 _copy_action(user)
-            curves += filter(sets_it, played_curves(user))
+            curves += filter(animates_target, played_curves(user))
     for curve in curves:
         curve.mute = True
     return bool(curves)
@@ -39,7 +41,8 @@ def mute_animation(target: Property) -> bool:
 
 def _copy_action(user: Any) -> None:
     """Give animation data or a strip an action of its own, so that the other users still move."""
-    shared, slot = user.action, getattr(user, "action_slot", None)
+    shared = user.action
+    slot = getattr(user, "action_slot", None)
     with suppress(AttributeError, RuntimeError):
         user.action = shared.copy()
     if user.action == shared:

@@ -17,41 +17,48 @@ def rivals(target: Property, scenes: list[Any]) -> list[tuple[Property, Any]]:
     if scene not in scenes:
         return []
     if target.name == "camera" and target.is_of("Scene"):
-        strips = [s for one in scenes for s in _strips(one) if getattr(s, "scene", None) == scene]
-        return [(Property(one, "camera"), None) for one in scene.timeline_markers] + [
-            (Property(one, "scene_camera"), None) for one in strips
+        cameras = [Property(marker, "camera") for marker in scene.timeline_markers]
+        cameras += [
+            Property(strip, "scene_camera")
+            for shown in scenes
+            for strip in _strips(shown)
+            if getattr(strip, "scene", None) == scene
         ]
+        return [(camera, None) for camera in cameras]
     samples = "samples" if scene.render.engine == "CYCLES" else "taa_render_samples"
     if target.name == samples and not target.is_of("ViewLayer"):
-        return [(Property(one, "samples"), 0) for one in scene.view_layers]
+        return [(Property(layer, "samples"), 0) for layer in scene.view_layers]
     return []
 
 
 def comes_from_bake(target: Property) -> bool:
-    """Return whether a property is one of physics that all come from a bake."""
-    block, kind = target.owner.id_data, target.owner.bl_rna.identifier
+    """Return whether a property only affects simulations that are all baked."""
+    block = target.owner.id_data
+    kind = target.owner.bl_rna.identifier
     bodies = bpy.context.scene.rigidbody_world
     if kind.startswith(("Cloth", "SoftBody")) and kind.endswith("Settings"):
         users = list(block.modifiers)
     elif kind.startswith("RigidBody") and target.name != "enabled":
         users = [bodies]
     elif kind == "Scene" and target.name in ("gravity", "use_gravity"):
-        users = [bodies, *(one for obj in block.objects for one in obj.modifiers)]
-        users += [one for obj in block.objects for one in obj.particle_systems]
+        users = [bodies, *(modifier for obj in block.objects for modifier in obj.modifiers)]
+        users += [system for obj in block.objects for system in obj.particle_systems]
     else:
         return False
-    return {one.point_cache.is_baked for one in users if hasattr(one, "point_cache")} == {True}
+    caches = [user.point_cache for user in users if hasattr(user, "point_cache")]
+    return bool(caches) and all(cache.is_baked for cache in caches)
 
 
 def _strips(scene: Any) -> list[Any]:
+    """Return the strips that may add to a scene's picture."""
     strips = all_strips(scene) if scene.render.use_sequencer else ()
-    return [one for one in strips if one.type != "SOUND"]
+    return [strip for strip in strips if strip.type != "SOUND"]
 
 
 def _sources(scene: Any) -> list[Any]:
     """Return the scenes of which a scene's picture is made, mostly just itself."""
     if strips := _strips(scene):
-        return [one.scene for one in strips if one.type == "SCENE" and one.scene]
+        return [strip.scene for strip in strips if strip.type == "SCENE" and strip.scene]
     return _composed_scenes(scene)
 
 
@@ -60,25 +67,28 @@ def _composed_scenes(scene: Any) -> list[Any]:
 
 
 def shown_scenes(scene: Any) -> list[Any]:
+    """Return a scene, and then all scenes that it shows through strips or the compositor."""
     scenes = [scene]
-    for one in scenes:  # grows meanwhile
-        others = dict.fromkeys(_sources(one) + _composed_scenes(one))
+    for shown in scenes:  # the list grows by the scenes that are found
+        others = dict.fromkeys(_sources(shown) + _composed_scenes(shown))
         scenes += [other for other in others if other not in scenes]
     return scenes
 
 
 def why_unseen(owner: Any, name: str, value: Any, scene: Any) -> str:
-    """For the add-on, when a property is added to a variant."""
+    """Return `why_ignored` for the add-on, which asks when a property is added to a variant."""
     target = Property(owner, name)
     return why_ignored(target, value, scene) if target.is_of("bpy_struct") else ""
 
 
 def why_ignored(target: Property, value: Any, scene: Any) -> str:
     """Return why the picture ignores a property whatever its value; "" if no reason is known."""
-    owner, name, sources = target.owner, target.name, _sources(scene)
+    owner = target.owner
+    name = target.name
+    sources = _sources(scene)
     is_of_view = name in ("camera", "world", "use", "film_transparent", "material_override")
     if is_of_view and owner.id_data == scene and scene not in sources:
-        hint = "".join(f'; name a property of scenes["{one.name}"]' for one in sources[:1])
+        hint = f'; name a property of scenes["{sources[0].name}"]' if sources else ""
         return f"the picture is made of strips or other scenes{hint}"
     if target.is_of("FFmpegSettings") and not scene.render.is_movie_format and "audio" not in name:
         return "the scene saves no video, and the preview video has its own format"
@@ -88,20 +98,22 @@ def why_ignored(target: Property, value: Any, scene: Any) -> str:
             return f"the input gets its value from the node “{link.from_node.name}”; override that"
     if name == "rotation_euler" and getattr(owner, "rotation_mode", "") == "QUATERNION":
         return "it is rotated by rotation_quaternion; override that"
-    if scene.render.engine == "BLENDER_WORKBENCH" or sources.count(scene) < max(1, len(sources)):
+    if scene.render.engine == "BLENDER_WORKBENCH" or set(sources) != {scene}:
         return ""
     return _why_not_shaded(target, value, scene)
 
 
 def _why_not_shaded(target: Property, value: Any, scene: Any) -> str:
-    owner, name = target.owner, target.name
+    """Return why the engine ignores a property of a material or world; "" if it does not."""
+    owner = target.owner
+    name = target.name
     is_for_viewport = name in ("color", "diffuse_color", "metallic", "roughness")
     has_nodes = is_for_viewport and target.is_of("Material", "World") and owner.node_tree
     if has_nodes and (bpy.app.version >= (5, 0) or owner.use_nodes):
         return "only the viewport shows it; override the input of a node"
-    layers = [one for one in scene.view_layers if one.use]
+    layers = [layer for layer in scene.view_layers if layer.use]
     for kind, blocks in (("material", bpy.data.materials), ("world", bpy.data.worlds)):
-        instead = [getattr(one, f"{kind}_override", None) for one in layers]
+        instead = [getattr(layer, f"{kind}_override", None) for layer in layers]
         applies = layers and all(instead) and scene.render.engine == "CYCLES"
         for block in blocks if applies else ():
             if block not in instead and (block == value or block.node_tree == owner.id_data):

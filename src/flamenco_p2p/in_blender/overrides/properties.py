@@ -18,7 +18,7 @@ _SET_ONCE = re.compile(
 )
 _INPUT_KEY = re.compile(r"""(\.modifiers\[.+?\])\[["'](\w+_\d+)(?:_(attribute_name))?["']\]""")
 _USUAL_BLOCKS = ("materials", "images", "collections", "objects")
-_COMPONENTS = {name: at for names in ("xyzw", "rgb") for at, name in enumerate(names)}
+_COMPONENTS = {"x": 0, "y": 1, "z": 2, "w": 3, "r": 0, "g": 1, "b": 2}
 
 
 HELD_OVERRIDES = "farm overrides"
@@ -26,7 +26,7 @@ HELD_OVERRIDES = "farm overrides"
 
 
 class Property(NamedTuple):
-    """A property of `owner`, or one `item` of it."""
+    """Reads and writes a property of `owner`, or one `item` of it."""
 
     owner: Any
     name: str
@@ -35,6 +35,7 @@ class Property(NamedTuple):
 
     @property
     def key(self) -> tuple[int, str, int | None]:
+        """Identify the property, whichever path has led to it."""
         return self.owner.as_pointer(), self.name, self.item
 
     def read(self) -> Any:
@@ -42,6 +43,7 @@ class Property(NamedTuple):
         return value if self.item is None else value[self.item]
 
     def write(self, value: Any) -> None:
+        """Set the value. Blender notices a change of a custom property only if it is told."""
         if self.item is not None:
             self._replace(item=None).read()[self.item] = value
         elif self.is_custom:
@@ -52,6 +54,7 @@ class Property(NamedTuple):
             self.owner.id_data.update_tag()
 
     def is_of(self, *kinds: str) -> bool:
+        """Return whether the owner has one of these types of `bpy.types`."""
         return isinstance(self.owner, tuple(getattr(bpy.types, kind) for kind in kinds))
 
 
@@ -65,20 +68,29 @@ def with_moved_inputs(text: str) -> str:
 
 
 def find_property(start: Any, *steps: tuple[bool, Any]) -> Property:
-    owners = [start]
+    """Return the property at the end of a path.
+
+    Each step tells whether it is a key in brackets or an attribute, and then has its name.
+    """
+    parent = None
+    owner = start
     for is_key, name in steps[:-1]:
-        owners.append(owners[-1][name] if is_key else getattr(owners[-1], name))
+        parent = owner
+        owner = owner[name] if is_key else getattr(owner, name)
     is_key, name = steps[-1]
-    if isinstance(owners[-1], bpy.types.bpy_struct):
-        return Property(owners[-1], name, is_key)
+    if isinstance(owner, bpy.types.bpy_struct):
+        return Property(owner, name, is_key)
     item = name if is_key else _COMPONENTS.get(name)
-    if not isinstance(item, int) or not isinstance(owners[-2], bpy.types.bpy_struct):
-        return Property(owners[-1], name, is_key)  # see `is_set_once`
-    item += not is_key and type(owners[-1]).__name__ == "Quaternion"  # it begins with w
-    return Property(owners[-2], steps[-2][1], steps[-2][0], item % len(owners[-1]))
+    if not isinstance(item, int) or not isinstance(parent, bpy.types.bpy_struct):
+        return Property(owner, name, is_key)  # see `is_set_once`
+    if not is_key and type(owner).__name__ == "Quaternion":
+        item += 1  # a quaternion begins with w
+    is_custom, vector_name = steps[-2]
+    return Property(parent, vector_name, is_custom, item % len(owner))
 
 
 def is_set_once(target: Property) -> bool:
+    """Return whether a property is only set at the start, and not held in each frame."""
     if not target.is_of("bpy_struct") or is_output_path(target):
         return True
     is_bookkeeping = target.is_of("ID") and target.name in bpy.types.ID.bl_rna.properties
@@ -91,11 +103,12 @@ def converted_value(target: Property, value: Any) -> list[tuple[Property, Any]]:
     if isinstance(present, str):
         if target.name == "value":  # before 5.2, a menu of geometry nodes took a number
             items = getattr(_definition(target), "enum_items", ())
-            value = next((one.identifier for one in items if str(one.value) == str(value)), value)
+            names = (item.identifier for item in items if str(item.value) == str(value))
+            value = next(names, value)
         return [(target, str(value) if type(value) in (int, float) else value)]
     if present is None or isinstance(present, bpy.types.bpy_struct):
         if isinstance(value, str) and value != "None":
-            kinds = [one for one in _USUAL_BLOCKS if one.removesuffix("s") in target.name]
+            kinds = [kind for kind in _USUAL_BLOCKS if kind.removesuffix("s") in target.name]
             example = f'{kinds[0]}["{value}"]' if kinds else 'worlds["Night"]'
             raise ValueError(f"it takes a data-block, written like {example}, or None")
         return [(target, None if value == "None" else value)]
@@ -110,23 +123,26 @@ def converted_value(target: Property, value: Any) -> list[tuple[Property, Any]]:
         if not isinstance(value, (list, tuple)) or len(value) != len(present):
             now = ",".join(map(value_text, present))
             raise ValueError(f"it takes {len(present)} values, such as ({now})")
-        return [(target._replace(item=at), one) for at, one in enumerate(value)]
+        return [(target._replace(item=index), part) for index, part in enumerate(value)]
     return [(target, value)]
 
 
 def is_same_value(found: Any, value: Any) -> bool:
+    """Return whether a property has a value, as exactly as Blender can store it."""
     if isinstance(found, float) and isinstance(value, (int, float)):
         return math.isclose(found, value, rel_tol=1e-5, abs_tol=1e-9)  # Blender has 32 bits
     return bool(found == value)
 
 
 def value_text(value: Any) -> str:
+    """Return a value as messages show it; a data-block by its name."""
     return f"{value:g}" if isinstance(value, float) else repr(getattr(value, "name", value))
 
 
 def evaluated_value(target: Property, depsgraph: Any) -> Any:
     """Return the value that the render engine gets, if evaluation can change it."""
-    value, block = target.read(), target.owner.id_data
+    value = target.read()
+    block = target.owner.id_data
     if isinstance(value, (int, float, str)) and (
         target.is_custom or getattr(_definition(target), "is_animatable", False)
     ):
@@ -138,15 +154,18 @@ def evaluated_value(target: Property, depsgraph: Any) -> Any:
 
 
 def _definition(target: Property) -> Any:
+    """Return Blender's description of a property, or None if it has none."""
     return target.owner.bl_rna.properties.get(target.name) if target.is_of("bpy_struct") else None
 
 
 def is_output_path(target: Property) -> bool:
+    """Return whether a property says where a render or a File Output node saves."""
     is_path = target.name in ("filepath", "directory", "base_path", "file_name")
     return is_path and target.is_of("RenderSettings", "CompositorNodeOutputFile")
 
 
 def is_input_path(target: Property, value: Any) -> bool:
+    """Return whether an override names a file or folder that the scene reads."""
     if not isinstance(value, str) or value in ("", "<builtin>") or is_output_path(target):
         return False
     is_file = getattr(_definition(target), "subtype", "") == "FILE_PATH"
@@ -154,6 +173,10 @@ def is_input_path(target: Property, value: Any) -> bool:
 
 
 def use_file(owner: Any, path: str) -> None:
+    """Make a data-block read a file instead of its packed or generated content.
+
+    Raises `ValueError` if the file does not exist.
+    """
     if not glob.glob(re.sub("<UDIM>|<UVTILE>", "*", glob.escape(path))):  # noqa: PTH207
         raise ValueError(f"the job has no file {Path(path).name}; files are copied at submission")
     if len(getattr(owner, "packed_files", ())) == 1 and owner.library:  # it cannot be unpacked
