@@ -14,13 +14,28 @@ OTHER_DENOISER = "another denoiser than OpenImageDenoise, or one that this Blend
 
 _FEWEST_SAMPLES = 16
 _MOST_REPEATABLE_SAMPLES = 256  # above, the pattern of Blender 3 depends on their number
-_AVERAGED = (
-    *("Combined", "Noisy Image", "Mist", "Normal", "UV", "Emit", "Emission", "Env", "Environment"),
-    *("DiffCol", "GlossCol", "TransCol", "Diffuse Color", "Glossy Color", "Transmission Color"),
-    *("Denoising Normal", "Denoising Albedo", "Denoising Depth"),
+_AVERAGED_PASSES = (
+    "Combined",
+    "Noisy Image",
+    "Mist",
+    "Normal",
+    "UV",
+    "Emit",
+    "Emission",
+    "Env",
+    "Environment",
+    "DiffCol",
+    "GlossCol",
+    "TransCol",
+    "Diffuse Color",
+    "Glossy Color",
+    "Transmission Color",
+    "Denoising Normal",
+    "Denoising Albedo",
+    "Denoising Depth",
 )
 
-UNSAFE = {
+_UNSAFE = {
     "render.use_multiview": "stereoscopy",
     "render.use_freestyle": "Freestyle",
     "cycles.time_limit": "a time limit",
@@ -38,6 +53,7 @@ Some are only safe in the combinations that `why_in_one_piece` and `samples_add_
 
 
 def denoised_layers(scene: Any) -> list[Any]:
+    """Return the view layers that Cycles renders and denoises."""
     layers = scene.view_layers if scene.cycles.use_denoising else ()
     return [layer for layer in layers if layer.use and layer.cycles.use_denoising]
 
@@ -50,8 +66,8 @@ def why_in_one_piece(scene: Any) -> str:
     is_denoised = bool(denoised_layers(scene))
     reasons = {
         "the sequencer": render.use_sequencer and len(top_strips(scene)) > 0,
-        "Grease Pencil": any(one.type in ("GPENCIL", "GREASEPENCIL") for one in _used_objects()),
-        # One that this Blender lacks has no name.
+        "Grease Pencil": any(obj.type in ("GPENCIL", "GREASEPENCIL") for obj in _used_objects()),
+        # A denoiser that this Blender lacks has no name.
         OTHER_DENOISER: is_denoised and scene.cycles.denoiser != "OPENIMAGEDENOISE",
         "a denoised shadow catcher": is_denoised and _has_shadow_catcher(),
     }
@@ -60,16 +76,21 @@ def why_in_one_piece(scene: Any) -> str:
 
 
 def _used_objects() -> list[Any]:
-    return [one for one in bpy.data.objects if one.users and not one.hide_render]
+    return [obj for obj in bpy.data.objects if obj.users and not obj.hide_render]
 
 
 def _has_shadow_catcher() -> bool:
-    return any(one.is_shadow_catcher and one.type != "LIGHT" for one in _used_objects())
+    return any(obj.is_shadow_catcher and obj.type != "LIGHT" for obj in _used_objects())
 
 
 def looks_at_neighbours(scene: Any) -> bool:
-    """Adaptive sampling does, and since Blender 5 so do volumes."""
-    trees = (one.node_tree for one in (*bpy.data.materials, *bpy.data.worlds) if one.node_tree)
+    """Return whether Cycles samples a pixel by what its neighbours show.
+
+    Adaptive sampling does, and since Blender 5 so do volumes.
+    """
+    trees = (
+        block.node_tree for block in (*bpy.data.materials, *bpy.data.worlds) if block.node_tree
+    )
     has_volume = len(bpy.data.volumes) > 0 or any(
         link.to_socket.name == "Volume"
         for tree in (*trees, *bpy.data.node_groups)
@@ -79,9 +100,10 @@ def looks_at_neighbours(scene: Any) -> bool:
 
 
 def samples_add_up(scene: Any) -> bool:
+    """Return whether ranges of samples give the whole image; otherwise ranges must be rows."""
     cycles = scene.cycles
     layers = [layer for layer in scene.view_layers if layer.use]
-    simple = {*_AVERAGED, *range_merging.OF_FIRST_SAMPLE}
+    mergeable = {*_AVERAGED_PASSES, *range_merging.OF_FIRST_SAMPLE}
     pattern_varies = not hasattr(cycles, "use_sample_subset") and (
         cycles.samples > _MOST_REPEATABLE_SAMPLES
         or bpy.app.version >= (4, 2)
@@ -96,7 +118,7 @@ def samples_add_up(scene: Any) -> bool:
         or scene.render.film_transparent  # an alpha of exactly one half is rounded either way
         or any(layer.samples for layer in layers)
         or any(
-            name not in simple and not name.startswith("Combined_") and name not in layer.aovs
+            name not in mergeable and not name.startswith("Combined_") and name not in layer.aovs
             for layer in layers
             for name, _, _ in range_merging.cycles_passes(scene, layer)
         )
@@ -104,20 +126,26 @@ def samples_add_up(scene: Any) -> bool:
 
 
 def _unsafe_setting(scene: Any) -> str:
+    """Return the words for the first switch of `_UNSAFE` that is on; "" if none is."""
     owners = [("render", scene.render), ("cycles", scene.cycles)]
     owners += [("view_layer.cycles", layer.cycles) for layer in scene.view_layers if layer.use]
-    for path, words in UNSAFE.items():
+    for path, words in _UNSAFE.items():
         place, _, name = path.rpartition(".")
-        if any(getattr(owner, name, False) for at, owner in owners if at == place):
+        if any(getattr(owner, name, False) for owner_path, owner in owners if owner_path == place):
             return words
     return ""
 
 
 def _unjudged_setting(scene: Any) -> str:
-    """Nothing checks an image later, so the engine's switches also count if on by default."""
+    """Return the words for the first unjudged setting that a scene uses; "" if there is none.
+
+    Nothing checks an image later, so the engine's switches also count if they are on by default.
+    """
     with Judged() as judged:
-        for one in judged.find(used_blocks(scene)):
-            is_of_engine = type(one.owner).__name__ in RENDER_SETTINGS
-            if one.is_used or (is_of_engine and getattr(one.owner, one.name, None) is True):
-                return str(one.words)
+        for unjudged in judged.find(used_blocks(scene)):
+            is_of_engine = type(unjudged.owner).__name__ in RENDER_SETTINGS
+            if unjudged.is_used or (
+                is_of_engine and getattr(unjudged.owner, unjudged.name, None) is True
+            ):
+                return unjudged.words
     return ""

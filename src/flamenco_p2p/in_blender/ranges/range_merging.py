@@ -15,20 +15,26 @@ from typing import Any, NamedTuple
 
 import bpy
 
-SKETCH, SAMPLES, ROWS = "sketch", "samples", "rows"
-COMBINED, NOISY = "Combined", "Noisy Image"
+SKETCH = "sketch"
+SAMPLES = "samples"
+ROWS = "rows"
+_COMBINED = "Combined"
+_NOISY = "Noisy Image"
 BLENDER = "{}.{}".format(*bpy.app.version)
 
 OF_FIRST_SAMPLE = frozenset(
     ("Depth", "Position", "IndexOB", "IndexMA", "Object Index", "Material Index")
 )
-"""Passes in which Cycles does not average."""
+"""Cycles does not average these passes."""
 
 _NAME = re.compile(r"(\w+)-(\d+)-(\d+)-of-(\d+)-margin-(\d+)-blender-([\d.]+)\.exr")
 
 
 class Range(NamedTuple):
-    """The samples or rows from `first` to before `end`. `margin`: more rows at both sides."""
+    """Names a part of an image: the samples or rows from `first` to before `end`.
+
+    `margin`: how many more rows are rendered at both sides.
+    """
 
     kind: str
     first: int
@@ -39,7 +45,8 @@ class Range(NamedTuple):
 
     @property
     def file_name(self) -> str:
-        return "{}-{}-{}-of-{}-margin-{}-blender-{}.exr".format(*self)
+        part = f"{self.kind}-{self.first}-{self.end}-of-{self.total}"
+        return f"{part}-margin-{self.margin}-blender-{self.blender}.exr"
 
     @property
     def with_margin(self) -> range:
@@ -48,18 +55,24 @@ class Range(NamedTuple):
 
 
 def read_name(name: str) -> Range | None:
+    """Return the range that a file's name describes; None for any other file."""
     if (found := _NAME.fullmatch(name)) is None:
         return None
-    first, end, total, margin = map(int, found.groups()[1:5])
-    return Range(found[1], first, end, total, margin, found[6])
+    kind, first, end, total, margin, blender = found.groups()
+    return Range(kind, int(first), int(end), int(total), int(margin), blender)
 
 
 def ranges_in(folder: Path) -> list[Range]:
-    return [one for path in sorted(folder.glob("*.exr")) if (one := read_name(path.name))]
+    """Return the ranges whose files are in a folder."""
+    return [part for path in sorted(folder.glob("*.exr")) if (part := read_name(path.name))]
 
 
 def denoised_file(folder: Path, scene: Any, layer: str) -> Path:
-    """It has the raw values of Combined: not every Blender lets an engine load a plain OpenEXR."""
+    """Return the path of a view layer's denoised picture.
+
+    The file has the raw values of Combined, as not every Blender lets an engine load a plain
+    OpenEXR.
+    """
     return folder / f"denoised-{scene.view_layers.find(layer)}.rgba"
 
 
@@ -68,13 +81,15 @@ def cover(whole: Range, ranges: Iterable[Range]) -> list[Range]:
 
     Ranges may overlap after a task was rendered again.
     """
-    fitting = [one for one in ranges if one._replace(first=0, end=one.total) == whole]
-    chosen, at = [], 0
-    for one in sorted(fitting, key=lambda one: (one.first, -one.end)):
-        if one.first >= at:
-            chosen += [whole._replace(first=at, end=one.first), one]
-            at = one.end
-    return [one for one in (*chosen, whole._replace(first=at)) if one.first < one.end]
+    fitting = [part for part in ranges if part._replace(first=0, end=part.total) == whole]
+    chosen = []
+    covered = 0
+    for part in sorted(fitting, key=lambda part: (part.first, -part.end)):
+        if part.first >= covered:
+            chosen += [whole._replace(first=covered, end=part.first), part]
+            covered = part.end
+    chosen.append(whole._replace(first=covered))
+    return [part for part in chosen if part.first < part.end]
 
 
 def cycles_passes(scene: Any, layer: Any) -> list[tuple[str, str, str]]:
@@ -91,7 +106,7 @@ def register_passes(engine: Any, scene: Any, layer: Any) -> None:
 
 
 class Pixels(array):  # type: ignore[type-arg]
-    """The values of a pass, row by row from the bottom. Not every Blender has NumPy."""
+    """Holds the values of a pass, row by row from the bottom, as not every Blender has NumPy."""
 
     per_item = 1
 
@@ -101,6 +116,7 @@ class Pixels(array):  # type: ignore[type-arg]
 
 
 def _transfer(render_pass: Any, function: str, pixels: Pixels) -> None:
+    """Call `foreach_get` or `foreach_set` of a pass, whether Blender counts values or pixels."""
     try:
         getattr(render_pass.rect, function)(pixels)
     except TypeError:
@@ -110,27 +126,27 @@ def _transfer(render_pass: Any, function: str, pixels: Pixels) -> None:
 
 
 def read_range(
-    engine: Any, layer: str, folder: Path, one: Range, names: Iterable[str]
+    engine: Any, layer: str, folder: Path, part: Range, names: Iterable[str]
 ) -> dict[str, Pixels]:
     """Return passes of a range, without its margin. Raises `ValueError` if it does not fit."""
     whole = engine.get_result()
     width = whole.resolution_x
-    height = len(one.with_margin) if one.kind == ROWS else whole.resolution_y
-    left, bottom, right, top = struct.unpack("<4i", _header(folder / one.file_name)["dataWindow"])
+    height = len(part.with_margin) if part.kind == ROWS else whole.resolution_y
+    left, bottom, right, top = struct.unpack("<4i", _header(folder / part.file_name)["dataWindow"])
     if (right - left + 1, top - bottom + 1) != (width, height) or height > whole.resolution_y:
         raise ValueError("it was rendered in another size than the scene has")
     result = engine.begin_result(0, 0, width, height, layer=layer)
     try:
-        result.load_from_file(str(folder / one.file_name))
+        result.load_from_file(str(folder / part.file_name))
         found = {}
         for name in names:
             source = result.layers[0].passes[name]
             row = width * source.channels
             pixels = found[name] = Pixels("f", bytes(4 * row * height))
             _transfer(source, "foreach_get", pixels)
-            if one.kind == ROWS:
-                del pixels[row * (one.end - one.with_margin.start) :]
-                del pixels[: row * (one.first - one.with_margin.start)]
+            if part.kind == ROWS:
+                del pixels[row * (part.end - part.with_margin.start) :]
+                del pixels[: row * (part.first - part.with_margin.start)]
         return found
     finally:
         engine.end_result(result, cancel=True)
@@ -139,19 +155,22 @@ def read_range(
 def write_rows(engine: Any, layer: str, first: int, passes: Mapping[str, Pixels]) -> None:
     """Hand in rows of passes, among them Combined."""
     width = engine.get_result().resolution_x
-    result = engine.begin_result(0, first, width, len(passes[COMBINED]) // (4 * width), layer=layer)
+    result = engine.begin_result(
+        0, first, width, len(passes[_COMBINED]) // (4 * width), layer=layer
+    )
     for name, pixels in passes.items():
         _transfer(result.layers[0].passes[name], "foreach_set", pixels)
     engine.end_result(result)
 
 
 def mixed(before: Pixels, new: Pixels, share: float) -> Pixels:
-    """Return the mean of two passes, in which the new one has this share. It may be changed."""
+    """Return the mean of two passes, in which `new` has this share. It may overwrite `new`."""
     try:
         import numpy as np
     except ImportError:
         return Pixels("f", (a + share * (b - a) for a, b in zip(before, new, strict=True)))
-    old, values = np.frombuffer(before, "f"), np.frombuffer(new, "f")
+    old = np.frombuffer(before, "f")
+    values = np.frombuffer(new, "f")
     values -= old
     values *= share
     values += old
@@ -169,19 +188,21 @@ def hand_in(
     """Hand in passes of a view layer from a `cover`. Only one range at a time is read."""
     row = 4 * engine.get_result().resolution_x
     passes: dict[str, Pixels] = {}
-    for one in ranges:
-        new = read_range(engine, layer, folder, one, [name for name in names if name != NOISY])
-        if one.kind == ROWS or one.first == 0:
+    for part in ranges:
+        new = read_range(engine, layer, folder, part, [name for name in names if name != _NOISY])
+        if part.kind == ROWS or part.first == 0:
             passes = new
         else:
             for name in new.keys() - OF_FIRST_SAMPLE:
-                passes[name] = mixed(passes[name], new[name], (one.end - one.first) / one.end)
-        if one.kind == ROWS or one.end == one.total:
-            first = one.first if one.kind == ROWS else 0
-            if NOISY in names:
-                passes[NOISY] = noisy = passes[COMBINED]
+                passes[name] = mixed(passes[name], new[name], (part.end - part.first) / part.end)
+        if part.kind == ROWS or part.end == part.total:
+            first = part.first if part.kind == ROWS else 0
+            if _NOISY in names:
+                passes[_NOISY] = noisy = passes[_COMBINED]
                 if denoised is not None:
-                    passes[COMBINED] = Pixels("f", denoised[row * first : row * first + len(noisy)])
+                    passes[_COMBINED] = Pixels(
+                        "f", denoised[row * first : row * first + len(noisy)]
+                    )
             write_rows(engine, layer, first, passes)
 
 
@@ -193,11 +214,12 @@ def hand_in_layer(
     file = denoised_file(folder, scene, layer.name)
     denoised = Pixels("f", file.read_bytes()) if file.exists() else None
     hand_in(engine, layer.name, folder, ranges, names, denoised)
-    texts, samples = _header(folder / ranges[0].file_name), f"cycles.{layer.name}.samples"
+    header = _header(folder / ranges[0].file_name)
+    samples_key = f"cycles.{layer.name}.samples"
     if ranges[0].kind == SAMPLES:
-        texts[samples] = b"%d" % ranges[0].total
-    for key, text in texts.items():
-        if key == samples or key.startswith("cryptomatte/"):  # names the objects in the mattes
+        header[samples_key] = b"%d" % ranges[0].total
+    for key, text in header.items():
+        if key == samples_key or key.startswith("cryptomatte/"):  # these name the mattes' objects
             engine.get_result().stamp_data_add_field(key, text.decode(errors="replace"))
 
 
@@ -207,10 +229,12 @@ def _header(path: Path) -> dict[str, bytes]:
     with path.open("rb") as file:
 
         def word() -> str:
+            """Read a text up to its zero byte."""
             return b"".join(iter(lambda: file.read(1).strip(b"\0"), b"")).decode(errors="replace")
 
-        file.seek(8)
+        file.seek(8)  # the magic number and the version come first
         while name := word():
-            word()  # its type
-            values[name] = file.read(struct.unpack("<i", file.read(4))[0])
+            word()  # the attribute's type is not needed
+            (size,) = struct.unpack("<i", file.read(4))
+            values[name] = file.read(size)
     return values

@@ -36,23 +36,24 @@ from .range_merging import Range
 
 _GUIDES = {"RGB": (), "RGB_ALBEDO": ("Albedo",), "RGB_ALBEDO_NORMAL": ("Albedo", "Normal")}
 
-MARGIN = 8
-"""Rows on both sides of a range, where Cycles samples a pixel by what its neighbours show."""
+_MARGIN = 8
+"""A range gets so many more rows at both sides, if Cycles samples a pixel by its neighbours."""
 
 
 class ImageSession:
-    """The image of which this Blender has rendered ranges."""
+    """Keeps the image of which this Blender renders ranges, from one request to the next."""
 
     def __init__(self) -> None:
         self._name = ""
-        self._ranges: ImageRanges | None = None
+        self._ranges: _ImageRanges | None = None
         self._why_whole = ""
 
     def close(self) -> None:
         """Give the scene its own settings again."""
         if self._ranges is not None:
             self._ranges.close()
-        self._name, self._ranges = "", None
+        self._name = ""
+        self._ranges = None
 
     def open(self, scene: Any, moment: tuple[int, float], folder: Path, *, why_whole: str) -> None:
         """Go on with an image, or begin it.
@@ -70,16 +71,19 @@ class ImageSession:
             self._ranges.folder = folder
 
     def _begin(self, scene: Any, moment: tuple[int, float], folder: Path) -> str:
-        scene.frame_set(moment[0], subframe=moment[1])
+        """Go to the image's frame and prepare its ranges; return why it can have none, or ""."""
+        frame, subframe = moment
+        scene.frame_set(frame, subframe=subframe)
         if why := why_in_one_piece(scene):
             return why
-        ranges = ImageRanges(scene, folder)
+        ranges = _ImageRanges(scene, folder)
         if not ranges.keeps_settings():
             return "animated render settings"
         self._ranges = ranges
         return ""
 
     def render_slices(self, first: int, end: int, slices: int) -> None:
+        """Render slices of the open image, or print why it has none."""
         if self._ranges is not None:
             self._ranges.render_slices(first, end, slices)
         elif self._why_whole != OTHER_DENOISER:  # other machines may have it
@@ -92,9 +96,10 @@ class ImageSession:
             self.close()
             render_frame()
             return
-        scene, found = image.scene, range_merging.ranges_in(image.folder)
+        scene = image.scene
+        found = range_merging.ranges_in(image.folder)
         ranges = range_merging.cover(image.whole, found)
-        for missing in [one for one in ranges if one not in found]:
+        for missing in [part for part in ranges if part not in found]:
             sys.stdout.write(f"Rendering {missing.file_name}, which no other task has made.\n")
             image.render(missing)
         self.close()
@@ -109,14 +114,16 @@ class ImageSession:
             render_frame()
         sys.stdout.write(f"The image is made of {len(ranges)} ranges of {image.whole.kind}.\n")
 
-    def _denoise(self, image: ImageRanges, layer: str, ranges: Sequence[Range]) -> None:
+    def _denoise(self, image: _ImageRanges, layer: str, ranges: Sequence[Range]) -> None:
         """Denoise a view layer with the compositor's node, which does the same as Cycles."""
         guides = _GUIDES[image.scene.cycles.denoising_input_passes]
         names = ["Combined", *(f"Denoising {guide}" for guide in guides)]
         scene = bpy.data.scenes.new("Denoising")
-        scene.camera, scene.view_layers[0].name = image.scene.camera, layer
+        scene.camera = image.scene.camera
+        scene.view_layers[0].name = layer
         scene.view_layers[0].cycles.denoising_store_passes = True
-        scene.render.resolution_x, scene.render.resolution_y = image.width, image.height
+        scene.render.resolution_x = image.width
+        scene.render.resolution_y = image.height
         scene.render.resolution_percentage = 100
 
         def hand_in(engine: Any, name: str) -> None:
@@ -134,9 +141,10 @@ class ImageSession:
     def _rendered_pixels(self, scene: Any) -> array[float]:
         """Return what a scene has just rendered; Blender tells it only through a file."""
         path = Path(bpy.app.tempdir, "denoised.exr")
-        save_as_exr(scene, path, has_layers=False)
+        _save_as_exr(scene, path, has_layers=False)
         picture = bpy.data.images.load(str(path))
-        picture.colorspace_settings.is_data, picture.alpha_mode = True, "CHANNEL_PACKED"
+        picture.colorspace_settings.is_data = True
+        picture.alpha_mode = "CHANNEL_PACKED"
         pixels = array("f", bytes(4 * len(picture.pixels)))
         picture.pixels.foreach_get(pixels)
         bpy.data.images.remove(picture)
@@ -148,7 +156,10 @@ class ImageSession:
         """Render a scene with an engine that calls `hand_in` for each view layer."""
 
         class Ranges(bpy.types.RenderEngine):  # type: ignore[misc]
-            bl_idname = bl_label = "FLAMENCO_P2P_RANGES"
+            """Hands in finished pixels instead of rendering them."""
+
+            bl_idname = "FLAMENCO_P2P_RANGES"
+            bl_label = "FLAMENCO_P2P_RANGES"
             bl_use_postprocess = True
 
             def update_render_passes(self, scene: Any = None, renderlayer: Any = None) -> None:
@@ -162,7 +173,7 @@ class ImageSession:
 
         bpy.utils.register_class(Ranges)
         try:
-            with Changes() as changes:
+            with _Changes() as changes:
                 changes.set(scene.render, engine=Ranges.bl_idname)
                 yield
         finally:
@@ -172,7 +183,8 @@ class ImageSession:
 def _add_denoise_node(scene: Any, cycles: Any, guides: Sequence[str]) -> None:
     """Give a new scene a compositor that denoises with the settings of Cycles."""
     tree, result = compositor.replace(bpy, scene)
-    layers, node = map(tree.nodes.new, ("CompositorNodeRLayers", "CompositorNodeDenoise"))
+    layers = tree.nodes.new("CompositorNodeRLayers")
+    node = tree.nodes.new("CompositorNodeDenoise")
     layers.scene = scene
     for name in ("prefilter", "quality"):
         value = getattr(cycles, f"denoising_{name}", None)
@@ -186,14 +198,14 @@ def _add_denoise_node(scene: Any, cycles: Any, guides: Sequence[str]) -> None:
     tree.links.new(node.outputs[0], result)
 
 
-class Changes:
-    """Settings that are changed for a while."""
+class _Changes:
+    """Changes settings for a while, and restores them at the end."""
 
     def __init__(self) -> None:
         self._before: list[tuple[Any, str, Any]] = []
         self._wanted: dict[tuple[Any, str], Any] = {}
 
-    def __enter__(self) -> Changes:
+    def __enter__(self) -> _Changes:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -201,7 +213,9 @@ class Changes:
 
     def keep(self, owner: Any, *names: str) -> None:
         """Restore these settings in the end, the last one first."""
-        self._before += [(owner, one, getattr(owner, one)) for one in names if hasattr(owner, one)]
+        self._before += [
+            (owner, name, getattr(owner, name)) for name in names if hasattr(owner, name)
+        ]
 
     def set(self, owner: Any, **values: Any) -> None:
         """Change settings, as far as this Blender has them."""
@@ -216,34 +230,43 @@ class Changes:
         return all(getattr(*setting) == value for setting, value in self._wanted.items())
 
     def undo(self) -> None:
+        """Restore all settings, the last one first."""
         for owner, name, value in reversed(self._before):
             if getattr(owner, name) != value:
                 with suppress(TypeError):  # it had none of the values that Blender offers
                     setattr(owner, name, value)
-        self._before, self._wanted = [], {}
+        self._before = []
+        self._wanted = {}
 
 
-def save_as_exr(scene: Any, path: Path, *, has_layers: bool, bits: int = 32) -> None:
+def _save_as_exr(scene: Any, path: Path, *, has_layers: bool, bits: int = 32) -> None:
     """Save the pixels that a scene has just rendered, as they are."""
     settings = scene.render.image_settings
     # No file may have the name before it is complete: the task may go on after a crash.
     unfinished = path.with_name("unfinished.exr")
     path.parent.mkdir(parents=True, exist_ok=True)
-    with Changes() as changes:
+    with _Changes() as changes:
         _keep_format(changes, settings)
-        Changes().set(
-            settings, media_type="MULTI_LAYER_IMAGE" if has_layers else "IMAGE",
+        _Changes().set(
+            settings,
+            media_type="MULTI_LAYER_IMAGE" if has_layers else "IMAGE",
             file_format="OPEN_EXR_MULTILAYER" if has_layers else "OPEN_EXR",
-            color_mode="RGBA", color_depth=str(bits), exr_codec="ZIP", use_exr_interleave=True,
-        )  # fmt: skip
+            color_mode="RGBA",
+            color_depth=str(bits),
+            exr_codec="ZIP",
+            use_exr_interleave=True,
+        )
         if getattr(settings, "color_management", "") == "OVERRIDE":  # changing it loses settings
             settings.linear_colorspace_settings.name = "Non-Color"
         bpy.data.images["Render Result"].save_render(str(unfinished), scene=scene)
     unfinished.replace(path)
 
 
-def _keep_format(changes: Changes, settings: Any) -> None:
-    """Each of these may change the ones before it, so they are restored in the other order."""
+def _keep_format(changes: _Changes, settings: Any) -> None:
+    """Have an image format restored at the end.
+
+    Each of these settings may change the ones before it, so they are restored in the other order.
+    """
     if getattr(settings, "color_management", "") == "OVERRIDE":
         changes.keep(settings.linear_colorspace_settings, "name")
     changes.keep(settings, "use_exr_interleave", "exr_codec", "color_depth", "color_mode")
@@ -251,10 +274,11 @@ def _keep_format(changes: Changes, settings: Any) -> None:
 
 
 def _pixels(share: float, size: int) -> int:
-    return int(array("f", [share * size])[0])  # rounded as by Blender
+    """Return a share of a size in pixels, rounded with 32 bits as by Blender."""
+    return int(array("f", [share * size])[0])
 
 
-class ImageRanges:
+class _ImageRanges:
     """Renders ranges of the open scene's present frame into a folder.
 
     Cycles keeps the scene from range to range, until `close`. That does not change the picture, as
@@ -263,31 +287,37 @@ class ImageRanges:
     """
 
     def __init__(self, scene: Any, folder: Path) -> None:
-        self.scene, self.folder = scene, folder
-        self._lasting = Changes()
+        self.scene = scene
+        self.folder = folder
+        self._lasting = _Changes()
         render = scene.render
         width = render.resolution_x * render.resolution_percentage // 100
         self._full_height = height = render.resolution_y * render.resolution_percentage // 100
         self._border = (0.0, 1.0, 0.0, 1.0)
         if render.use_border:
             self._border = (
-                *(render.border_min_x, render.border_max_x),
-                *(render.border_min_y, render.border_max_y),
+                render.border_min_x,
+                render.border_max_x,
+                render.border_min_y,
+                render.border_max_y,
             )
         left, right, bottom, top = self._border
         self._bottom = _pixels(bottom, height)
         self.width = _pixels(right, width) - _pixels(left, width)
         self.height = _pixels(top, height) - self._bottom
         if samples_add_up(scene):
-            kind, total, margin = range_merging.SAMPLES, scene.cycles.samples, 0
+            kind = range_merging.SAMPLES
+            total = scene.cycles.samples
+            margin = 0
         else:
-            kind, total = range_merging.ROWS, self.height
-            margin = MARGIN if looks_at_neighbours(scene) else 0
+            kind = range_merging.ROWS
+            total = self.height
+            margin = _MARGIN if looks_at_neighbours(scene) else 0
         self.whole = Range(kind, 0, total, total, margin)
 
     def keeps_settings(self) -> bool:
         """Return whether the settings of ranges stay, when Blender goes to the frame."""
-        with Changes() as changes:
+        with _Changes() as changes:
             self._choose(changes, self.whole._replace(first=self.whole.total // 2))
             self.scene.frame_set(self.scene.frame_current, subframe=self.scene.frame_subframe)
             return changes.are_in_place() and min(self.width, self.height) > 0
@@ -299,62 +329,69 @@ class ImageRanges:
     def render_slices(self, first: int, end: int, slices: int) -> None:
         """Render slices of the image; none: a sketch. Print its time and its picture."""
         total = self.whole.total
-        one = self.whole._replace(first=total * first // slices, end=total * end // slices)
+        part = self.whole._replace(first=total * first // slices, end=total * end // slices)
         if first == end:
-            one = Range(range_merging.SKETCH, 0, 1, 1)
-        if one.first == one.end:
+            part = Range(range_merging.SKETCH, 0, 1, 1)
+        if part.first == part.end:
             return
         began_s = time.perf_counter()
-        self.render(one)
-        picture = Path(bpy.app.tempdir, one.file_name).with_suffix(".jpg")
-        with Changes() as changes:
+        self.render(part)
+        picture = Path(bpy.app.tempdir, part.file_name).with_suffix(".jpg")
+        with _Changes() as changes:
             _keep_format(changes, self.scene.render.image_settings)
             previews.save_picture(self.scene, picture)
         shown = RangeFacts(
-            kind=one.kind,
-            first=one.first,
-            end=one.end,
-            total=one.total,
-            margin=one.margin,
+            kind=part.kind,
+            first=part.first,
+            end=part.end,
+            total=part.total,
+            margin=part.margin,
             image=self.folder.name,
         )
-        sys.stdout.write(f"Rendered {one.file_name}\n Time: {time.perf_counter() - began_s:.2f}\n")
+        sys.stdout.write(f"Rendered {part.file_name}\n Time: {time.perf_counter() - began_s:.2f}\n")
         sys.stdout.write(f"{lines.RANGE_PICTURE}{json.dumps([str(picture), shown])}\n")
 
-    def render(self, one: Range) -> None:
+    def render(self, part: Range) -> None:
+        """Render a range, and save it in the folder."""
         # From one view layer to the next, Cycles may fill passes with garbage otherwise.
         can_keep = sum(layer.use for layer in self.scene.view_layers) == 1
         if self.scene.render.use_persistent_data != can_keep:
             self._lasting.set(self.scene.render, use_persistent_data=can_keep)
-        with Changes() as changes:
-            self._choose(changes, one)
+        with _Changes() as changes:
+            self._choose(changes, part)
             bpy.ops.render.render()
-        bits = 16 if one.kind == range_merging.SKETCH else 32
-        save_as_exr(self.scene, self.folder / one.file_name, has_layers=True, bits=bits)
+        bits = 16 if part.kind == range_merging.SKETCH else 32
+        _save_as_exr(self.scene, self.folder / part.file_name, has_layers=True, bits=bits)
 
-    def _choose(self, changes: Changes, one: Range) -> None:
+    def _choose(self, changes: _Changes, part: Range) -> None:
         """Set Blender up for a range, without all that is done to the whole image."""
-        scene, cycles = self.scene, self.scene.cycles
-        is_sketch = one.kind == range_merging.SKETCH
+        scene = self.scene
+        cycles = self.scene.cycles
+        is_sketch = part.kind == range_merging.SKETCH
         for layer in () if is_sketch else denoised_layers(scene):
             changes.set(layer.cycles, denoising_store_passes=True)
         changes.set(cycles, use_denoising=False)
         changes.set(scene.render, use_compositing=False, use_sequencer=False, use_stamp=False)
         left, right, bottom, top = self._border
-        if one.kind == range_merging.ROWS:
+        if part.kind == range_merging.ROWS:
             # A quarter of a pixel further, both ways of rounding give the same row.
             bottom, top = (
                 (self._bottom + row + 0.25) / self._full_height
-                for row in (one.with_margin.start, one.with_margin.stop)
+                for row in (part.with_margin.start, part.with_margin.stop)
             )
         elif is_sketch:
             changes.set(cycles, samples=1, use_layer_samples="IGNORE")
         elif hasattr(cycles, "use_sample_subset"):
-            changes.set(cycles, use_sample_subset=True, sample_offset=one.first)
-            changes.set(cycles, sample_subset_length=one.end - one.first)
+            changes.set(cycles, use_sample_subset=True, sample_offset=part.first)
+            changes.set(cycles, sample_subset_length=part.end - part.first)
         else:
-            changes.set(cycles, sample_offset=one.first, samples=one.end - one.first)
+            changes.set(cycles, sample_offset=part.first, samples=part.end - part.first)
         changes.set(
-            scene.render, use_border=True, use_crop_to_border=True,
-            border_min_x=left, border_max_x=right, border_min_y=bottom, border_max_y=top,
-        )  # fmt: skip
+            scene.render,
+            use_border=True,
+            use_crop_to_border=True,
+            border_min_x=left,
+            border_max_x=right,
+            border_min_y=bottom,
+            border_max_y=top,
+        )
