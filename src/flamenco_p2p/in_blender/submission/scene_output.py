@@ -207,7 +207,7 @@ def _with_all_names(
         text: str = bpy.path.abspath(templates.split(templates.resolve(template, **values))[0])
         return os.path.abspath(text)
 
-    markers = scene.timeline_markers if scene.camera and template else ()
+    markers = scene.timeline_markers if template and scene.camera else ()
     with_camera = [marker for marker in markers if marker.camera]
     for index, marker in enumerate(sorted(with_camera, key=lambda marker: marker.frame)):
         own = named_for(scene.camera)

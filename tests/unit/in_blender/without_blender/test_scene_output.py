@@ -120,7 +120,7 @@ def test_only_a_script_that_may_save_widens_the_folder(tmp_path, code, is_run, f
         filepath='//out/',
         frame_path=lambda frame=1: f"{tmp_path}/out/{frame:04}.png", file_extension=".png",
         use_file_extension=True, use_overwrite=True, is_movie_format=False, use_multiview=False,
-        use_sequencer=False,
+        use_sequencer=False, image_settings=None,
     )  # fmt: skip
     scene = SimpleNamespace(
         render=render,
