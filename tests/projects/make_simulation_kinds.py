@@ -101,7 +101,12 @@ def cloth_that_appears(cube):
 
 
 def external_cache(cube):
-    particles(cube).point_cache.use_external = True
+    """Add a cache whose files arrive later: Blender calls it baked if it finds them at once."""
+    cache = particles(cube).point_cache
+    cache.use_external = True
+    cache.filepath = str(folder / "external")
+    (folder / "external").mkdir()
+    (folder / "external/run_000001_00.bphys").write_bytes(b"no frame")
 
 
 def particles_without_physics(cube):
