@@ -76,7 +76,7 @@ def _point_cache(blend: Blend, cache: BlendFileBlock) -> Iterator[Finding]:
     flag = cache[b"flag"]
     if flag & _EXTERNAL:
         name = text_in(cache, b"name")
-        matching = f"{re.escape(name)}_.*" if name else ""
+        matching = f"{re.escape(name)}_.*" if name else r".*\.bphys"
         yield from path_in(blend, cache, b"path", ReferenceKind.FOLDER, matching=matching)
     elif flag & _ON_DISK:
         yield _disk_cache(blend)._replace(sure=False)

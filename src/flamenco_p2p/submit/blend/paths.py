@@ -52,12 +52,15 @@ def split_built_path(text: str) -> tuple[str, str]:
 def files_below(folder: str, matching: str = "") -> Iterator[str]:
     """Yield the files below a folder: all, or those whose relative paths match a pattern.
 
-    The data folder of a node is left out: it has secrets, and changes all the time.
+    A pattern without a slash is for the folder's own files. The data folder of a node is left out:
+    it has secrets, and changes all the time.
     """
     for parent, folders, names in os.walk(folder):
         if _OF_A_NODE.issubset(names):
             folders.clear()
             continue
+        if matching and "/" not in matching:
+            folders.clear()
         parent = parent.replace(os.sep, "/")
         for name in sorted(names):
             path = f"{parent}/{name}"

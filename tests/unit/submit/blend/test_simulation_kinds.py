@@ -75,3 +75,14 @@ def test_earlier_frames_are_also_evaluated_where_no_bake_is_asked_for(scenes):
 def test_physics_that_move_nothing_are_no_simulation(scenes):
     found = answers_in(scenes / "still")
     assert found == dict.fromkeys(found, STILL)
+
+
+def test_an_external_cache_brings_only_its_own_files(scenes):
+    """Blender 5.2 saves an empty path of such a cache as the root of the disk."""
+    (scenes / "external/deeper").mkdir()
+    for name in ("letter.txt", "deeper/other_000001_00.bphys"):
+        (scenes / "external" / name).write_text("private")
+    tracer = DependencyTracer((scenes / "only_evaluated/external_cache.blend").as_posix())
+    tracer.run()
+    names = {path.rpartition("/")[2] for path in tracer.files}
+    assert names == {"external_cache.blend", "run_000001_00.bphys"}
