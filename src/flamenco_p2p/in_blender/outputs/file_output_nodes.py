@@ -12,6 +12,7 @@ import bpy
 from ..console import print_lines
 from ..protocol import lines
 from ..scene import compositor
+from ..scene.saved_files import has_file_name, node_files, path_names_file, path_property
 from .paths import folder_names, resolve, valid_path
 
 
@@ -49,7 +50,7 @@ class Nodes:
             return
         for node in _file_output_nodes(scene):
             try:
-                key = _path_property(node)
+                key = path_property(node)
                 if not self._is_redirected(node, key, getattr(node, key)):
                     self._set(node, key, self._new_path(node, frame_folder, place_of))
                 for owner, key in _parts_of_names(node):
@@ -64,7 +65,7 @@ class Nodes:
         if not self._root:
             return
         for node in _file_output_nodes(scene):
-            key = _path_property(node)
+            key = path_property(node)
             path = getattr(node, key, "")
             if not self._is_redirected(node, key, path) and self._is_in_root(path):
                 self._changes[node, key] = _Change(path_of(path), path)
@@ -74,7 +75,7 @@ class Nodes:
         nodes = _file_output_nodes(scene, also_muted=True) if self._changes else ()
         for node in nodes:
             with suppress(AttributeError):  # `redirect` has reported the node
-                for owner, key in ((node, _path_property(node)), *_parts_of_names(node)):
+                for owner, key in ((node, path_property(node)), *_parts_of_names(node)):
                     if self._is_redirected(owner, key, getattr(owner, key)):
                         setattr(owner, key, self._changes[owner, key].original)
         self._changes.clear()
@@ -102,12 +103,12 @@ class Nodes:
 
         Before 5.0, the path of a multilayer EXR also holds the name of the file.
         """
-        original: str = getattr(node, _path_property(node))
+        original: str = getattr(node, path_property(node))
         if self._root and self._is_in_root(original):
             return original
         folder = resolve(original, node)
         name = ""
-        if not hasattr(node, "directory") and node.format.file_format == "OPEN_EXR_MULTILAYER":
+        if path_names_file(node):
             name = _forward_slashes(folder).rpartition("/")[2]
             folder = folder.removesuffix(name)
         if self._root and (place := self._places.get(original)):
@@ -122,12 +123,7 @@ class Nodes:
 
     def _beside_frames(self, node: Any, folder: str, name: str, frame_folder: str) -> str:
         """Return a folder with the last name of the node's own, where no other node's files are."""
-        if node.format.file_format == "OPEN_EXR_MULTILAYER":
-            file_names = [getattr(node, "file_name", name)]  # all layers are in one file
-        elif hasattr(node, "directory"):
-            file_names = [node.file_name + item.name for item in node.file_output_items]
-        else:
-            file_names = [slot.path for slot in node.file_slots]
+        file_names = [file.stem for file in node_files(node, name)]
         names = folder_names(_forward_slashes(folder))
         target = preferred = f"{frame_folder}/{names[-1] if names else 'passes'}"
         taken = {file for other, files in self._taken.items() if other != node for file in files}
@@ -142,11 +138,7 @@ class Nodes:
 def paths_of_nodes(scene: Any) -> set[str]:
     """Return the present paths of all File Output nodes, including muted ones."""
     nodes = _file_output_nodes(scene, also_muted=True)
-    return {getattr(node, _path_property(node), "") for node in nodes}
-
-
-def _path_property(node: Any) -> str:
-    return "directory" if hasattr(node, "directory") else "base_path"  # 5.0 has replaced the latter
+    return {getattr(node, path_property(node), "") for node in nodes}
 
 
 def _file_output_nodes(first_scene: Any, *, also_muted: bool = False) -> Iterator[Any]:
@@ -162,10 +154,9 @@ def _file_output_nodes(first_scene: Any, *, also_muted: bool = False) -> Iterato
 
 def _parts_of_names(node: Any) -> list[tuple[Any, str]]:
     """Return the properties of which a node makes the names of its files, with their owners."""
-    if hasattr(node, "directory"):
+    if has_file_name(node):
         return [(node, "file_name")]  # Blender makes the names of items valid, on all systems
-    is_one_file = node.format.file_format == "OPEN_EXR_MULTILAYER"
-    return [] if is_one_file else [(slot, "path") for slot in node.file_slots]
+    return [] if path_names_file(node) else [(slot, "path") for slot in node.file_slots]
 
 
 def _forward_slashes(path: str) -> str:

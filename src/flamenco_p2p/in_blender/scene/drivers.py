@@ -8,6 +8,8 @@ from typing import Any
 
 import bpy
 
+from ..handlers import forgets_frames
+
 _TRANSFORMS = ("location", "rotation_euler", "rotation_quaternion", "scale")
 
 
@@ -42,11 +44,11 @@ def keep_driver_values(drivers: Sequence[tuple[Any, Any]]) -> None:
     if not values:
         return
 
+    @forgets_frames
     def set_again(*_: Any) -> None:
         for value in values:
             _set(*value)
 
-    set_again.forgets_frames = True  # type: ignore[attr-defined]
     bpy.app.handlers.frame_change_pre.insert(0, set_again)
 
 

@@ -41,15 +41,20 @@ def view_suffixes(scene: Any, settings: Any) -> list[str]:
     return suffixes if len(suffixes) > 1 else [""]
 
 
+def path_property(node: Any) -> str:
+    """Return the name of the property with the path of a File Output node."""
+    return "directory" if has_file_name(node) else "base_path"
+
+
 def node_path(node: Any) -> str:
     """Return the path of a File Output node, as the artist typed it."""
-    path: str = node.directory if _has_file_name(node) else node.base_path
+    path: str = getattr(node, path_property(node))
     return path
 
 
 def path_names_file(node: Any) -> bool:
     """Return whether `node_path` ends with the name of a file, and not with a folder."""
-    return _has_layers(node) and not _has_file_name(node)
+    return _has_layers(node) and not has_file_name(node)
 
 
 def node_files(node: Any, path: str) -> list[NodeFile]:
@@ -60,7 +65,7 @@ def node_files(node: Any, path: str) -> list[NodeFile]:
     if _has_layers(node):
         return [NodeFile(folder + node.file_name, node.format, is_saved=True)]
     files = []
-    if _has_file_name(node):
+    if has_file_name(node):
         for item, socket in zip(node.file_output_items, node.inputs, strict=False):
             settings = item.format if item.override_node_format else node.format
             files.append(NodeFile(folder + node.file_name + item.name, settings, socket.is_linked))
@@ -71,7 +76,7 @@ def node_files(node: Any, path: str) -> list[NodeFile]:
     return files
 
 
-def _has_file_name(node: Any) -> bool:
+def has_file_name(node: Any) -> bool:
     """Return whether a node keeps its folder and its file name apart, as since Blender 5.0."""
     return hasattr(node, "directory")
 
