@@ -1,3 +1,4 @@
 """The features share the fixture `farm` with the manager."""
 
 from tests.unit.manager.conftest import farm as farm
+from tests.unit.manager.conftest import level as level

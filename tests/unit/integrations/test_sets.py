@@ -10,10 +10,8 @@ import pytest
 from aiohttp import web
 
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.jobs import ConditionsChange, JobDependency, SetMember
-from flamenco_p2p.farm.levels import SETS
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState
 from flamenco_p2p.rules.jobs import job_sets
 from tests.unit.integrations.notifying_node import until
@@ -57,7 +55,6 @@ async def studio(tmp_path: Path) -> AsyncIterator[Studio]:
     room, app = Room(), web.Application()
     app.router.add_post("/hook", room.receive)
     async with small_farm(tmp_path) as farm, served(app) as url:
-        await farm.replica.propose(RaiseLevel(level=SETS))
         await farm.set(**{"chat.webhook": f"{url}/hook"})
         async with managing(farm):
             await room.messages.get()

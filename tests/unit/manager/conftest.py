@@ -8,13 +8,20 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.store.tables import newest_level
 from tests.unit.manager.small_farm import SmallFarm, small_farm
 
 
 @pytest.fixture
-async def farm(tmp_path: Path) -> AsyncIterator[SmallFarm]:
+def level() -> int:
+    """The level of `farm`. A test of an older one has `level` among its parameters."""
+    return newest_level()
+
+
+@pytest.fixture
+async def farm(tmp_path: Path, level: int) -> AsyncIterator[SmallFarm]:
     """A manager without jobs and workers."""
-    async with small_farm(tmp_path) as farm:
+    async with small_farm(tmp_path, level=level) as farm:
         yield farm
 
 

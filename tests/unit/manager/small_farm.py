@@ -26,7 +26,6 @@ from flamenco_p2p.farm.decisions import SignOnWorker
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, Job, JobSpec
-from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender
 from flamenco_p2p.files.artifacts.previews import Thumbnails
@@ -38,6 +37,7 @@ from flamenco_p2p.manager.manager import Management, Manager
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.store.payloads import collect_changes
 from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.cluster.replicas import alone
 
@@ -189,11 +189,11 @@ class SmallFarm:
 
 @asynccontextmanager
 async def small_farm(
-    folder: Path, *, reads_type: type[FarmReads] = FarmReads, **more: Any
+    folder: Path, *, level: int | None = None, reads_type: type[FarmReads] = FarmReads, **more: Any
 ) -> AsyncIterator[SmallFarm]:
     """Open the farm in a folder, new or not, while the context lasts.
 
-    `more`: further arguments of `Management`.
+    `level`: of its tables; None: the newest one. `more`: further arguments of `Management`.
     """
     nodes: list[NodeView] = []
     async with alone(folder) as member:
@@ -215,7 +215,7 @@ async def small_farm(
             nodes=lambda: nodes, **({"publish": lambda _: None} | more),
         )  # fmt: skip
         try:
-            await member.replica.propose(d.RaiseLevel(level=FAIR_FAILURES))
+            await member.replica.propose(d.RaiseLevel(level=level or newest_level()))
             await management.reload()
             await management.start_managing()
             yield SmallFarm(member.replica, reads, management, logs, bus, nodes)

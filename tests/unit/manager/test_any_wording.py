@@ -8,7 +8,7 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.decisions import RaiseLevel, SetWorkerStatus
+from flamenco_p2p.farm.decisions import SetWorkerStatus
 from flamenco_p2p.farm.ids import TaskKey, format_id
 from flamenco_p2p.farm.job_reports import RepairKind
 from flamenco_p2p.farm.levels import CAUSES
@@ -18,6 +18,7 @@ from flamenco_p2p.rules.errors import join_errors
 from flamenco_p2p.rules.jobs.job_summary import job_summary
 from flamenco_p2p.rules.released_sentences import SENTENCES, error_activity, warning_sentence
 from flamenco_p2p.store.reads.history import TaskHistory, Timeline
+from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.queue.test_pause_tasks import OVERWRITES, after_its_test
 from tests.unit.manager.small_farm import Task
@@ -26,13 +27,16 @@ from tests.unit.notices import speak_nonsense
 from tests.unit.rules.frames.looks import GOOD, garbage
 
 
-@pytest.fixture(params=[CAUSES - 1, CAUSES], autouse=True)
-async def level(request, farm, monkeypatch):
+@pytest.fixture(params=[CAUSES - 1, newest_level()])
+def level(request):
+    return request.param
+
+
+@pytest.fixture(autouse=True)
+async def _nonsense_and_a_node(farm, monkeypatch):
     speak_nonsense(monkeypatch)
-    await farm.replica.propose(RaiseLevel(level=request.param))
     farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
     farm.manager.workers.files.check_nodes(clock.steady_s())
-    return request.param
 
 
 async def fail(farm, worker, task, part):

@@ -15,7 +15,6 @@ from flamenco_p2p.farm.errors import Conflict, NotManager
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import FailTask
 from flamenco_p2p.farm.jobs import SetMember
-from flamenco_p2p.farm.levels import SETS
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.manager.lock import Applicant
 from flamenco_p2p.manager.work.claims import Extra
@@ -98,7 +97,6 @@ async def test_tasks_that_another_manager_has_assigned_are_not_tried_one_by_one(
 
 
 async def test_a_set_that_another_manager_has_resumed_pauses_no_later_job(farm: SmallFarm) -> None:
-    await farm.replica.propose(d.RaiseLevel(level=SETS))
     member = SetMember(id="5e700000-0000-4000-8000-000000000001", name="chair", size=2)
     job, manager = await farm.job(Task(), in_set=member), farm.manager
     spec, request = (await farm.shown(job)).spec, clock.fresh_request_id()

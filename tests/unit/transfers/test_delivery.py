@@ -16,11 +16,9 @@ from msgspec import msgpack
 from flamenco_p2p import clock
 from flamenco_p2p.api.files import outputs
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, format_id
-from flamenco_p2p.farm.levels import LATEST_REQUESTS
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.store import local
 from flamenco_p2p.transfers import delivery
@@ -463,7 +461,6 @@ async def test_late_frames_of_a_withdrawn_job_are_not_saved_beside_those_of_a_la
 
 async def render_a_wrong_version(anna, bert, *tasks):
     """The folder has a good frame, which the undelivered frames of this job would replace."""
-    await anna.farm.replica.propose(RaiseLevel(level=LATEST_REQUESTS))
     await anna.submit(settings=OVERWRITE)
     await bert.render(one=b"good")
     await anna.run_background_tasks()

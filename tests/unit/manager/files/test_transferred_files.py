@@ -13,7 +13,6 @@ from flamenco_p2p import clock
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.cluster import Contact, NodeView
-from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.files import (
     JOB_INPUTS,
     Blob,
@@ -26,7 +25,6 @@ from flamenco_p2p.farm.files import (
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.jobs import Assignment, JobSpec
-from flamenco_p2p.farm.levels import MEASURED_ATTEMPTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Availability, Takes
 from flamenco_p2p.manager.files import transfer_watch
@@ -229,7 +227,6 @@ async def test_lost_results_that_reappear_in_time_are_restored(farm: SmallFarm) 
 async def test_restored_results_do_not_count_their_absence_as_render_time(
     farm: SmallFarm, wait
 ) -> None:
-    await farm.replica.propose(RaiseLevel(level=MEASURED_ATTEMPTS))
     up(farm, HOME, OTHER)
     worker = await farm.worker(node=OTHER)
     await job_with_files(farm)

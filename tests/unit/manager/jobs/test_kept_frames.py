@@ -7,7 +7,6 @@ from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.compiler.job_compiler import JobCompiler
-from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.jobs import Job, JobSpec
@@ -16,6 +15,7 @@ from flamenco_p2p.farm.levels import KEPT_FRAMES
 from flamenco_p2p.farm.notices import warnings
 from flamenco_p2p.manager.jobs import control
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
+from flamenco_p2p.store.tables import newest_level
 from tests.unit.manager.jobs.test_rerendering import compiler as compiler
 from tests.unit.manager.jobs.test_rerendering import finish_all
 from tests.unit.manager.small_farm import SmallFarm
@@ -40,7 +40,6 @@ def first_two(job: JobId) -> Keep:
 async def test_kept_frames_are_not_rendered_and_outlast_their_job(
     farm: SmallFarm, compiler: JobCompiler
 ) -> None:
-    await farm.replica.propose(d.RaiseLevel(level=KEPT_FRAMES))
     first = await submit(farm, compiler)
     await finish_all(farm)
     second = await submit(farm, compiler, first_two(first.id))
@@ -55,13 +54,18 @@ async def test_kept_frames_are_not_rendered_and_outlast_their_job(
     assert not (await farm.manager.keeping.finished_frames(second.id)).frames
 
 
-@pytest.mark.parametrize("obstacle", ["older members", "no files", "no such job"])
+@pytest.mark.parametrize(
+    ("obstacle", "level"),
+    [
+        ("older members", KEPT_FRAMES - 1),
+        ("no files", newest_level()),
+        ("no such job", newest_level()),
+    ],
+)
 async def test_a_job_that_cannot_keep_renders_all_and_says_why(
     farm: SmallFarm, compiler: JobCompiler, obstacle: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(control, "_LEVEL_WAIT_S", 0)
-    if obstacle != "older members":
-        await farm.replica.propose(d.RaiseLevel(level=KEPT_FRAMES))
     first = await submit(farm, compiler)
     await finish_all(farm)
     keep = first_two(clock.fresh_job_id() if obstacle == "no such job" else first.id)

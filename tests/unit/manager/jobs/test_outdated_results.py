@@ -5,7 +5,7 @@ import pytest
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.ids import TaskKey
-from flamenco_p2p.farm.levels import OUTDATED_RESULTS
+from flamenco_p2p.farm.levels import LATEST_REQUESTS
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
 from flamenco_p2p.manager.jobs.outdated_results import LACKS_OVERRIDES
 from flamenco_p2p.store.payloads import collect_changes
@@ -14,7 +14,6 @@ from tests.unit.manager.small_farm import Task
 
 async def merge_a_frame_without_the_overrides(farm, *decisions):
     """Nobody takes the frame from its worker, as if that were in another part of the farm."""
-    await farm.replica.propose(d.RaiseLevel(level=OUTDATED_RESULTS))
     job, anna = await farm.job(Task()), await farm.worker()
     task = await farm.gets(anna)
     await farm.replica.propose(jd.SetOverrides(job=job, overrides={"samples": 8}))
@@ -42,10 +41,20 @@ async def test_a_frame_without_the_overrides_is_rendered_again_once(farm, manage
     assert (await farm.shown(job)).status is JobStatus.COMPLETED
 
 
+def cancel(job):
+    return jd.SetDesiredState(job=job, desired=DesiredState.CANCELED, activity="")
+
+
+async def test_a_canceled_job_that_was_finished_anyway_stays_canceled(farm):
+    job, anna = await merge_a_frame_without_the_overrides(farm, cancel)
+    await farm.manager.outdated_results.check()
+    assert (await farm.shown(job)).status is JobStatus.CANCELED
+    assert await farm.gets(anna) is None
+
+
+@pytest.mark.parametrize("level", [LATEST_REQUESTS - 1])
 async def test_a_canceled_job_that_was_finished_anyway_says_so_and_is_not_run_again(farm):
-    job, _ = await merge_a_frame_without_the_overrides(
-        farm, lambda job: jd.SetDesiredState(job=job, desired=DesiredState.CANCELED, activity="")
-    )
+    job, _ = await merge_a_frame_without_the_overrides(farm, cancel)
     await farm.manager.outdated_results.check()
     details = await farm.manager.job_reports.details(job)
     assert details.status is JobStatus.COMPLETED

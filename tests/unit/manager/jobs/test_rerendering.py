@@ -234,7 +234,6 @@ async def test_a_frame_of_a_chunk_that_is_rendered_again_counts_once(
         [(_, summary)] = farm.manager.live_state.with_summaries([await farm.shown(job)])
         return summary.done, summary.total, summary.noun
 
-    await farm.replica.propose(d.RaiseLevel(level=level))
     job, worker = await submit_chunks(farm, shipped), await farm.worker()
     first = await farm.gets(worker)
     await farm.manager.dispatch.report(worker, first, TaskUpdate(steps_completed=2))
@@ -257,7 +256,6 @@ def logged(folder: Path) -> list[d.AnyDecision]:
 async def test_the_log_has_roles_only_once_all_members_can_read_them(
     farm: SmallFarm, shipped: JobCompiler, level: int, fields: int, tmp_path: Path
 ) -> None:
-    await farm.replica.propose(d.RaiseLevel(level=level))
     job = await submit_chunks(farm, shipped)
     await rerendering(farm, shipped).render_frames(job, "2", clock.fresh_request_id())
     pages = [one.payload for one in logged(tmp_path) if isinstance(one, jd.AddTasks | jd.ExtendJob)]

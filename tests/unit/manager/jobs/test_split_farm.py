@@ -12,7 +12,6 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.files import Blob, Checkout, OutputFile
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, TaskKey
 from flamenco_p2p.farm.jobs import SetMember
-from flamenco_p2p.farm.levels import LATEST_REQUESTS
 from flamenco_p2p.farm.statuses import JobStatus as J
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.store.payloads import collect_changes
@@ -30,7 +29,6 @@ async def parts(tmp_path):
         for name in ("laptop", "desk"):
             (tmp_path / name).mkdir()
             both.append(await stack.enter_async_context(small_farm(tmp_path / name)))
-            await both[-1].replica.propose(d.RaiseLevel(level=LATEST_REQUESTS))
         yield both
 
 

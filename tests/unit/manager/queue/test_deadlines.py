@@ -16,7 +16,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.farm.deadlines import PROBE_TASKS, Deadline, DeadlineOutlook, DeadlineState
-from flamenco_p2p.farm.decisions import RaiseLevel, SetSleepSchedule, SetWorkerStatus
+from flamenco_p2p.farm.decisions import SetSleepSchedule, SetWorkerStatus
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import RequeueTasks, SetConditions
@@ -120,7 +120,6 @@ class Evening:
 
 @pytest.fixture
 async def evening(farm: SmallFarm, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Evening]:
-    await farm.replica.propose(RaiseLevel(level=DEADLINES))
     made = Evening(farm, JobCompiler([JOB_TYPES]), await farm.worker())
     monkeypatch.setattr(clock, "now_ms", lambda: made.now_ms)
     yield made
@@ -175,7 +174,6 @@ async def test_held_frames_are_copied_after_an_offer_unless_they_are_requested_a
     evening: Evening, level: int
 ) -> None:
     farm, evening.holds = evening.farm, True
-    await farm.replica.propose(RaiseLevel(level=level))
     await evening.submit(3)
     await evening.accept((await evening.until("offer")).offered)
 
@@ -447,6 +445,7 @@ async def test_a_failed_probe_does_not_fail_its_job(evening: Evening) -> None:
     assert await evening.finish() == {512}
 
 
+@pytest.mark.parametrize("level", [DEADLINES - 1])
 async def test_a_farm_with_older_members_refuses_a_deadline(
     farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
 ) -> None:

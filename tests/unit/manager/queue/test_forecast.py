@@ -11,7 +11,6 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.ids import JobId
-from flamenco_p2p.farm.levels import OUTDATED_RESULTS
 from flamenco_p2p.farm.workers import SleepSchedule
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -145,7 +144,6 @@ async def test_small_test_frames_give_no_estimate(farm: SmallFarm, wait) -> None
 
 
 async def test_frames_from_before_an_override_give_no_estimate(farm: SmallFarm, wait) -> None:
-    await farm.replica.propose(d.RaiseLevel(level=OUTDATED_RESULTS))
     job, anna = await farm.job(*[Task()] * 22), await farm.worker()
     await renders(farm, wait, anna, *[60] * 9)
     assert await time_left(farm, job) == pytest.approx(13 * 60, rel=0.05)

@@ -7,12 +7,10 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId, format_id
 from flamenco_p2p.farm.jobs import Assignment, JobDependency
-from flamenco_p2p.farm.levels import OUTDATED_BATCHES
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.queue import fair_queue
 from flamenco_p2p.manager.work import claims
@@ -71,7 +69,6 @@ async def results(farm: SmallFarm, batch: Assignment) -> dict[int, str]:
 
 
 async def test_frames_of_a_batch_that_lack_new_overrides_are_rendered_again(farm, workers) -> None:
-    await farm.replica.propose(RaiseLevel(level=OUTDATED_BATCHES))
     anna, _ = workers
     batch, request = await begin_batch(farm, anna), clock.fresh_request_id()
     await farm.manager.job_control.set_overrides(batch.task.job, {"samples": 8}, request)

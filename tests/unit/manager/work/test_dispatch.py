@@ -8,13 +8,12 @@ import msgspec
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.decisions import AnyDecision, Applied, RaiseLevel, SignOnWorker
+from flamenco_p2p.farm.decisions import AnyDecision, Applied, SignOnWorker
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import NodeId, RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.jobs import Assignment
-from flamenco_p2p.farm.levels import EARLIER_END
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.store.reads.history import TaskHistory
@@ -198,7 +197,6 @@ async def test_a_paused_farm_finishes_tasks_and_starts_no_others(farm: SmallFarm
 
 
 async def test_the_break_of_a_restarted_node_is_no_render_time(farm: SmallFarm, wait) -> None:
-    await farm.replica.propose(RaiseLevel(level=EARLIER_END))
     await farm.job(Task())
     node, sessions = NodeId(b"n" * 16), farm.manager.worker_sessions
     anna = await farm.worker("anna", node=node)

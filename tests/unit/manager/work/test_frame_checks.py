@@ -8,10 +8,8 @@ import pytest
 from msgspec import json
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.events import ThumbnailsCopied
 from flamenco_p2p.farm.ids import NodeId, TaskKey
-from flamenco_p2p.farm.levels import VERDICTS
 from flamenco_p2p.manager.work import frame_checks
 from flamenco_p2p.manager.work.second_attempts import DECISION_TIMEOUT_MS
 from flamenco_p2p.wire.files.artifacts import manager_period_name
@@ -69,7 +67,6 @@ async def test_frames_are_checked_anew_when_those_of_another_manager_arrive(
 
 
 async def test_a_new_manager_doubts_a_black_end_until_it_is_confirmed(farm, machines):  # noqa: F811
-    await farm.replica.propose(RaiseLevel(level=VERDICTS))
     job = await farm.job(*[Task()] * 5, checkout=CHECKOUT)
     anna, berta = (
         Machine(farm, one, lambda no: black(no) if no == 5 else GOOD) for one in machines
@@ -86,7 +83,6 @@ async def test_a_new_manager_doubts_a_black_end_until_it_is_confirmed(farm, mach
 
 
 async def test_a_new_manager_knows_that_two_machines_have_disagreed(farm, machines):  # noqa: F811
-    await farm.replica.propose(RaiseLevel(level=VERDICTS))
     job = await farm.job(*[Task()] * 9, Task(type="later"), checkout=CHECKOUT)
     anna = Machine(farm, machines[0], lambda no: garbage(5) if no == 5 else GOOD)
     berta = Machine(farm, machines[1], lambda _: garbage(6))
@@ -101,7 +97,6 @@ async def test_a_new_manager_knows_that_two_machines_have_disagreed(farm, machin
 
 
 async def test_a_new_manager_goes_on_replacing_the_frames_of_a_bad_machine(farm, machines):  # noqa: F811
-    await farm.replica.propose(RaiseLevel(level=VERDICTS))
     job = await farm.job(*[Task()] * 12, Task(type="later"), checkout=CHECKOUT)
     anna = Machine(farm, machines[0], lambda no: black(no) if no in (4, 9) else GOOD)
     berta = Machine(farm, machines[1])

@@ -11,10 +11,8 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.holds import HoldFinding, HoldOrder, HoldReport
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
-from flamenco_p2p.farm.levels import HOLDS
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.rules.frames.holds import rendered_share
 from flamenco_p2p.store.reads.history import TaskHistory
@@ -33,7 +31,6 @@ COPY = HoldReport(copied=1, saved_s=5700)
 async def workers(farm: SmallFarm, monkeypatch: pytest.MonkeyPatch) -> tuple[WorkerId, WorkerId]:
     """Their job has every fourth frame first."""
     monkeypatch.setattr("flamenco_p2p.manager.work.ready_tasks.WINDOW", 5)
-    await farm.replica.propose(RaiseLevel(level=HOLDS))
     farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
     farm.manager.workers.files.check_nodes(clock.steady_s())
     tasks = (

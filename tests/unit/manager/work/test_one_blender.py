@@ -255,16 +255,10 @@ async def test_flamencos_own_workers_render_every_job(farm: SmallFarm) -> None:
     )
 
 
-async def test_farms_with_older_members_leave_the_choice_to_each_machine(
-    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.mark.parametrize("level", [FAIR_FAILURES - 1])
+async def test_farms_with_older_members_leave_the_choice_to_each_machine(farm: SmallFarm) -> None:
     await farm.job(frame(), frame(), blender=FILE)
     old, new = await machine(farm, "old", "3.4"), await machine(farm, "new", "5.0")
-
-    async def level() -> int:
-        return FAIR_FAILURES - 1
-
-    monkeypatch.setattr(farm.reads, "level", level)
     assert [await renders_with(farm, one) for one in (old, new)] == ["3.4+", "3.4+"]
 
 

@@ -12,13 +12,11 @@ from PIL import Image
 from flamenco_p2p import clock
 from flamenco_p2p.api.workers import _assignment_response
 from flamenco_p2p.farm.cluster import Contact, NodeView
-from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.files import Blob, Checkout, OutputFile
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.job_decisions import HandBackTasks
 from flamenco_p2p.farm.job_reports import WorkerCode
 from flamenco_p2p.farm.jobs import Assignment, FrameProgress
-from flamenco_p2p.farm.levels import EARLIER_START, PROLONGED_ATTEMPTS
 from flamenco_p2p.farm.notices import causes
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Availability, Takes
@@ -280,7 +278,6 @@ async def test_an_idle_machine_renders_what_takes_too_long_elsewhere(
 async def test_a_silent_machine_was_not_slower_and_its_attempt_ends_at_its_loss(
     farm: SmallFarm, machines: Sequence[WorkerId]
 ) -> None:
-    await farm.replica.propose(RaiseLevel(level=PROLONGED_ATTEMPTS))
     await farm.job(*[Task()] * 6, checkout=CHECKOUT)
     node = NodeId(b"N" * 16)
     lost, other = Machine(farm, await farm.worker("carl", node=node)), Machine(farm, machines[0])
@@ -465,7 +462,6 @@ async def test_small_test_frames_are_no_measure_for_the_others(farm: SmallFarm, 
 
 async def repeats_a_slow_frame(farm, machines):
     """Return the job, the machine with the second attempt, and that attempt."""
-    await farm.replica.propose(RaiseLevel(level=EARLIER_START))
     job = await farm.job(*[Task()] * 5, checkout=CHECKOUT)
     slow, quick = (Machine(farm, worker) for worker in machines)
     await slow.begins()

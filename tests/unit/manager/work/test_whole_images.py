@@ -6,10 +6,8 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import WorkerId, format_id
-from flamenco_p2p.farm.levels import UNDIVIDED_IMAGES
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.work import images
 from flamenco_p2p.rules.frames.image_slices import SLICES
@@ -80,7 +78,6 @@ async def test_the_machine_that_has_rendered_ranges_finishes_the_image_itself(
 
 
 async def test_slices_from_before_an_override_are_no_results(farm, workers) -> None:
-    await farm.replica.propose(RaiseLevel(level=UNDIVIDED_IMAGES))
     tasks = Task(name="frame-1-slice-1"), Task(after=[1])
     job = await farm.job(*tasks, checkout=CHECKOUT, type="render-image")
     manager = farm.manager
@@ -91,7 +88,6 @@ async def test_slices_from_before_an_override_are_no_results(farm, workers) -> N
 
 
 async def test_an_image_is_undivided_as_soon_as_a_worker_finds_that(farm, workers) -> None:
-    await farm.replica.propose(RaiseLevel(level=UNDIVIDED_IMAGES))
     job = await farm.job(*IMAGE, checkout=CHECKOUT, type="render-image")
     update = TaskUpdate(task_status=TaskStatus.COMPLETED, undivided=True)
     await farm.manager.dispatch.report(workers[1], await farm.gets(workers[1]), update)
@@ -103,7 +99,6 @@ async def test_an_image_is_undivided_as_soon_as_a_worker_finds_that(farm, worker
     ("has_ranges", "shown"), [(False, (0, 1, "image")), (True, (64, 65, "part"))]
 )
 async def test_empty_slices_are_no_progress(farm, workers, has_ranges, shown) -> None:
-    await farm.replica.propose(RaiseLevel(level=UNDIVIDED_IMAGES))
     job = await farm.job(*IMAGE, checkout=CHECKOUT, type="render-image")
     files = (OutputFile(".ranges/rows.exr", "ab" * 32, 1),) * has_ranges
     while (one := await farm.manager.dispatch.long_poll(workers[1])).task.no <= SLICES:

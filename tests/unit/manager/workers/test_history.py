@@ -9,21 +9,18 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import Contact, NodeView
-from flamenco_p2p.farm.decisions import RaiseLevel, SignOnWorker
+from flamenco_p2p.farm.decisions import SignOnWorker
 from flamenco_p2p.farm.events import JobRemoved, ThumbnailStored
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.levels import (
     EARLIER_END,
-    PROLONGED_ATTEMPTS,
-    RESUMED_ATTEMPTS,
-    RESUMED_BEFORE_STOPS,
-    STRAY_ATTEMPTS,
 )
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Availability, StatusRequest, Takes
 from flamenco_p2p.manager.work.claims import Extra
 from flamenco_p2p.manager.workers.presence import WorkerHistory
+from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
@@ -84,7 +81,6 @@ async def test_a_picture_is_not_that_of_a_worker_that_had_the_task_before(farm: 
 async def test_a_silent_worker_that_returns_keeps_its_task_if_that_is_unchanged(
     farm: SmallFarm, meanwhile: str
 ) -> None:
-    await farm.replica.propose(RaiseLevel(level=RESUMED_BEFORE_STOPS))
     job = await farm.job(Task())
     anna, manager = await farm.worker(node=NodeId(b"N" * 16)), farm.manager
     task = await farm.gets(anna)
@@ -109,7 +105,6 @@ async def test_a_silent_worker_that_returns_keeps_its_task_if_that_is_unchanged(
 
 
 async def test_a_suspended_frame_that_is_resumed_is_still_suspended(farm: SmallFarm) -> None:
-    await farm.replica.propose(RaiseLevel(level=RESUMED_ATTEMPTS))
     job, anna = await farm.job(Task()), await farm.worker(node=NodeId(b"N" * 16))
     task, manager = await farm.gets(anna), farm.manager
     manager.workers.use.report(anna, Availability(takes=Takes.NOTHING, held=(task,)))
@@ -132,7 +127,6 @@ ENDINGS = {
 
 @pytest.mark.parametrize("how", ENDINGS)
 async def test_ending_a_task_does_not_count_a_machines_absence_as_work(farm, wait, how) -> None:
-    await farm.replica.propose(RaiseLevel(level=RESUMED_ATTEMPTS))
     await farm.job(Task())
     anna = await farm.worker(node=NodeId(b"N" * 16))
     task, manager = await farm.gets(anna), farm.manager
@@ -147,7 +141,6 @@ async def test_ending_a_task_does_not_count_a_machines_absence_as_work(farm, wai
 async def test_a_lost_attempt_counts_for_as_long_as_its_worker_was_at_it(
     farm: SmallFarm, monkeypatch: pytest.MonkeyPatch, has: str
 ) -> None:
-    await farm.replica.propose(RaiseLevel(level=PROLONGED_ATTEMPTS))
     await farm.job(Task())
     anna, manager = await farm.worker(node=NodeId(b"N" * 16)), farm.manager
     task = await farm.gets(anna)
@@ -167,7 +160,6 @@ async def test_a_lost_attempt_counts_for_as_long_as_its_worker_was_at_it(
 async def test_all_tasks_of_a_returning_worker_go_on_and_its_absence_reaches_no_limit(
     farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    await farm.replica.propose(RaiseLevel(level=RESUMED_ATTEMPTS))
     await farm.set(task_run_limit="1h")
     await farm.job(*[Task()] * 6)
     anna, manager = await farm.worker(node=NodeId(b"N" * 16)), farm.manager
@@ -195,7 +187,6 @@ async def test_an_attempt_that_a_merge_left_open_ends_although_its_worker_has_ot
         task = await farm.gets(anna)
         await other.does_all(await other.worker("bert"))
         if work == "task":
-            await farm.replica.propose(RaiseLevel(level=STRAY_ATTEMPTS))
             job, attempt = await farm.job(Task()), clock.fresh_attempt_id()
             beside = AssignTask(job=job, task=task.no, worker=anna, attempt=attempt, at_once=2)
             await farm.replica.propose(beside)
@@ -211,7 +202,6 @@ async def test_an_attempt_that_a_merge_left_open_ends_although_its_worker_has_ot
 async def test_an_attempt_that_a_merge_left_open_does_not_last_until_its_workers_restart(
     farm: SmallFarm, tmp_path: Path, wait
 ) -> None:
-    await farm.replica.propose(RaiseLevel(level=STRAY_ATTEMPTS))
     await farm.job(Task())
     async with small_farm(tmp_path / "other") as other:
         await other.merge(farm)
@@ -233,7 +223,6 @@ async def test_an_attempt_that_a_merge_left_open_does_not_last_until_its_workers
 async def test_an_attempt_that_a_merge_left_open_ends_although_its_worker_never_asks_again(
     farm: SmallFarm, tmp_path: Path, wait, node
 ) -> None:
-    await farm.replica.propose(RaiseLevel(level=STRAY_ATTEMPTS))
     await farm.job(Task())
     anna = await farm.worker(node=node)
     async with small_farm(tmp_path / "other") as other:
@@ -251,7 +240,6 @@ async def test_an_attempt_that_a_merge_left_open_ends_although_its_worker_never_
 async def test_a_task_beside_another_one_goes_on_after_a_merge_although_that_one_ends_first(
     farm: SmallFarm, tmp_path: Path, wait
 ) -> None:
-    await farm.replica.propose(RaiseLevel(level=STRAY_ATTEMPTS))
     await farm.job(*[Task()] * 6)
     anna, manager = await farm.worker(node=NodeId(b"N" * 16)), farm.manager
     older = await farm.gets(anna)
@@ -266,23 +254,21 @@ async def test_a_task_beside_another_one_goes_on_after_a_merge_although_that_one
     assert [*manager.live_state.claims.leases] == [older]
 
 
-@pytest.mark.parametrize("level", [EARLIER_END - 1, EARLIER_END])
+@pytest.mark.parametrize("level", [EARLIER_END - 1, EARLIER_END, newest_level()])
 async def test_an_attempt_ends_at_its_loss_only_if_all_members_can_end_it_then(
     farm: SmallFarm, wait, level
 ) -> None:
-    await farm.replica.propose(RaiseLevel(level=level))
     await farm.job(Task())
     task = await farm.gets(await farm.worker())
     wait(3600)
     await farm.manager.worker_sessions.fail_silent_workers(clock.now_ms())
     (attempt,) = await farm.manager.job_reports.attempts(task)
-    assert (attempt.ended_ms - attempt.started_ms < HOUR / 2) == (level == EARLIER_END)
+    assert (attempt.ended_ms - attempt.started_ms < HOUR / 2) == (level >= EARLIER_END)
 
 
 async def test_the_time_before_a_restart_is_no_work_of_a_machine_that_stays_away(
     farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    await farm.replica.propose(RaiseLevel(level=EARLIER_END))
     await farm.job(Task())
     node = NodeId(b"N" * 16)
     anna, manager = await farm.worker(node=node), farm.manager
@@ -299,7 +285,6 @@ async def test_the_time_before_a_restart_is_no_work_of_a_machine_that_stays_away
 
 
 async def test_the_wait_for_a_silent_machine_is_no_work(farm: SmallFarm) -> None:
-    await farm.replica.propose(RaiseLevel(level=EARLIER_END))
     await farm.job(Task())
     node = NodeId(b"N" * 16)
     anna, manager = await farm.worker(node=node), farm.manager
