@@ -337,6 +337,7 @@ class Queue:
         self._gated: dict[int, tuple[str, QueuePosition]] = {}  # wait for other jobs or approval
         self._pause: PendingPause | None = None
         self._may_pause = True
+        self._tests: list[QueuePosition] = []  # the ready tasks before the pause
         self.holds = HoldOwners()
         self._owned: set[QueuePosition] = set()  # put aside for the owners of their holds
 
@@ -394,6 +395,8 @@ class Queue:
             if self._pause and (pause is None or pause.no != self._pause.no):
                 self.try_gates_again(None)
             self._may_pause = pause is not None
+            early = pause.tasks[:-1] if pause else ()
+            self._tests = sorted((-one.priority, one.no) for one in early if one.is_ready)
             self._pause = pause if pause and pause.holds(self.job) else None
         return self._pause
 
@@ -445,6 +448,15 @@ class Queue:
 
     def can_copy(self, lane: Lane) -> bool:
         return not all(map(self._is_taken, self.holds.tasks_of(lane)))
+
+    def _preferred_by(self, lane: Lane) -> Iterator[QueuePosition]:
+        """Yield the test frames that a Blender may have, and then the tasks of its holds.
+
+        People wait for the test frames, and the job only pauses after them.
+        """
+        own = {*self.holds.tasks_of(lane)} if self._tests else set()
+        yield from (one for one in self._tests if one in own or not self.holds.is_owned(one[1]))
+        yield from self.holds.tasks_of(lane)
 
     def _pop_held(self, positions: Iterable[QueuePosition]) -> QueuePosition | None:
         """Take out the first of these tasks that may start, wherever it is in the queue."""
@@ -515,7 +527,7 @@ class Queue:
         if self.holds.known and task_type == BLENDER_TASK_TYPE:
             while not window.is_complete:  # the tasks of a hold may be far apart in the queue
                 await window.refill(self._reads, self.job.id, task_type)
-            if own := self._pop_held(p for p in self.holds.tasks_of(lane) if p[1] not in barred):
+            if own := self._pop_held(p for p in self._preferred_by(lane) if p[1] not in barred):
                 return own
         excluded: list[QueuePosition] = []
         try:

@@ -79,6 +79,20 @@ async def test_each_blender_of_a_machine_and_each_batch_gets_whole_holds(
     assert (beside.no, (await dispatch.task_beside(anna, first)).task.no) == (11, 12)
 
 
+@pytest.mark.parametrize("holds", [STILL, TWOS], ids=["one hold", "many holds"])
+async def test_test_frames_come_before_the_rest_of_their_holds(farm: SmallFarm, holds) -> None:
+    tested = (1, 12, FRAMES)
+    await farm.job(
+        *(Task(commands=commands(f"{n}")) for n in tested),
+        Task(type="pause", after=(1, 2, 3)),
+        *(Task(commands=commands(f"{n}")) for n in range(1, FRAMES) if n not in tested),
+        holds=True,
+        settings=b'{"frames": "1-24"}',
+    )
+    anna = await farm.worker()
+    assert [(await does(farm, anna, holds)).no for _ in tested] == [1, 2, 3]
+
+
 async def test_a_hold_is_finished_before_a_more_urgent_job(farm: SmallFarm, workers) -> None:
     first = await does(farm, workers[0], TWOS)
     urgent = await farm.job(Task(), priority=90)
