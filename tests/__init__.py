@@ -7,5 +7,3 @@ NO_POWER = dict.fromkeys(
 )
 """Keeps nodes from the real power management. Add it to environments that inherit nothing."""
 os.environ.update(NO_POWER)
-# Most scenes of tests and benches stand still, and their frames must really be rendered.
-os.environ["FLAMENCO_P2P_HOLDS"] = "0"

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import argparse
 import asyncio
-import os
 import shutil
 import statistics
 import sys
@@ -119,7 +118,6 @@ def main() -> None:
     parser.add_argument("--frames", type=int, default=24)
     parser.add_argument("--frame-s", type=float, default=0.6, help="seconds of each frame")
     options = parser.parse_args()
-    del os.environ["FLAMENCO_P2P_HOLDS"]  # people have the default
     with tempfile.TemporaryDirectory(prefix="flamenco-p2p-commits-") as place:
         asyncio.run(compare(Path(place), options, Console(width=120)))
 

@@ -59,7 +59,7 @@ class Case(NamedTuple):
     frames: int
     goal: str
     is_pinned: bool = False
-    options: Sequence[str] = ()
+    options: Sequence[str] = ("--no-holds",)  # the scenes stand still after frame 100
 
 
 FIRST_SUBMIT = "first-submit"

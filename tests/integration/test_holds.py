@@ -17,8 +17,7 @@ pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
 
 
 @pytest.fixture
-def farm(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Studio]:
-    monkeypatch.delenv("FLAMENCO_P2P_HOLDS")
+def farm(tmp_path: Path) -> Iterator[Studio]:
     with studio_in(tmp_path / "node", worker=True) as studio:
         yield studio
 
