@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urljoin
 
+import msgspec
 import pytest
 from playwright.sync_api import BrowserContext, Page, expect
 
@@ -15,6 +16,7 @@ from blender_addon.core.watch import Watch
 from flamenco_p2p.farm.events import AttemptsMerged
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.manager.state_sync import ChangeSet
+from flamenco_p2p.wire.tasks import TaskCell
 from tests.browser.conftest import OpenTab
 from tests.browser.farm import LIMIT_S, Farm, eventually, in_thread
 from tests.browser.tabs import (
@@ -408,18 +410,28 @@ def test_frames_from_before_an_override_are_named_everywhere_and_rendered_again(
     assert "earlier_results" not in farm.ask("GET", f"/api/p2p/v1/jobs/{job}").json()
 
 
-def test_a_frame_of_several_finished_tasks_belongs_to_the_one_that_ended_last(page, jobs) -> None:
+def test_a_frame_of_several_tasks_belongs_to_the_one_that_the_node_names(page, jobs) -> None:
+    def row(no, frames, shown):
+        cell = TaskCell(no, "", "blender", "completed", 1, 1, "", 0, frames, shown_tasks=shown)
+        return msgspec.to_builtins(cell)
+
+    updates = [
+        {"row": row(1, "1-3", [])},
+        {"row": row(8, "2", [(2, 8)])},
+        {"row": row(1, "1-3", [(2, 1)])},
+        {"row": row(9, "2,4", [(2, 9)]), "requestedAt": 0},  # the stream has overtaken this answer
+        {"row": row(8, "2", [])[:12]},  # an older manager names no tasks
+    ]
     page.goto(jobs.whole)
     owners = page.evaluate(
-        """async () => {
+        """async (updates) => {
           const { href } = document.querySelector('link[href$="/lib/jobs/tasks.js"]');
           const tasks = new (await import(href)).Tasks('');
-          return [[1, '1-3', 5], [8, '2', 9], [9, '2-4', 0], [9, '2-4', 7], [1, '1-3', 11]].map(
-            ([no, frames, ended]) => {
-              const status = ended ? 'completed' : 'active';
-              tasks.update([[no, '', 'blender', status, 0, 1, '', 0, frames, 'frame', '', ended]]);
-              return [...tasks.frames.rows].map((at) => tasks.rows[at][0]).join('');
-            });
-        }"""
+          return updates.map(({ row, requestedAt }) => {
+            tasks.update([row], requestedAt);
+            return [...tasks.frames.rows].map((at) => tasks.rows[at][0]).join('');
+          });
+        }""",
+        updates,
     )
-    assert owners == ["111", "181", "1999", "1899", "1119"]
+    assert owners == ["111", "181", "111", "1119", "1919"]

@@ -189,14 +189,13 @@ async def _check_frames(node, job, stored, record):
 
 
 async def _on_page(node, job, record):
-    """Return a job's frames, and the pictures of finished ones. As in `buildFrames`."""
+    """Return a job's frames, and the pictures of finished ones, as the node tells the page."""
     cells = await node.manager.state_sync.task_summaries(job.id, 0, 1000)
     owners = {frame: one for one in cells if one.frames for frame in parse_frames(one.frames)}
-    by_end = (one for one in sorted(cells, key=lambda one: one.ended_ms) if one.frames)
-    newest = {frame: one for one in by_end for frame in parse_frames(one.frames)}
+    owners |= {frame: one for one in cells for frame, task in one.shown_tasks if task == one.no}
     shown = {}
-    for frame, cell in newest.items():
-        if owners[frame].status is TaskStatus.COMPLETED:
+    for frame, cell in owners.items():
+        if cell.status is TaskStatus.COMPLETED:
             results = await node.manager.files.results_of(TaskKey(job.id, cell.no))
             own = [one for one in results if one.file.path == frame_path(job, frame)]
             if not (files := await node.transfers.task_files.available_versions(own)):

@@ -354,14 +354,15 @@ def render_assigned_task(
 
 class TaskCell(Struct, frozen=True, array_like=True):
     """A task as a list: its number in the job, name, type, status, completed steps, total steps,
-    worker, seconds, frames, role, other frames, end.
+    worker, seconds, frames, role, other frames, end, shown tasks.
 
     `worker`: the last eight digits of the id of the worker that has or had the task; "": none.
     `seconds`: how long the task took, without the time in which Blender started and files were
     copied; 0 unless it is completed, and for a held frame. Frames that existed already count like
     the others. `frames`: the frames that it renders, such as "1-10"; "" if unknown.
     `other_frames`: instead, those of a task whose pictures are not shown, such as a slice.
-    `ended_ms`: when a worker completed it, else 0; of two tasks with a frame, the later one counts.
+    `ended_ms`: when a worker completed it, else 0. `shown_tasks`: each of its frames that several
+    tasks render, with the number of the task whose status and picture count for that frame now.
     """
 
     no: int
@@ -376,6 +377,7 @@ class TaskCell(Struct, frozen=True, array_like=True):
     role: str = ""
     other_frames: str = ""
     ended_ms: int = 0
+    shown_tasks: tuple[tuple[int, int], ...] = ()
 
 
 class JobCells(Struct, frozen=True, kw_only=True):

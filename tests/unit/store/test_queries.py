@@ -65,6 +65,7 @@ WHOLE_JOBS_ALLOWED = {
     "tasks.rerun_all": "all tasks are requeued",
     "tasks.end_repeated_test": "as above",
     "tasks.roles": "when a job has got tasks: once at its submission, and when people add frames",
+    "lists.frames_of_tasks": "when cells of a job are first read, and after it has got tasks",
     "tasks.set_all_counted": "as above",
     "history.recent_jobs": "stops at the first range of an image; else reads its few results",
     "history.may_be_copied": "only in jobs with holds, when the pace is measured anew",

@@ -5,7 +5,7 @@ Lists, the page, downloads, videos and the checks of frames all read it from her
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Set
+from collections.abc import Iterable, Mapping, Sequence, Set
 from enum import Enum, auto
 from operator import attrgetter
 from typing import Final
@@ -19,7 +19,7 @@ from flamenco_p2p.farm.job_reports import EarlierResults
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import DesiredState, TaskState
 from flamenco_p2p.farm.tasks import TaskRole
-from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
+from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames, parse_frames
 
 _NO_RESULTS: Final = (TaskRole.TEST, TaskRole.PROBE, TaskRole.SLICE)
 _EARLIER: Final = "from before the last change of overrides"
@@ -71,6 +71,27 @@ def by_frame(states: Iterable[FrameState]) -> dict[int, FrameState]:
     """Return the state of each rendered frame. A frame of a chunk may have a second task."""
     done = (one for one in states if one.attempt and one.role is TaskRole.FRAME and one.frames)
     return {frame: one for one in oldest_first(done) for frame in parse_frames(one.frames)}
+
+
+def shared_frames(tasks: Iterable[tuple[int, str]]) -> dict[int, list[int]]:
+    """Return the frames that several tasks render, with those tasks. `tasks`: number and frames."""
+    first: dict[int, int] = {}
+    shared: dict[int, list[int]] = {}
+    for task, frames in tasks:
+        for frame in listed_frames(frames):
+            if first.setdefault(frame, task) != task:
+                shared.setdefault(frame, [first[frame]]).append(task)
+    return shared
+
+
+def shown_task(states: Sequence[FrameState]) -> int:
+    """Return which of the tasks of one frame stands for that frame on the page.
+
+    A job's progress counts the frame for the last task, so that task is shown until it has a
+    picture. From then on the picture that counts is shown.
+    """
+    last = max(states, key=attrgetter("task"))
+    return (oldest_first(states)[-1] if last.attempt else last).task
 
 
 def earlier_results(states: Iterable[FrameState], *, names_frames: bool) -> EarlierResults | None:

@@ -10,6 +10,7 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Collection, Sequence
 from enum import StrEnum
+from functools import cache, lru_cache
 
 import msgspec
 from msgspec import Struct
@@ -20,7 +21,7 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.levels import NOTES, SETS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
-from flamenco_p2p.rules.frames.frame_state import FrameState
+from flamenco_p2p.rules.frames.frame_state import FrameState, shared_frames, shown_task
 from flamenco_p2p.rules.jobs.rerendering import ExistingTask, number_ranges
 from flamenco_p2p.rules.jobs.status import (
     ENDED_STATUSES,
@@ -30,7 +31,7 @@ from flamenco_p2p.rules.jobs.status import (
 )
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.farm import Reads, query, with_roles
-from flamenco_p2p.store.reads.frames import frame_state
+from flamenco_p2p.store.reads.frames import frame_state, frame_states
 from flamenco_p2p.store.rows import JobRow, level_of
 from flamenco_p2p.wire.migration import MovedCommand, MovedTask
 from flamenco_p2p.wire.tasks import TaskCell, short_worker_id
@@ -279,13 +280,16 @@ class TaskSummaries(Reads):
     ) -> list[TaskCell]:
         """Return a page of tasks in order; `since`: only those changed after that log entry."""
         row = JobRow.load(db, job)
-        return [] if row is None else _cells(db, row, after, limit, since)
+        return (
+            [] if row is None else _with_shown_tasks(db, row, _cells(db, row, after, limit, since))
+        )
 
     @query
     def by_number(self, db: sqlite3.Connection, job: JobId, numbers: list[int]) -> list[TaskCell]:
         if (row := JobRow.load(db, job)) is None:
             return []
-        return [cell for no in numbers for cell in _cells(db, row, no - 1, 1, -1) if cell.no == no]
+        cells = [cell for no in numbers for cell in _cells(db, row, no - 1, 1, -1) if cell.no == no]
+        return _with_shown_tasks(db, row, cells)
 
     @query
     def jobs_since(self, db: sqlite3.Connection, index: int) -> tuple[list[JobId], list[JobId]]:
@@ -313,6 +317,33 @@ def _cell(
     shown, others = (of.frames, "") if of.role.shows_frames else ("", of.frames)
     facts = done, of.steps, worker, of.seconds, shown, of.role, others, of.ended_ms
     return TaskCell(of.task, name, type_, status, *facts)
+
+
+def _with_shown_tasks(db: sqlite3.Connection, job: JobRow, cells: list[TaskCell]) -> list[TaskCell]:
+    """Add to cells which task is shown for each frame that they share with other tasks."""
+    if not cells or not (shared := _shared_frames(db, job.id, job.n_total)):
+        return cells
+
+    @cache
+    def state_of(task: int) -> FrameState:
+        [state] = frame_states(db, job.id, task, task, at_least=TaskState.WAITING)
+        return state
+
+    @cache
+    def shown_for(frame: int) -> tuple[int, int]:
+        return frame, shown_task([state_of(task) for task in shared[frame]])
+
+    def completed(cell: TaskCell) -> TaskCell:
+        shown = tuple(shown_for(frame) for frame in listed_frames(cell.frames) if frame in shared)
+        return msgspec.structs.replace(cell, shown_tasks=shown)
+
+    return [completed(cell) for cell in cells]
+
+
+@lru_cache(16)
+def _shared_frames(db: sqlite3.Connection, job: JobId, _task_count: int) -> dict[int, list[int]]:
+    """Return a job's `shared_frames`. This reads all tasks, so it is kept until tasks are added."""
+    return shared_frames(with_roles(db, LISTS["frames_of_tasks"], (job,)))
 
 
 def known_ids(db: sqlite3.Connection, ids: Sequence[bytes]) -> list[bytes]:

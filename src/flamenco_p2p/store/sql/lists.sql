@@ -56,6 +56,8 @@ SELECT count(*) FROM tasks INDEXED BY tasks_in_trouble
 SELECT tasks.name, tasks.type, tasks.attempt_id IS NOT NULL, failed_at, @frame_state
  WHERE jobs.job_id = :job AND tasks.task_no > :after AND tasks.mod > :since
  ORDER BY tasks.task_no LIMIT :limit
+-- name: frames_of_tasks
+SELECT task_no, tasks.frames FROM tasks WHERE job_id = ? AND tasks.role = 'frame'
 -- name: jobs_since
 SELECT job_id FROM jobs WHERE mod > ? AND complete = 1
 -- name: removed_since

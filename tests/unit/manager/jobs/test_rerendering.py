@@ -23,9 +23,11 @@ from flamenco_p2p.farm.levels import ROLES
 from flamenco_p2p.farm.statuses import AttemptOutcome, JobStatus, TaskStatus
 from flamenco_p2p.manager.jobs.rerendering import Rerendering
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
+from flamenco_p2p.manager.state_sync import ChangeSet
 from flamenco_p2p.raft.types import EntryKind
 from flamenco_p2p.store.database import open_reader
 from flamenco_p2p.store.reads.lists import Lists, TaskQuery
+from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.wire.cluster.decisions import decode_batch
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.jobtypes.in_this_process import SHIPPED
@@ -244,6 +246,34 @@ async def test_a_frame_of_a_chunk_that_is_rendered_again_counts_once(
     assert await progress() == (5, 6, "frame")
     await farm.does_all(worker)
     assert await progress() == (6, 6, "frame")
+
+
+@pytest.mark.parametrize("level", [ROLES - 1, newest_level()])
+async def test_the_page_is_told_which_of_a_frames_tasks_has_the_newest_picture(
+    farm: SmallFarm, shipped: JobCompiler, wait
+) -> None:
+    async def render(frames: str):
+        wait(1)
+        return await rerendering(farm, shipped).render_frames(job, frames, clock.fresh_request_id())
+
+    async def shown() -> list[tuple[int, int]]:
+        cells = await farm.manager.state_sync.task_summaries(job, 0, 100)
+        return [pair for cell in cells for pair in cell.shown_tasks]
+
+    job, worker = await submit_chunks(farm, shipped), await farm.worker()
+    await farm.does_all(worker)
+    assert await shown() == []
+    [single] = (await render("2")).added
+    assert await shown() == [(2, single.no)] * 2
+    await farm.does_all(worker)
+    chunk, *_ = (await render("1-3")).requeued
+    assert await shown() == [(2, single.no)] * 2
+    await farm.does_all(worker)
+    assert await shown() == [(2, chunk.no)] * 2
+    changes = ChangeSet(job)
+    changes.tasks.add(chunk.no)
+    [streamed] = (await farm.manager.state_sync.render_changes(changes)).job.cells
+    assert streamed.shown_tasks == ((2, chunk.no),)
 
 
 def logged(folder: Path) -> list[d.AnyDecision]:

@@ -5,15 +5,15 @@
  * Rows are as in the API's `JobCells`. A task's details are requested when people look at it.
  */
 
-/** @typedef {[number, string, string, string, number, number, string, number, string, string, string, number]} Cell */
+/** @typedef {[number, string, string, string, number, number, string, number, string, string, string, number, [number, number][]?]} Cell */
 
 /** The columns of a row. */
-export const NO = 0, NAME = 1, TYPE = 2, STATUS = 3, STEPS = 4, TOTAL_STEPS = 5, WORKER = 6, SECONDS = 7, FRAMES = 8, ROLE = 9, OTHER_FRAMES = 10, ENDED = 11;
+export const NO = 0, NAME = 1, TYPE = 2, STATUS = 3, STEPS = 4, TOTAL_STEPS = 5, WORKER = 6, SECONDS = 7, FRAMES = 8, ROLE = 9, OTHER_FRAMES = 10, SHOWN_TASKS = 12;
 
 /** A waiting task names the machine that had it last. @param {Cell} row */
 export const hasMachine = (row) => !['queued', 'paused'].includes(row[STATUS]);
 
-/** @typedef {{frames: Int32Array, rows: Int32Array, parts: Int32Array, counts: Int32Array, pieces: Map<number, number[]>, hasTwins: boolean}} Frames */
+/** @typedef {{frames: Int32Array, rows: Int32Array, parts: Int32Array, counts: Int32Array, pieces: Map<number, number[]>}} Frames */
 
 export class Tasks {
   /** @param {string} job */
@@ -37,6 +37,8 @@ export class Tasks {
     /** The task that made each of them. @type {Map<number, number>} */
     this.thumbnailTasks = new Map();
     this.areThumbnailsKnown = false;
+    /** The task that the node has named for each frame of several tasks, and when. @type {Map<number, {task: number, at: number}>} */
+    this.shownTasks = new Map();
     /** @type {Frames | null} */
     this.frameIndex = null;
   }
@@ -48,6 +50,7 @@ export class Tasks {
     for (const cell of cells) {
       if (requestedAt === undefined) this.updatedAt.set(cell[NO], now);
       else if ((this.updatedAt.get(cell[NO]) ?? 0) > requestedAt) continue;
+      this.#noteShownTasks(cell[SHOWN_TASKS], requestedAt ?? now);
       const index = this.rowIndex.get(cell[NO]);
       if (index !== undefined) this.#count(this.rows[index][STATUS], -1);
       this.#count(cell[STATUS], 1);
@@ -56,12 +59,26 @@ export class Tasks {
         this.rowIndex.set(cell[NO], this.rows.push(cell) - 1);
         this.frameIndex = null;
       } else {
-        const mayCount = this.frameIndex?.hasTwins && this.rows[index][ENDED] !== cell[ENDED];
-        if (mayCount || this.rows[index][FRAMES] !== cell[FRAMES]) this.frameIndex = null;
+        if (this.rows[index][FRAMES] !== cell[FRAMES]) this.frameIndex = null;
         this.rows[index] = cell;
       }
     }
     if (unsorted) this.#sort();
+  }
+
+  /** Remember the node's newest choice for each frame. @param {[number, number][] | undefined} shown @param {number} at */
+  #noteShownTasks(shown, at) {
+    if (!shown && this.shownTasks.size) {
+      // An older manager has taken over, and will not keep these choices up to date.
+      this.shownTasks.clear();
+      this.frameIndex = null;
+    }
+    for (const [frame, task] of shown ?? []) {
+      const known = this.shownTasks.get(frame);
+      if (known && known.at > at) continue;
+      if (known?.task !== task) this.frameIndex = null;
+      this.shownTasks.set(frame, { task, at });
+    }
   }
 
   /** @param {[number, number, number][]} thumbnails frame, task, instant */
@@ -91,11 +108,11 @@ export class Tasks {
 
   /**
    * The frames, ascending, each with its row and its position among the row's frames; `counts`: frames per row.
-   * If two tasks render a frame, it belongs to the later one; of finished ones to that which ended last, as in the folder. `pieces`: by the row of an image, the rows of its slices, tiles and other cameras.
+   * If two tasks render a frame, it belongs to the one that the node names, else to the later one. `pieces`: by the row of an image, the rows of its slices, tiles and other cameras.
    * @returns {Frames}
    */
   get frames() {
-    return (this.frameIndex ??= buildFrames(this.rows));
+    return (this.frameIndex ??= buildFrames(this.rows, this.shownTasks));
   }
 
   /** The tasks before the job's pause, which render its test frames. */
@@ -179,31 +196,25 @@ function findPieces(rows, owners) {
   }));
 }
 
-/** @param {Cell[]} rows @returns {Frames} */
-function buildFrames(rows) {
+/** @param {Cell[]} rows @param {Tasks['shownTasks']} shownTasks @returns {Frames} */
+function buildFrames(rows, shownTasks) {
   /** @type {Map<number, [number, number]>} */
   const found = new Map();
-  /** Of finished tasks that a later one has displaced. @type {typeof found} */
-  const newest = new Map();
-  const endOf = (/** @type {[number, number] | undefined} */ at) => (at && rows[at[0]][ROLE] === 'frame' && rows[at[0]][ENDED]) || 0;
   const counts = new Int32Array(rows.length);
-  let hasTwins = false;
   rows.forEach((row, index) => {
     let part = 0;
     for (const [first, last] of spansOf(row[FRAMES])) {
       for (let frame = first; frame <= last; frame++) {
         const twin = found.get(frame);
-        hasTwins ||= Boolean(twin) && row[ROLE] === 'frame';
-        if (twin && endOf(twin) >= endOf(newest.get(frame))) newest.set(frame, twin);
-        found.set(frame, [index, part++]);
+        if (!twin || rows[twin[0]][NO] !== shownTasks.get(frame)?.task) found.set(frame, [index, part]);
+        part++;
       }
     }
     counts[index] = part;
   });
-  for (const [frame, at] of newest) if (endOf(at) > (endOf(found.get(frame)) || Infinity)) found.set(frame, at);
   const frames = Int32Array.from(found.keys()).sort();
   const pieces = findPieces(rows, Array.from(found.values(), ([row]) => row));
-  const result = { frames, rows: new Int32Array(frames.length), parts: new Int32Array(frames.length), counts, pieces, hasTwins };
+  const result = { frames, rows: new Int32Array(frames.length), parts: new Int32Array(frames.length), counts, pieces };
   frames.forEach((frame, at) => {
     [result.rows[at], result.parts[at]] = /** @type {[number, number]} */ (found.get(frame));
   });
