@@ -34,7 +34,7 @@ from flamenco_p2p.wire.submissions import Problem
 _IMAGE, _META, _SCENE, _SPEED = 0, 1, 2, 29  # types of strips
 _SEQUENCE: Final = 2  # the source of an image
 _REVERSED: Final = 1 << 7
-_RETIMING: Final = (b"startstill", b"endstill", b"retiming_keys_num", b"retiming_handle_num")
+_RETIMING: Final = (b"startstill", b"endstill", b"retiming_handle_num")
 _TIMING_PROPERTY: Final = re.compile(r"(frame|cyclic|strobe)\w*$")
 
 
