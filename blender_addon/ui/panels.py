@@ -243,6 +243,16 @@ def _draw_speed_up(layout, width, scene, jobs):
             _draw_finding(layout, width, finding, "INFO")
 
 
+class FLAMENCO_P2P_PT_jobs(Subpanel, bpy.types.Panel):
+    """Panels that other add-ons show about your jobs"""
+
+    bl_label = "Jobs"
+    bl_options = {"HIDE_HEADER"}
+
+    def draw(self, _context):
+        """Draw nothing: studios name this released panel as the parent of their own."""
+
+
 class FLAMENCO_P2P_PT_variants(Subpanel, bpy.types.Panel):
     """Render several cameras, scenes, view layers and looks with one click"""
 

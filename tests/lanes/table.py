@@ -95,6 +95,7 @@ ON_EACH_WHEEL = (
 IN_THE_PROGRAM = (
     "tests/addon/blender/test_in_a_window.py",
     "tests/addon/blender/test_in_blender.py",
+    "tests/addon/blender/test_studio_panels.py",
     "tests/unit/worker/commands/test_blender_video.py::test_the_sound_has_the_samples_of_blenders_own_video",
 )
 """Repeated with today's real program, besides the tests with the mark `real_blender`."""
