@@ -29,6 +29,7 @@ from hypothesis import strategies as st
 
 from flamenco_p2p.cluster.persistence import disk_reserve
 from tests import forked_children, forks
+from tests.lanes import table
 from tests.versions import embedded_version, installed_version, numbers
 
 IN_WINE = sys.platform == "win32" and hasattr(ctypes.windll.ntdll, "wine_get_version")
@@ -243,6 +244,23 @@ def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.Tes
         report.outcome = "failed"
         report.longrepr = f"skipped, which CI=true forbids: {report.longrepr}"
     return report
+
+
+def pytest_terminal_summary(
+    terminalreporter: pytest.TerminalReporter, config: pytest.Config
+) -> None:
+    """Say which tests a run without paths has left out, and how to run them."""
+    if config.args_source is not pytest.Config.ArgsSource.TESTPATHS:
+        return
+    left_out = {
+        **table.lanes_outside(config.getini("testpaths")),
+        "blenders": ["scenes on other versions of Blender"],
+        "windows": ["tests/windows"],
+    }
+    terminalreporter.section("left out of this run")
+    for lane, places in left_out.items():
+        terminalreporter.line(f"{', '.join(places)}: run `python -m tests {lane}`")
+    terminalreporter.line("CONTRIBUTING.md also lists the long tests and benchmarks.")
 
 
 @pytest.fixture

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 
@@ -121,3 +121,12 @@ def to_collect(places: Iterable[str]) -> list[str]:
     """Return the folders and files that have these places, each test only once."""
     paths = dict.fromkeys(place.partition("::")[0] for place in places)
     return [path for path in paths if not any(path.startswith(f"{one}/") for one in paths)]
+
+
+def lanes_outside(paths: Sequence[str]) -> dict[str, list[str]]:
+    """Return the lanes that have no test below these paths, each with its places."""
+    return {
+        name: [*lane.places]
+        for name, lane in LANES.items()
+        if not any(is_in(place, path) for place in lane.places for path in paths)
+    }

@@ -1,6 +1,8 @@
 """Each test has a lane, and the documents name the lanes and commands that exist."""
 
 import re
+import subprocess
+import sys
 import tomllib
 
 import pytest
@@ -41,6 +43,16 @@ def test_the_longest_place_decides_and_a_longer_name_is_another_place():
 def test_ci_runs_the_readmes_command_and_then_all_other_lanes():
     second = re.findall(r"```sh\n(.*)\n```", text("README.md"))[1]
     assert f"\n{second} &&\n    .venv/bin/python -m tests others\n" in text(".ci/run")
+
+
+@pytest.mark.parametrize("paths", [[], ["tests/unit"]])
+def test_pytest_without_paths_says_how_to_run_the_lanes_that_it_leaves_out(paths):
+    # Collecting the tests would take long, and does not change the advice.
+    command = [sys.executable, "-m", "pytest", "--collect-only", "--ignore-glob=*", *paths]
+    said = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False).stdout
+    left_out = NAMES.keys() - {"quick", "render", "others", *NAMES["blenders"]}
+    assert {*re.findall(r"run `python -m tests (\w+)`", said)} == (set() if paths else left_out)
+    assert ("tests/browser: run `python -m tests page`" in said) == (not paths)
 
 
 def test_contributing_names_each_lane():
