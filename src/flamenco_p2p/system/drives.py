@@ -45,6 +45,17 @@ class NotAnswering(StorageUnfit):
         )
 
 
+class NoThread(NotAnswering):
+    """The system refuses a thread, so no drive can be reached at the moment."""
+
+    def __init__(self) -> None:
+        StorageUnfit.__init__(
+            self,
+            "This machine cannot start another thread to reach its drives.",
+            remedy="Close some programs, or raise the limit of processes.",
+        )
+
+
 class OwnThreads(Executor):
     def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         future = Future[T]()
@@ -56,7 +67,10 @@ class OwnThreads(Executor):
                 except BaseException as error:  # the caller gets it
                     future.set_exception(error)
 
-        Thread(target=work, name="drive", daemon=True).start()
+        try:
+            Thread(target=work, name="drive", daemon=True).start()
+        except RuntimeError as error:
+            raise NoThread from error
         return future
 
 
@@ -67,9 +81,13 @@ class _Call(Generic[T]):
         self.path, self.step_s, self.heard_s = path, step_s, clock.steady_s()
         self.asking: Path | None = Path(path.anchor)
         self.has_begun = self.is_abandoned = False
-        _calls.add(self)
         loop = asyncio.get_running_loop()
-        self.future = loop.run_in_executor(OwnThreads(), copy_context().run, self._work, action)
+        _calls.add(self)  # the thread may end, and remove the call, before its start returns
+        try:
+            self.future = loop.run_in_executor(OwnThreads(), copy_context().run, self._work, action)
+        except BaseException:
+            _calls.discard(self)
+            raise
 
     def _work(self, action: Callable[[], T]) -> T:
         self.has_begun = True
@@ -103,6 +121,18 @@ class _Call(Generic[T]):
 
 _calls: Final[set[_Call[Any]]] = set()  # of the process: their threads may outlast an event loop
 _current: Final = ContextVar[_Call[Any] | None]("call", default=None)
+
+
+def _try_call(
+    path: Path, action: Callable[[], T], step_s: float = STEP_S, due_s: float = math.inf
+) -> _Call[T] | None:
+    """Start a call. Without a thread, return None until `due_s`, and then raise `NoThread`."""
+    try:
+        return _Call(path, action, step_s)
+    except NoThread:
+        if clock.steady_s() >= due_s:
+            raise
+        return None
 
 
 def _count_calls(path: Path) -> int:
@@ -157,6 +187,7 @@ async def run(
     call: _Call[T] | None = None
     question: _Call[None] | None = None
     pause_s, since_s = 0.002, math.inf
+    thread_due_s = clock.steady_s() + max(patience_s, ANSWER_S)
     most = AT_ONCE // 2 if patience_s else AT_ONCE  # long work leaves room for people's questions
     try:
         while call is None or not call.future.done():
@@ -167,12 +198,12 @@ async def run(
             if hangs and clock.steady_s() - since_s >= patience_s:
                 raise NotAnswering(place)
             if call is None and not hangs and _count_calls(path) < most:
-                call = _Call(path, lambda: action(*args), step_s)
+                call = _try_call(path, lambda: action(*args), step_s, thread_due_s)
             if call is None:
                 await asyncio.sleep(pause_s := min(2 * pause_s, ASK_EVERY_S))
                 continue
             if call.silent_s >= ASK_EVERY_S and not call.asking:
-                question = question if question in _calls else _Call(place, lambda: None)
+                question = question if question in _calls else _try_call(place, lambda: None)
             await asyncio.wait([call.future], timeout=ASK_EVERY_S / 2)
         return call.future.result()
     except asyncio.CancelledError:

@@ -4,6 +4,7 @@ import asyncio
 import math
 import os
 import threading
+from contextlib import contextmanager
 
 import pytest
 
@@ -102,3 +103,30 @@ async def test_an_action_that_returns_late_ends_before_its_next_step(tmp_path):
         is_back.set()
     await until(lambda: not drive_threads())
     assert await names_in(tmp_path) == []
+
+
+@contextmanager
+def without_new_threads():
+    """Ask for stacks that are larger than the address space, so that the system refuses threads."""
+    before = threading.stack_size(2**60)
+    try:
+        yield
+    finally:
+        threading.stack_size(before)
+
+
+@pytest.mark.linux
+async def test_a_refused_thread_is_named_and_blames_no_drive(nas):
+    with without_new_threads(), pytest.raises(drives.NotAnswering, match="another thread"):
+        await names_in(nas)
+    assert not drives.problems()
+    assert await names_in(nas) == []
+
+
+@pytest.mark.linux
+async def test_a_call_waits_until_the_system_has_a_thread_again(nas):
+    async with asyncio.TaskGroup() as group:
+        with without_new_threads():
+            call = group.create_task(drives.wait(nas, os.listdir, nas))
+            await asyncio.sleep(0)  # the task makes its first try
+    assert call.result() == []
