@@ -151,7 +151,7 @@ class Job:
     folder: str = ""  # where its frames arrive; "" if unknown or on another machine
     picture: Picture | None = None
     speed_ups: Mapping[str, float] = field(default_factory=dict)  # factors, by `SPEED_UPS`
-    lost_results: str = ""  # what has become of them in its folder, in a sentence
+    lost_results: str = ""  # says what has become of them in its folder, or why that is unknown
     is_outdated: bool = False  # its files have changed since it was submitted
     done_by: str = ""
     version: int = 0  # among the jobs of its name; 0: it is the only one

@@ -31,7 +31,7 @@ from .answers import (
 )
 from .background import start_thread
 from .connecting import Farm, find_farms
-from .errors import FarmError, NodeNotResponding, NodeUnreachable, RequestRefused
+from .errors import FarmError, NodeNotResponding, NodeUnreachable, NotFound, RequestRefused
 from .farm_client import FarmClient
 from .find_node import Node, origin, own_node
 from .formatting import current_job
@@ -264,8 +264,7 @@ class Watch:
         for at, job in enumerate(jobs):
             is_large = job.members or (job.has_ended and job.total > MAX_RESULTS)
             if (at == 0 or job.awaits_approval) and not is_large:
-                with suppress(FarmError):  # an older node
-                    found[at] = client.with_changes(job)
+                found[at] = _compared(client, job)
         self.compared_s, took_s = began_s, time.monotonic() - began_s
         self.comparison_due_s = began_s + max(RESULTS_EVERY_S, 50 * took_s)
         return tuple(found)
@@ -373,6 +372,18 @@ def _row(client: FarmClient, jobs: list[Job], known: Job | None, *, newest: bool
             row = with_folder(client, replace(whole, listed=row.listed, lost_results=lost))
     shown = replace(row, id=pictured(jobs).id)
     return replace(row, picture=_picture(client, shown, known)) if newest else row
+
+
+def _compared(client: FarmClient, job: Job) -> Job:
+    """Return a job with the changes of its files, or with the reason why they are unknown."""
+    try:
+        return client.with_changes(job)
+    except NotFound:  # the node is older, or the job has just been deleted
+        return job
+    except FarmError as error:
+        if job.has_ended or job.awaits_approval:  # the artist relies on the check only then
+            return replace(job, lost_results=f"Its files were not checked. {error}")
+        return job
 
 
 def _picture(client: FarmClient, job: Job, known_job: Job | None) -> Picture | None:

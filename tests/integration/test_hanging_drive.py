@@ -1,10 +1,13 @@
 """A real node and its commands, while a drive with people's folders hangs."""
 
+import re
 import shutil
 from pathlib import Path
 
 import pytest
 
+from blender_addon.core.find_node import DATA_DIR, own_node
+from blender_addon.core.watch import Watch
 from tests.hanging_drive import hanging
 from tests.integration.studio import final_status, patiently, save_scenes
 
@@ -47,3 +50,25 @@ def test_a_hanging_drive_stops_only_what_needs_it(started, tmp_path: Path):
         assert str(nas) in started.run("submit", str(nas / "shot.blend"), expect=2).stderr
         started.run("stop")
         assert started.node.wait(10) == 0
+
+
+def test_commands_and_panel_say_that_they_could_not_check_a_jobs_files(started, tmp_path: Path):
+    (nas := tmp_path / "nas").mkdir()
+    save_scenes({nas / "shot.blend": ""})
+    job = started.answer("submit", str(nas / "shot.blend"), "--frames", "1", "--wait")
+    here = own_node({DATA_DIR: str(started.data_dir)})
+    watch = Watch(
+        submitter=job["submitter"],
+        cache_file=tmp_path / "types",
+        software="test",
+        find=lambda: here,
+    )
+    watch.refresh()
+    reason = re.compile("not checked.*does not answer")
+    with hanging(nas):
+        assert reason.search(started.run("jobs", job["id"]).stderr)
+        try:
+            patiently(lambda: watch.keep_fresh() or reason.search(watch.view.jobs[0].lost_results))
+        finally:
+            watch.close()
+        assert reason.search(started.run("requeue", job["id"]).stderr)

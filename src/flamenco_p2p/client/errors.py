@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Final
 
@@ -54,6 +54,19 @@ class suppress_status(AbstractContextManager[None, bool]):  # noqa: N801 -- as `
 
     def __exit__(self, _type: object, error: object, _traceback: object) -> bool:
         return isinstance(error, FarmSaid) and error.answered in self._statuses
+
+
+@contextmanager
+def optional_request(consequence: str, say: Callable[[str], None]) -> Iterator[None]:
+    """Report the failure of a request that the caller can do without, and continue.
+
+    A node that is too old to have the route is no failure. `consequence`: a sentence for people.
+    """
+    try:
+        with suppress_status(404, 405):
+            yield
+    except FarmError as error:
+        say(f"{consequence} {error}")
 
 
 @contextmanager

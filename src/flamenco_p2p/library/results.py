@@ -21,7 +21,7 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import as_record
-from flamenco_p2p.client.errors import FarmSaid
+from flamenco_p2p.client.errors import FarmSaid, optional_request
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
 from flamenco_p2p.data_folder import cache_folder
@@ -134,7 +134,7 @@ async def fetch_job(
             remedy="Choose another folder, or make this one writable.",
         ) from error
     if token and is_final:
-        with suppress(FarmError):  # an older node does not know this request
+        with optional_request("Warnings about the job's folder were not cleared.", say):
             await farm.forget_lost_folder(job.id, token)
     return fetched
 

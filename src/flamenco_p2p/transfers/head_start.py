@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import aclosing, asynccontextmanager, suppress
+from contextlib import aclosing, asynccontextmanager
 from dataclasses import dataclass, field
 from itertools import filterfalse, islice
 from typing import Final
@@ -61,8 +61,10 @@ class HeadStart:
         recent: set[tuple[Peer, ExpectedScene]] = set()
 
         async def send(member: Peer, scene: ExpectedScene) -> None:
-            with suppress(FarmError):  # also of an older node
+            try:
                 await self._peers.announce(member.url, scene)
+            except FarmError as error:  # an announcement only saves time
+                log.debug("%s takes no announcement of a scene: %s", member.name, error)
             await asyncio.sleep(REPEAT_AFTER_S)
             recent.remove((member, scene))
 

@@ -41,7 +41,7 @@ from flamenco_p2p.cli.summary import (
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.base_client import AnyJson, as_record
-from flamenco_p2p.client.errors import FarmSaid
+from flamenco_p2p.client.errors import FarmSaid, optional_request
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Conflict, FarmError, Refused
 from flamenco_p2p.farm.ids import short_id
@@ -190,7 +190,9 @@ def requeue(*, jobs: tuple[str, ...], tasks: tuple[str, ...], elsewhere: bool) -
 
 def _warn_of_changed_files(job: Job) -> None:
     if job.storage and job.storage.files:
-        with suppress(FarmError):  # an older node
+        with optional_request(
+            f"The files of {label(job)} were not checked for changes.", print_note
+        ):
             if causes := call(routes.FETCH_JOB_CHANGES, job.id).causes:
                 print_note(
                     f"{label(job)} renders its files as they were submitted, although "

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from typing import Final
 
 import click
@@ -34,8 +33,8 @@ from flamenco_p2p.cli.output import (
 from flamenco_p2p.cli.tables import coloured, print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.base_client import AnyJson, as_record
+from flamenco_p2p.client.errors import optional_request
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, short_id
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.statuses import TaskStatus
@@ -148,7 +147,7 @@ async def _collect_report(farm: FarmClient, job_id: str, token: str) -> AnyJson:
     has_errors = job.summary.failures or (job.eta and job.eta.is_failing)
     lost = ""
     if job.status == "completed" and files.folder:
-        with suppress(FarmError):  # an older node
+        with optional_request("The results in the job's folder were not checked.", print_note):
             lost = (await farm.call(routes.FETCH_JOB_CHANGES, job.id)).lost_results
     return {
         **details,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from contextlib import suppress
 from typing import Final
 
 import click
@@ -17,7 +16,7 @@ from flamenco_p2p.cli.farm_requests import (
     warn_if_disconnected,
 )
 from flamenco_p2p.cli.options import complete_job, farm_options
-from flamenco_p2p.cli.output import ago, duration, print_line, print_lines, wants_json
+from flamenco_p2p.cli.output import ago, duration, print_line, print_lines, print_note, wants_json
 from flamenco_p2p.cli.summary import (
     command_line,
     label,
@@ -27,7 +26,7 @@ from flamenco_p2p.cli.summary import (
     state_phrase,
 )
 from flamenco_p2p.cli.tables import coloured, print_table
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.client.errors import optional_request
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import Repair
 from flamenco_p2p.farm.job_views import Topic
@@ -100,7 +99,7 @@ def _further_causes(job: Job, reasons: list[WaitingReason]) -> list[str]:
     if job.status == "completed":
         return notice_lines(job.id, call_farm(whole_view, job), Topic.DELIVERY)
     if any(one.code in _LACKS_PROGRAM for one in reasons):
-        with suppress(FarmError):  # an older node
+        with optional_request("It is unknown why the machines lack the program.", print_note):
             machines = call(routes.FETCH_UPDATE).machines
             said = " ".join(worker.sentence for one in reasons for worker in one.workers)
             return [note for one in machines for note in one.notes if note not in said]
