@@ -78,8 +78,8 @@ def test_new_ids_are_unique_and_contain_their_time(mint: type[bytes]) -> None:
         assert before <= int.from_bytes(each[:6], "big") <= clock.now_ms()
 
 
-def test_steady_time_does_not_go_back() -> None:
-    assert clock.steady_s() <= clock.steady_s()
+def test_steady_time_is_the_monotonic_clock_in_seconds() -> None:
+    assert time.monotonic() <= clock.steady_s() <= time.monotonic()
 
 
 def test_request_ids_are_unique() -> None:
