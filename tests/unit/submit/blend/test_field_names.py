@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from blender_asset_tracer.blendfile import BlendFile
 
+from flamenco_p2p.in_blender.tables.simulation_kinds import SimulationKind
 from flamenco_p2p.rules.changes.fingerprints import FIRST_BLENDER
 from flamenco_p2p.submit import blend
 from flamenco_p2p.submit.blend.fingerprint import animation, ignored_fields
@@ -61,10 +62,7 @@ OTHER_WORDS = {
         *("cycles", "denoiser", "device", "shading_system", "use_denoising"),
         *("x", "y", "sch", "min", "max"),
     },
-    "simulation_zones.py": {
-        *("type", "Item_"),
-        *("GroupOutput", "RepeatInput", "ElementInput", "ClosureInput"),
-    },
+    "simulation_zones.py": {"type", "Item_"},
 }
 """Bytes in the code that are custom properties, or only parts of names."""
 JOINED_NAMES = {"custom_mode", "custom_filepath", "xsch", "ysch"}
@@ -102,7 +100,7 @@ def names_asked_by(module: str) -> set[str]:
 def names_to_check(version: int) -> set[str]:
     """Return all structures, and fields such as `Scene.r.sfra`, that count in a Blender's files."""
     has_fingerprints = version >= FIRST_BLENDER
-    names = set()
+    names = {kind.structure.decode() for kind in SimulationKind}
     for module in MODULES:
         if has_fingerprints or not module.startswith("fingerprint/"):
             names.update(filter(STRUCTURE.fullmatch, names_asked_by(module)))

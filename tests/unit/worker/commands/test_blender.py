@@ -188,7 +188,8 @@ async def test_without_a_suitable_blender_the_error_gives_the_reason() -> None:
         ),
         (
             "echo No licence; echo Read blend: a; echo The file is open.; echo Blender 5.2.2 LTS; "
-            "echo Evaluating 2 earlier frames; echo Scene switch for render: A; "
+            "echo Evaluating 2 earlier frames, as this one needs them.; "
+            "echo Scene switch for render: A; "
             "echo 'Error: Not freed memory blocks: 2'; echo Blender quit; exit 3",
             "Blender ended with an error. From its last messages: No licence. "
             "(command exited abnormally with code 3)",
