@@ -237,7 +237,7 @@ def test_after_an_edit_the_button_keeps_the_frames_that_it_leaves_alone():
     for frame in (1, 11, 12):
         cube.location.x = frame / 12
         cube.keyframe_insert("location", frame=frame)
-    for curve in module("frame_choices")._curves(cube.animation_data):
+    for curve in module("frame_choices").played_curves(cube.animation_data):
         for key in curve.keyframe_points:
             key.interpolation = "LINEAR"
     saved_scene("fixed.blend")
