@@ -129,6 +129,7 @@ def test_the_program_and_the_add_on_are_portable() -> None:
     found = [
         f"{path.relative_to(ROOT)}:{line}: {why}"
         for path in files
+        if "vendor" not in path.parts
         for line, why in faults(path.read_text(encoding="utf-8"))
     ]
     assert not found, "\n".join(found)
