@@ -33,6 +33,7 @@ from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.farm.cluster import Manager
 from flamenco_p2p.farm.errors import NotManager, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.farm.versions import version_key
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
 from flamenco_p2p.wire.farm_info import Error
@@ -41,7 +42,6 @@ from flamenco_p2p.wire.older_nodes import (
     lacks_route,
     may_need_update,
     update_advice,
-    version_numbers,
     with_advice,
 )
 from flamenco_p2p.wire.route import Routing
@@ -361,9 +361,7 @@ async def relayed_body(
         one.name: one.version
         for one in cluster.nodes()
         if one.id == node
-        and (
-            lacks_route(status, body) or version_numbers(one.version) < version_numbers(__version__)
-        )
+        and (lacks_route(status, body) or version_key(one.version) < version_key(__version__))
     }
     return with_advice(status, body, update_advice(older))
 

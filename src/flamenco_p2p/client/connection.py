@@ -19,6 +19,7 @@ from flamenco_p2p import __version__
 from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.trust import SystemTrust
 from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.versions import version_key
 from flamenco_p2p.routes import GET_CLUSTER
 from flamenco_p2p.rules.errors import certificate_problem
 from flamenco_p2p.system.errors import connection_error_text
@@ -27,7 +28,6 @@ from flamenco_p2p.wire.farm_info import Cluster
 from flamenco_p2p.wire.older_nodes import (
     may_need_update,
     update_advice,
-    version_numbers,
     with_advice,
 )
 from flamenco_p2p.wire.route import USUAL_LIMIT_S
@@ -146,9 +146,9 @@ class Connection:
         manager = None if farm.manager is None else farm.manager.id
         itself = f"http://{URL(self.url).host_port_subcomponent}/"  # as a node lists itself
         asked = (one for one in farm.nodes if one.id == manager or one.url == itself)
-        own = version_numbers(__version__)
+        own = version_key(__version__)
         return update_advice(
-            {one.name: one.version for one in asked if version_numbers(one.version) < own}
+            {one.name: one.version for one in asked if version_key(one.version) < own}
         )
 
     @asynccontextmanager

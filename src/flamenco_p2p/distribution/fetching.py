@@ -19,25 +19,65 @@ from contextlib import suppress
 from functools import cache
 from http.client import HTTPException
 from importlib import import_module
-from typing import Final
-from urllib.parse import urljoin, urlsplit
+from typing import Final, NamedTuple
+from urllib.parse import unquote, urljoin, urlsplit
 from urllib.request import urlopen
 
 from flamenco_p2p.bundled_files import bundled_file
 from flamenco_p2p.distribution import packing
 from flamenco_p2p.distribution.packing import Files
 from flamenco_p2p.farm.errors import Conflict
+from flamenco_p2p.rules.requirements import applicable
+from flamenco_p2p.vendor.packaging import tags
+from flamenco_p2p.vendor.packaging.utils import parse_wheel_filename
+from flamenco_p2p.vendor.packaging.version import Version
 
 SERIES: Final = "3.13"
-SYSTEMS: Final = {
-    "windows-x64": "win_amd64",
-    "macos-arm64": r"macosx_(10_\d+|11_0)_(arm64|universal2)",
-    "linux-x86_64": r"manylinux(1|2010|2014|_2_(\d|1\d|2[0-8]))_x86_64",
-}
-"""What can be fetched, with the platforms of its wheels."""
 
-_FOR_SERIES: Final = r"(py2\.)?py3-none|cp313-cp313|cp3(\d|1[0-3])-abi3"
-_PACKAGE: Final = re.compile(r"(?m)^([\w.-]+)==\S+(.*)((?:\n +--hash=.*)+)")
+
+class System(NamedTuple):
+    """A system for which a download can be fetched, as markers and wheels name it."""
+
+    markers: dict[str, str]
+    platforms: tuple[str, ...]
+
+
+SYSTEMS: Final = {
+    "windows-x64": System(
+        {
+            "os_name": "nt",
+            "sys_platform": "win32",
+            "platform_system": "Windows",
+            "platform_machine": "AMD64",
+        },
+        ("win_amd64",),
+    ),
+    "macos-arm64": System(
+        {
+            "os_name": "posix",
+            "sys_platform": "darwin",
+            "platform_system": "Darwin",
+            "platform_machine": "arm64",
+        },
+        tuple(tags.mac_platforms((11, 0), "arm64")),
+    ),
+    "linux-x86_64": System(
+        {
+            "os_name": "posix",
+            "sys_platform": "linux",
+            "platform_system": "Linux",
+            "platform_machine": "x86_64",
+        },
+        (
+            *(f"manylinux_2_{glibc}_x86_64" for glibc in range(5, 29)),
+            "manylinux1_x86_64",
+            "manylinux2010_x86_64",
+            "manylinux2014_x86_64",
+        ),
+    ),
+}
+
+_PYTHON_MARKERS: Final = {"python_version": SERIES, "python_full_version": f"{SERIES}.0"}
 _SILENCE_S: Final = 30.0
 _TRIES: Final = 3
 
@@ -69,21 +109,42 @@ def fetch(system: str) -> Files:
 def _wheels(system: str) -> Iterator[tuple[str, str]]:
     """Yield the address and the hash of each package's wheel; a native one if there is any."""
     index = os.environ.get("PIP_INDEX_URL", "https://pypi.org/simple").rstrip("/")
-    fitting = rf"-({_FOR_SERIES})-(\w+\.)*({SYSTEMS[system]}|any)(\.\w+)*\.whl$"
-    for name, condition, hashes in _PACKAGE.findall(_pins("packages.txt")):
-        if "sys_platform == 'linux'" in condition and not system.startswith("linux"):
-            continue
+    supported = _supported_tags(system)
+    for name, pinned in _pinned_packages(system):
         page = f"{index}/{name}/"
         links = re.findall(r'href="([^"#]+)#sha256=(\w{64})"', _read(page).decode(errors="replace"))
-        pinned = set(re.findall(r"\w{64}", hashes))
         wheels = [
             (urljoin(page, link), sha)
             for link, sha in links
-            if sha in pinned and re.search(fitting, link)
+            if sha in pinned and supported & _tags_of(link)
         ]
         if not wheels:
             raise Conflict(f"{urlsplit(page).hostname} lacks the expected file of {name}.")
         yield min(wheels, key=lambda one: ("-any.whl" in one[0], one[1]))
+
+
+def _pinned_packages(system: str) -> Iterator[tuple[str, list[str]]]:
+    """Yield the name and the allowed hashes of each package that a system needs."""
+    for line in _pins("packages.txt").replace("\\\n", "").splitlines():
+        requirement, *hashes = map(str.strip, line.split("--hash=sha256:"))
+        for needed in applicable([requirement], SYSTEMS[system].markers | _PYTHON_MARKERS):
+            yield needed.name, hashes
+
+
+def _supported_tags(system: str) -> set[tags.Tag]:
+    python, platforms = Version(SERIES).release, SYSTEMS[system].platforms
+    abi = f"cp{SERIES.replace('.', '')}"
+    return {
+        *tags.cpython_tags(python, [abi], platforms),
+        *tags.compatible_tags(python, abi, platforms),
+    }
+
+
+def _tags_of(link: str) -> frozenset[tags.Tag]:
+    try:
+        return parse_wheel_filename(unquote(posixpath.basename(urlsplit(link).path)))[-1]
+    except ValueError:  # the link leads to an archive of sources
+        return frozenset()
 
 
 def _checked(url: str, sha: str) -> bytes:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from contextlib import suppress
 from enum import StrEnum
@@ -120,8 +119,3 @@ def with_advice(status: int, body: bytes, advice: str) -> bytes:
     else:
         message = msgspec.json.decode(body)["message"] + if_new(advice)
     return msgspec.json.encode({"code": status, "message": message})
-
-
-def version_numbers(version: str) -> tuple[int, ...]:
-    """Return a key by which versions are compared."""
-    return tuple(int(one) for one in re.findall(r"[0-9]{1,9}", version.partition("+")[0])[:3])

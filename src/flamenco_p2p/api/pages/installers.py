@@ -37,9 +37,9 @@ from flamenco_p2p.distribution.packing import script
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.farm.versions import version_key
 from flamenco_p2p.system.networks import url_for_others
 from flamenco_p2p.wire.machines import Machine, Machines
-from flamenco_p2p.wire.older_nodes import version_numbers
 
 _CHUNK_BYTES: Final = 1 << 20
 _VISITED_HEADER: Final = "X-Flamenco-Visited"
@@ -76,7 +76,7 @@ async def _neighbours(request: web.Request, farm: Farm) -> list[tuple[NodeView, 
     """Return the other members that answer; the newest version last."""
     answer = msgspec.json.decode((await fetch_machines(request)).text or "{}", type=Machines)
     machines = {machine.node: machine for machine in answer.machines}
-    nodes = sorted(farm.cluster.view().nodes, key=lambda one: version_numbers(one.version))
+    nodes = sorted(farm.cluster.view().nodes, key=lambda one: version_key(one.version))
     return [
         (node, machines[format_id(node.id)])
         for node in nodes

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import datetime
 import re
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Final, NamedTuple
 
 from msgspec import structs
@@ -21,15 +21,12 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.software import Build, MachineSoftware, MachineUpdate, UpdateStep
 from flamenco_p2p.farm.text import count_noun, join_names
+from flamenco_p2p.farm.versions import Rank, version_key
 from flamenco_p2p.farm.workers import InstalledBlender, Worker
 from flamenco_p2p.rules.jobs.blender_needs import blender_fits, platform_fits
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable, job_sort_key, opens_file
-from flamenco_p2p.wire.older_nodes import version_numbers
 
 _TARGET: Final = re.compile(r"(\S+) ([0-9a-f]{16}) ([0-9]{1,18}) ([0-9]{1,6})( chosen)?")
-
-_REQUIREMENT: Final = re.compile(r"\s*([A-Za-z0-9._-]*)(?:\[.*\])?([^;]*)(?:;(.*))?")
-_PLATFORM: Final = re.compile(r"\s*sys_platform == ['\"](\w+)['\"]\s*")
 
 _STEPS: Final = {
     UpdateStep.COPYING: "copies and checks the new version",
@@ -59,9 +56,9 @@ def parse_target(text: str) -> UpdateTarget | None:
     return UpdateTarget(match[1], match[2], int(match[3]), int(match[4]), bool(match[5]))
 
 
-def rank(build: Build) -> tuple[tuple[int, ...], int]:
+def rank(build: Build) -> Rank:
     """Return a sort key; newer builds are greater."""
-    return version_numbers(build.version), build.committed_s
+    return version_key(build.version), build.committed_s
 
 
 def newest_build(machines: Iterable[MachineSoftware]) -> Build | None:
@@ -78,7 +75,7 @@ def holders(build: str, machines: Iterable[MachineSoftware]) -> list[MachineSoft
 def needs(machine: MachineSoftware, build: Build, *, is_chosen: bool) -> bool:
     """A different build that is not newer is needed only if a person has chosen it."""
     if machine.build is None:
-        return version_numbers(machine.version) <= version_numbers(build.version)
+        return version_key(machine.version) <= version_key(build.version)
     if machine.build.id == build.id:
         return False
     return rank(machine.build) < rank(build) or (is_chosen and rank(machine.build) == rank(build))
@@ -133,38 +130,6 @@ def next_machine(
         return has_failed_before, one.node == manager, one.node in busy, one.name
 
     return min(waiting_machines(target, machines), key=order, default=None)
-
-
-def unmet(
-    requirements: Iterable[str], installed: Callable[[str], str | None], platform: str
-) -> list[str]:
-    """Return the requirements, such as "click>=8.1", whose library is missing, too old or too new.
-
-    `installed` returns the version of a library. Extras and other conditions are not checked.
-    """
-    lacking = []
-    for requirement in requirements:
-        if (match := _REQUIREMENT.fullmatch(requirement)) is None:
-            continue
-        name, limits, condition = match.groups()
-        if condition and ((only := _PLATFORM.fullmatch(condition)) is None or only[1] != platform):
-            continue
-        if (version := installed(name)) is None or not _is_within(version_numbers(version), limits):
-            lacking.append(f"{name}{limits.strip()}")
-    return lacking
-
-
-def package_name(requirement: str) -> str:
-    """Return the package of a requirement, spelled as installers compare it."""
-    return re.sub(r"[._-]+", "-", re.split(r"[^\w.-]", requirement)[0]).lower()
-
-
-def _is_within(version: tuple[int, ...], limits: str) -> bool:
-    version = (*version, 0, 0)
-    return all(
-        version >= version_numbers(limit) if sign == ">=" else version < version_numbers(limit)
-        for sign, limit in re.findall(r"(>=|<)\s*([0-9.]+)", limits)
-    )
 
 
 def farm_update(

@@ -11,6 +11,7 @@ from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.errors import NODE_LOG
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.software import MachineSoftware
+from flamenco_p2p.farm.versions import version_key
 from flamenco_p2p.features.software import updates
 from flamenco_p2p.features.software.context import SoftwareContext
 from flamenco_p2p.features.software.copies import Copies
@@ -18,7 +19,6 @@ from flamenco_p2p.features.software.offers import Offers
 from flamenco_p2p.features.software.updater import Coordinator, Updater
 from flamenco_p2p.files.copy_folder import CopyFolder
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
-from flamenco_p2p.wire.older_nodes import version_numbers
 
 if TYPE_CHECKING:
     from flamenco_p2p.features.software.giving import Giving
@@ -56,7 +56,7 @@ class SoftwareService:
 
     async def own_software(self) -> MachineSoftware:
         config, neighbours = self._context.config, self._context.neighbours()
-        newest = max(neighbours, key=lambda one: version_numbers(one.version), default=None)
+        newest = max(neighbours, key=lambda one: version_key(one.version), default=None)
         url = updates.url_for_people(newest)
         build = await asyncio.to_thread(updates.running_build)
         by_hand = await asyncio.to_thread(updates.how_to_update, config, url)

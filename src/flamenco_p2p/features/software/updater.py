@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import sys
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -28,6 +27,7 @@ from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.features.software import rules, updates
 from flamenco_p2p.features.software.context import SoftwareContext
 from flamenco_p2p.features.software.offers import FolderCopies
+from flamenco_p2p.rules.requirements import applicable, is_met
 from flamenco_p2p.rules.settings.farm_settings import UPDATE_TO
 
 log = logging.getLogger(__name__)
@@ -180,7 +180,11 @@ def _lacking_libraries(folder: Path) -> list[str]:
 
     found = metadata.distributions(path=[str(folder)])
     requirements = [each for one in found for each in one.requires or ()]
-    return rules.unmet(requirements, installed, sys.platform)
+    return [
+        str(need)
+        for need in applicable(requirements, {})
+        if not is_met(need, installed(need.name) or "")
+    ]
 
 
 async def _why_not_starting(folder: Path) -> str:

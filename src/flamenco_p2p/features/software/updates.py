@@ -30,9 +30,9 @@ from flamenco_p2p.data_folder import FORMAT
 from flamenco_p2p.distribution.archives import wheel_contents
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.software import Build, UpdateFailure, UpdateOrder
-from flamenco_p2p.features.software.rules import package_name, rank
+from flamenco_p2p.farm.versions import Rank, version_key
+from flamenco_p2p.features.software.rules import rank
 from flamenco_p2p.system.disk import read_json, write_atomically
-from flamenco_p2p.wire.older_nodes import version_numbers
 
 if TYPE_CHECKING:
     from flamenco_p2p.farm.cluster import NodeView
@@ -127,12 +127,12 @@ def installation_mark() -> int:
 
 
 @functools.cache
-def _installed_rank(package: Path) -> tuple[tuple[int, ...], int]:
+def _installed_rank(package: Path) -> Rank:
     version = __version__
     if package != PACKAGE:
         with suppress(OSError, IndexError):
-            version = (package / "_version.py").read_text("utf-8").rsplit("=", 1)[1]
-    return version_numbers(version), committed_s(package)
+            version = (package / "_version.py").read_text("utf-8").rsplit("=", 1)[1].strip(" '\"\n")
+    return version_key(version), committed_s(package)
 
 
 def committed_s(package: Path = PACKAGE) -> int:
@@ -255,10 +255,15 @@ def _has_other_packages(folder: Path) -> bool:
     """Return whether a folder has packages that this program does not use, not even optionally."""
     from importlib import metadata
 
-    needs = {
-        package_name(str(one.name)): [package_name(each) for each in one.requires or ()]
-        for one in metadata.distributions(path=[str(folder)])
-    }
+    from flamenco_p2p.rules.requirements import package_name
+
+    try:
+        needs = {
+            package_name(str(package.name)): [*map(package_name, package.requires or ())]
+            for package in metadata.distributions(path=[str(folder)])
+        }
+    except ValueError:  # all packages of this program have valid metadata
+        return True
     used = ["flamenco-p2p", *_INSTALLERS]
     while used:
         used += needs.pop(used.pop(), ())

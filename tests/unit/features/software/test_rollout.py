@@ -15,7 +15,6 @@ from flamenco_p2p.features.software.rules import (
     must_stop,
     next_machine,
     parse_target,
-    unmet,
 )
 from flamenco_p2p.rules.journal import describe_action
 
@@ -92,15 +91,6 @@ def test_a_later_commit_with_the_same_number_is_offered_by_its_time() -> None:
     later = Build(id="c" * 16, version=OLD.version, committed_s=1_800_000_000)
     report = farm_update([machine("a"), machine("b", later)], (), None)
     assert report.offer == "Update 1 machine to 0.9.0 of 2027-01-15 08:00 UTC"
-
-
-def test_libraries_that_are_missing_or_do_not_fit_are_named() -> None:
-    installed = {"click": "8.1", "rich": "12.6.0", "tracer": "2.0", "tzdata": "2026.1"}
-    needed = [
-        "click>=8.1.0", "rich>=13", "tracer<2,>=1.23", "tzdata", "bpy; extra == 'embedded'",
-        "dbus>=5; sys_platform == 'linux'", "wmi; sys_platform == 'win32'",
-    ]  # fmt: skip
-    assert unmet(needed, installed.get, "linux") == ["rich>=13", "tracer<2,>=1.23", "dbus>=5"]
 
 
 def test_a_running_update_names_a_newer_version_that_it_does_not_bring() -> None:
