@@ -8,23 +8,19 @@ from __future__ import annotations
 
 import hashlib
 import io
-import os
 import posixpath
 import re
-import ssl
 import tarfile
 import zipfile
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import cache
-from http.client import HTTPException
-from importlib import import_module
 from typing import Final, NamedTuple
 from urllib.parse import unquote, urljoin, urlsplit
-from urllib.request import urlopen
 
 from flamenco_p2p.bundled_files import bundled_file
 from flamenco_p2p.distribution import packing
+from flamenco_p2p.distribution.mirrors import Mirror
 from flamenco_p2p.distribution.packing import Files
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.rules.requirements import applicable
@@ -78,8 +74,6 @@ SYSTEMS: Final = {
 }
 
 _PYTHON_MARKERS: Final = {"python_version": SERIES, "python_full_version": f"{SERIES}.0"}
-_SILENCE_S: Final = 30.0
-_TRIES: Final = 3
 
 
 def _pins(name: str) -> str:
@@ -94,25 +88,27 @@ def pins_id() -> str:
 
 def fetch(system: str) -> Files:
     """Return the folder of a download without the program. Raises `Conflict`."""
-    channel = os.environ.get("CONDA_CHANNEL_ALIAS", "https://conda.anaconda.org").rstrip("/")
+    channel = Mirror("CONDA_CHANNEL_ALIAS", "https://conda.anaconda.org")
+    index = Mirror("PIP_INDEX_URL", "https://pypi.org/simple")
     python: Files = {}
     for of, path, sha in map(str.split, _pins("pythons.txt").splitlines()):
         if of == system:
-            python |= _conda_files(_checked(f"{channel}/conda-forge/{path}", sha))
+            python |= _conda_files(_checked(channel, f"{channel.url}/conda-forge/{path}", sha))
     packages: Files = {}
-    for url, sha in _wheels(system):
-        packages |= unzipped(_checked(url, sha))
+    for url, sha in _wheels(index, system):
+        packages |= unzipped(_checked(index, url, sha))
     needed = packing.windows_python if system.startswith("windows") else _posix_python
     return packing.laid_out(system, SERIES, needed(python), packages)
 
 
-def _wheels(system: str) -> Iterator[tuple[str, str]]:
+def _wheels(index: Mirror, system: str) -> Iterator[tuple[str, str]]:
     """Yield the address and the hash of each package's wheel; a native one if there is any."""
-    index = os.environ.get("PIP_INDEX_URL", "https://pypi.org/simple").rstrip("/")
     supported = _supported_tags(system)
     for name, pinned in _pinned_packages(system):
-        page = f"{index}/{name}/"
-        links = re.findall(r'href="([^"#]+)#sha256=(\w{64})"', _read(page).decode(errors="replace"))
+        page = f"{index.url}/{name}/"
+        links = re.findall(
+            r'href="([^"#]+)#sha256=(\w{64})"', index.read(page).decode(errors="replace")
+        )
         wheels = [
             (urljoin(page, link), sha)
             for link, sha in links
@@ -147,35 +143,12 @@ def _tags_of(link: str) -> frozenset[tags.Tag]:
         return frozenset()
 
 
-def _checked(url: str, sha: str) -> bytes:
-    content = _read(url)
+def _checked(mirror: Mirror, url: str, sha: str) -> bytes:
+    content = mirror.read(url)
     if hashlib.sha256(content).hexdigest() != sha:
         name = posixpath.basename(urlsplit(url).path)
         raise Conflict(f"{name} has arrived with another hash than expected, and was not used.")
     return content
-
-
-@cache
-def _certificates() -> ssl.SSLContext:
-    context = ssl.create_default_context()
-    with suppress(ImportError):  # Macs' Pythons have none, and Windows only some
-        context.load_verify_locations(import_module("certifi").where())
-    return context
-
-
-def _read(url: str) -> bytes:
-    reason = None
-    for _ in range(_TRIES):
-        try:
-            with urlopen(url, timeout=_SILENCE_S, context=_certificates()) as answer:  # noqa: S310
-                return bytes(answer.read())
-        except (OSError, ValueError, HTTPException) as error:
-            cause = getattr(error, "reason", error)
-            reason = getattr(cause, "strerror", None) or cause  # without its number
-    raise Conflict(
-        f"The node cannot download from {urlsplit(url).hostname} ({reason}).",
-        remedy="Open this page at the address of a machine that has Internet, and click there.",
-    )
 
 
 def unzipped(content: bytes) -> Files:
