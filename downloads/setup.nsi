@@ -1,5 +1,6 @@
 ; Installs the folder PROGRAM for one user. Only the firewall rule needs an administrator.
 Target amd64-unicode
+!include "FileFunc.nsh"
 !include "MUI2.nsh"
 !include "WordFunc.nsh"
 
@@ -25,6 +26,8 @@ VIAddVersionKey "LegalCopyright" "GPL-3.0-or-later"
 !insertmacro MUI_UNPAGE_INSTFILES
 !insertmacro MUI_LANGUAGE "English"
 
+; The program installs itself from this folder.
+!define UNPACKED "$INSTDIR.unpacked"
 !define UNINSTALL "Software\Microsoft\Windows\CurrentVersion\Uninstall\flamenco-p2p"
 ; This folder is on every user's PATH.
 !define COMMAND "$LOCALAPPDATA\Microsoft\WindowsApps\flamenco-p2p.cmd"
@@ -48,11 +51,40 @@ VIAddVersionKey "LegalCopyright" "GPL-3.0-or-later"
 !macroend
 
 Section
-  !insertmacro RemoveProgram
-  SetOutPath "$INSTDIR"
+  RMDir /r "${UNPACKED}"
+  SetOutPath "${UNPACKED}"
   File /r "${PROGRAM}/*.*"
-  Delete "$INSTDIR\flamenco-p2p-*-setup.exe"
-  CopyFiles /SILENT "$EXEPATH" "$INSTDIR\${NAME}" ; offered to other machines at /get
+  CopyFiles /SILENT "$EXEPATH" "${UNPACKED}\${NAME}" ; offered to other machines at /get
+  SetOutPath "$TEMP" ; a working folder cannot be deleted
+  StrCpy $2 ""
+  ClearErrors
+  ${GetOptions} "$CMDLINE" "/ALLOWOLDER" $0
+  IfErrors install
+  older:
+  StrCpy $2 "--allow-older"
+  install:
+  DetailPrint "Installing. This can take a minute."
+  nsExec::ExecToStack '"${UNPACKED}\python\python.exe" -P -m flamenco_p2p.cli install-unpacked $2 \
+    "${UNPACKED}" "$INSTDIR"'
+  Pop $0 ; the exit status
+  Pop $1 ; the message
+  StrCmp $0 "0" installed
+  StrCmp $0 "2" failed
+  StrCmp $0 "3" 0 blocked
+  MessageBox MB_YESNO|MB_ICONQUESTION|MB_DEFBUTTON2 \
+    "$1$\nReplace it with the older ${VERSION}? That may not be able to open the farm's data." \
+    /SD IDNO IDYES older
+  Goto cancel
+  blocked:
+  StrCpy $1 "flamenco-p2p does not start. Check whether a virus scanner or Smart App Control blocks it."
+  failed:
+  MessageBox MB_RETRYCANCEL|MB_ICONEXCLAMATION "$1" /SD IDCANCEL IDRETRY install
+  cancel:
+  RMDir /r "${UNPACKED}"
+  Abort "$1"
+  installed:
+  RMDir /r "${UNPACKED}"
+  SetOutPath "$INSTDIR" ; the shortcut's working folder
   WriteUninstaller "$INSTDIR\uninstall.exe"
   CreateShortCut "$SMPROGRAMS\Render Farm.lnk" "$INSTDIR\Render Farm.exe" "" "$INSTDIR\icon.ico"
   CreateDirectory "$LOCALAPPDATA\Microsoft\WindowsApps"
@@ -91,5 +123,7 @@ Section "Uninstall"
   Delete "${COMMAND}"
   Delete "$SMPROGRAMS\Render Farm.lnk"
   RMDir /r "$INSTDIR"
+  RMDir /r "$INSTDIR.new" ; an interrupted installation leaves these two
+  RMDir /r "${UNPACKED}"
   done:
 SectionEnd

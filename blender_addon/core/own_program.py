@@ -1,7 +1,7 @@
 """The download that the add-on brings along, and its unpacked copy in the user's folder.
 
-The copy has its own Python, so the node needs neither this Blender nor the add-on's folder. On
-Linux, the download unpacks itself, into the same place as without the add-on. Functions block.
+The copy has its own Python, so the node needs neither this Blender nor the add-on's folder. The
+download installs itself, into the same place as without the add-on. Functions block.
 """
 
 from __future__ import annotations
@@ -9,9 +9,7 @@ from __future__ import annotations
 import functools
 import io
 import json
-import re
 import shutil
-import sys
 import tarfile
 import tempfile
 import time
@@ -22,25 +20,30 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from flamenco_p2p.distribution.program_folder import (
+    DOWNLOADS,
+    INSTALL_COMMAND,
+    Staging,
+    download_version,
+    programs_in,
+    rank_of,
+    start_command,
+)
+from flamenco_p2p.farm.versions import Rank, version_key
 from flamenco_p2p.system.blender_variables import as_without_blender
 from flamenco_p2p.system.node_search import FOR_ADDON, UNPACKED_FOLDER, user_folder
+from flamenco_p2p.vendor.packaging.version import Version
 
 from . import processes
 from .errors import FarmError
-from .find_node import PROGRAM, data_folders
+from .find_node import data_folders
 
 CARRIED = Path(__file__).parents[1] / "node"
-DOWNLOADS = f"{PROGRAM}-*-*-*"
 BUSY_TRIES, BUSY_PAUSE_S = 40, 0.25  # Windows keeps the files of a program that is ending
 _COMMITTED = "/flamenco_p2p/committed.txt"
 _DAMAGED = (zipfile.BadZipFile, tarfile.TarError, zlib.error, EOFError, ValueError)
-# The pattern of the file that starts the program, and its first arguments.
-_START, *_ARGUMENTS = {
-    "win32": ("*/python/python.exe", "-P", "-m", "flamenco_p2p.cli"),
-    "darwin": (f"*/Contents/MacOS/{PROGRAM}",),
-}.get(sys.platform, (f"bin/{PROGRAM}",))
-
-Rank = tuple[tuple[int, ...], int]  # the version, and the time of its commit
+_INSTALLER = "/flamenco_p2p/distribution/installer.py"
+ABANDONED_AFTER_S = 3600.0
 
 
 class NotRemoved(FarmError):
@@ -51,7 +54,7 @@ class NotRemoved(FarmError):
 class Unpacked:
     folder: Path
     command: tuple[str, ...]
-    download: Path  # it keeps the file, for other machines; else its folder, which has a version
+    download: Path | None  # the copy keeps this file, for other machines
 
 
 def carried() -> Path | None:
@@ -69,25 +72,21 @@ def is_unpacked(command: tuple[str, ...], environ: Mapping[str, str]) -> bool:
 
 def unpacked(environ: Mapping[str, str]) -> Unpacked | None:
     """Return the newest copy."""
-    copies = [
-        Unpacked(folder, (str(start), *_ARGUMENTS), next(folder.glob(DOWNLOADS), folder))
-        for folder in programs_folder(environ).glob("*")
-        for start in folder.glob(_START)
-    ]
-    if len(copies) == 1:  # no need to read it
-        return copies[0]
-    return max(copies, key=lambda one: _rank(one.download), default=None)
+    folder = max(programs_in(programs_folder(environ)), key=rank_of, default=None)
+    if folder is None or not (command := start_command(folder)):
+        return None
+    return Unpacked(folder, command, max(folder.glob(DOWNLOADS), key=_version, default=None))
 
 
 def is_newer(download: Path, copy: Unpacked, environ: Mapping[str, str]) -> bool:
     """Return whether a download is newer than the copy, and than the node's update of it."""
-    if _identity(download) == _identity(copy.download):
+    if copy.download is not None and _identity(download) == _identity(copy.download):
         return False
-    ranks = [_rank(copy.download)]
+    ranks = [rank_of(copy.folder)]
     for folder in data_folders(environ):
         with suppress(OSError, ValueError, LookupError, TypeError):  # most have no update
             update = json.loads((folder / "updates" / "state.json").read_bytes())["current"]
-            ranks.append((_version(Path(update["version"])), update["committed_s"]))
+            ranks.append((version_key(update["version"]), update["committed_s"]))
     return _rank(download) > max(ranks)
 
 
@@ -98,27 +97,40 @@ def prepare(download: Path | None, environ: Mapping[str, str]) -> Unpacked | Non
     """
     old = unpacked(environ)
     if old is not None and not _is_whole(old):
-        download = max(filter(None, (download, old.download)), key=_rank)
-    elif download is None or (old is not None and not is_newer(download, old, environ)):
+        download = _repairing_download(old, download)
+    elif old is not None and download is not None and not is_newer(download, old, environ):
+        return old
+    if download is None:
         return old
     try:
         if download.suffix == ".zip":
-            _unpack(download, old, environ)
+            _install_zip(download, environ)
         else:
             _run(("/bin/sh", str(download)), "--version", environ=environ)
             _stop(old, environ)
     except OSError as error:
         raise FarmError(
             "The node cannot be unpacked.",
-            f"{error.strerror}. It needs 300 MB in {programs_folder(environ)}.",
+            f"{error.strerror}. It needs 400 MB in {programs_folder(environ)}.",
         ) from error
     except _DAMAGED as error:
         raise FarmError("The add-on's file is damaged.", "Download it again.") from error
     return unpacked(environ)
 
 
-def _unpack(download: Path, old: Unpacked | None, environ: Mapping[str, str]) -> None:
-    """Unpack a zip, always to the same place: autostart and the firewall's rule name its Python."""
+def _repairing_download(copy: Unpacked, carried: Path | None) -> Path | None:
+    """Return the newest zip that is not older than a damaged copy, and can install itself."""
+    kept = (*copy.folder.glob(DOWNLOADS), *Staging(copy.folder).program.glob(DOWNLOADS))
+    for download in sorted(filter(None, (carried, *kept)), key=_rank, reverse=True):
+        with suppress(OSError, *_DAMAGED), zipfile.ZipFile(download) as archive:
+            has_installer = any(name.endswith(_INSTALLER) for name in archive.namelist())
+            if has_installer and _rank(download) >= rank_of(copy.folder):
+                return download
+    return None
+
+
+def _install_zip(download: Path, environ: Mapping[str, str]) -> None:
+    """Unpack a zip, and let the program in it install itself."""
     place = user_folder(environ) / UNPACKED_FOLDER
     place.parent.mkdir(parents=True, exist_ok=True)
     work = Path(tempfile.mkdtemp(prefix="unpacking-", dir=place.parent))
@@ -129,21 +141,22 @@ def _unpack(download: Path, old: Unpacked | None, environ: Mapping[str, str]) ->
                 path = Path(archive.extract(entry, new))
                 if entry.external_attr >> 16 & 0o100:
                     path.chmod(0o755)
-        for start in new.glob(_START):  # a working copy is not replaced by one that cannot run
-            _run((str(start), *_ARGUMENTS), "--version", environ=environ)
-        _stop(old, environ)
-        if place.exists():
-            _rename(place, work / "old")
-        _rename(new, place)
+        if not (command := start_command(new)):
+            raise zipfile.BadZipFile("it has no program")
+        _run(command, INSTALL_COMMAND, str(new), str(place), environ=environ)
     finally:
         shutil.rmtree(work, ignore_errors=True)
-    for abandoned in place.parent.glob("unpacking-*"):  # by a Blender that was closed meanwhile
-        shutil.rmtree(abandoned, ignore_errors=True)
+    for other in place.parent.glob("unpacking-*"):  # another Blender may still install from it
+        with suppress(OSError):
+            if time.time() - other.stat().st_mtime > ABANDONED_AFTER_S:
+                shutil.rmtree(other)
 
 
 def _is_whole(copy: Unpacked) -> bool:
     """Virus scanners take single files away, and a power failure may leave empty ones."""
-    if copy.download.suffix != ".zip":
+    if Staging(copy.folder).ready.exists():
+        return False
+    if copy.download is None or copy.download.suffix != ".zip":
         return True
     with suppress(OSError, *_DAMAGED), zipfile.ZipFile(copy.download) as archive:
         files = (one for one in archive.infolist() if not one.is_dir())
@@ -180,18 +193,8 @@ def _run(command: tuple[str, ...], *arguments: str, environ: Mapping[str, str]) 
     processes.run((*command, *arguments), as_without_blender(environ))
 
 
-def _rename(path: Path, target: Path) -> None:
-    for _ in range(BUSY_TRIES):
-        with suppress(PermissionError):
-            path.rename(target)
-            return
-        time.sleep(BUSY_PAUSE_S)
-    path.rename(target)
-
-
-def _version(path: Path) -> tuple[int, ...]:
-    found = re.search(r"\d+(\.\d+)+", path.name)
-    return () if found is None else tuple(map(int, found[0].split(".")))
+def _version(download: Path) -> Version:
+    return version_key(download_version(download))
 
 
 def _identity(download: Path) -> tuple[str, int]:

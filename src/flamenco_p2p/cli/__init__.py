@@ -30,8 +30,13 @@ def main(prog_name: str | None = None) -> None:
             give_home()
             from flamenco_p2p.cli.early_announcement import announce_early
             from flamenco_p2p.cli.hints import data_dir_in
+            from flamenco_p2p.distribution.program_folder import INSTALL_COMMAND
             from flamenco_p2p.features.software.hand_over import run_current_version
 
+            if sys.argv[1:2] == [INSTALL_COMMAND]:  # this very version installs itself
+                from flamenco_p2p.cli.install_unpacked import install_unpacked
+
+                install_unpacked(sys.argv[2:], f"flamenco-p2p {INSTALL_COMMAND}")
             announce_early(sys.argv[1:], data_dir_in(sys.argv[1:]))
             run_current_version(sys.argv[1:])
             from flamenco_p2p.cli.program import program

@@ -1,7 +1,6 @@
 """What the download for Linux installs in the user's home folder: program, command, menu entry.
 
-The download's start script only unpacks the program; this module does the rest. Windows has an
-installer instead.
+`installer` puts the program in its folder; this module does the rest. On Windows, `setup.nsi` does.
 """
 
 from __future__ import annotations
@@ -17,6 +16,13 @@ import psutil
 from msgspec import Struct
 
 from flamenco_p2p.bundled_files import bundled_file, standalone_folder
+from flamenco_p2p.distribution.program_folder import (
+    DOWNLOADS,
+    LINUX_START,
+    Staging,
+    programs_in,
+    rank_of,
+)
 from flamenco_p2p.rules.files.network_filesystems import network_filesystem
 from flamenco_p2p.system.disk import mounts, replace
 from flamenco_p2p.system.node_search import UNPACKED_FOLDER
@@ -60,7 +66,8 @@ class Installation(Struct, frozen=True):
 
     def update(self) -> None:
         """Add missing files, and remove versions that are not in use. Raises `OSError`."""
-        start = self.program / "bin" / NAME
+        newest = max((self.program, *programs_in(self.versions)), key=rank_of)
+        start = newest / LINUX_START
         if self._is_own_command() or not self.command.exists():
             self.command.parent.mkdir(parents=True, exist_ok=True)
             part = self.command.with_name(f".{NAME}.part")
@@ -71,7 +78,9 @@ class Installation(Struct, frozen=True):
         command = desktop_command((str(start), "--open"))
         entry = _ENTRY.format(command=command, icon=bundled_file("icons/favicon.png"))
         self.menu_entry.write_text(entry, encoding="utf-8")
-        for unused in self._unused_versions():
+        for unused in self._unused_versions(newest):
+            with suppress(OSError):  # without this file, a half-deleted folder is no program
+                (unused / LINUX_START).unlink()
             shutil.rmtree(unused, ignore_errors=True)
 
     def installed_paths(self) -> list[Path]:
@@ -91,15 +100,19 @@ class Installation(Struct, frozen=True):
     def _is_own_command(self) -> bool:
         return self.command.is_symlink() and self.versions in self.command.readlink().parents
 
-    def _unused_versions(self) -> Iterator[Path]:
+    def _unused_versions(self, newest: Path) -> Iterator[Path]:
         if network_filesystem(str(self.versions), mounts()) is not None:
             return  # another machine may be running one of them
         running = {Path(one.info["exe"] or "/") for one in psutil.process_iter(["exe"])}
-        for folder in self.versions.iterdir():
+        folders = [*self.versions.iterdir()]
+        kept = {self.program, newest, Staging(newest).folder}
+        for folder in folders:
             pid = folder.suffix[1:]
-            being_unpacked = pid.isdecimal() and psutil.pid_exists(int(pid))
-            is_used = any(folder in program.parents for program in running)
-            if folder != self.program and not being_unpacked and not is_used:
+            if pid.isdecimal() and psutil.pid_exists(int(pid)):  # a start script installs it
+                place = folder.with_suffix("")
+                kept |= {folder, place, Staging(place).folder}
+        for folder in folders:
+            if folder not in kept and not any(folder in program.parents for program in running):
                 yield folder
 
 
@@ -117,7 +130,7 @@ def setup_files() -> list[Path]:
         return []
     # The add-on keeps its zip beside the program: a file inside would break an app's signature.
     place = next((one for one in folder.parents if one.match(str(UNPACKED_FOLDER))), folder)
-    return sorted(place.glob(f"{NAME}-*-*-*"))
+    return sorted(place.glob(DOWNLOADS))
 
 
 def desktop_command(command: Sequence[str]) -> str:

@@ -17,6 +17,7 @@ from blender_addon.core import own_node, own_program, processes
 from blender_addon.core.background import ProgressReporter
 from blender_addon.core.errors import FarmError
 from blender_addon.core.own_node import NO_DOWNLOAD, read_setup, start_node
+from flamenco_p2p.farm.versions import version_key
 from flamenco_p2p.system.blender_variables import remembered_blenders
 from flamenco_p2p.system.node_search import LEFT_FARMS_FILE, user_folder
 from flamenco_p2p.worker.programs import blender_candidates
@@ -24,9 +25,11 @@ from flamenco_p2p.worker.programs import blender_candidates
 pytestmark = pytest.mark.linux
 
 START = "Render Farm.app/Contents/MacOS/flamenco-p2p"
-COMMITTED = "Render Farm.app/packages/flamenco_p2p/committed.txt"
-# It notes its calls. As a node, it ends at once with its environment.
+PACKAGE = "Render Farm.app/Contents/Resources/packages/flamenco_p2p"
+COMMITTED = f"{PACKAGE}/committed.txt"
+# It has the real installer, and notes other calls. As a node, it ends at once with its environment.
 PROGRAM = """#!/bin/sh
+[ "$1" = install-unpacked ] && exec "{python}" -m flamenco_p2p.cli "$@"
 echo "{name} $*" >> "$HOME/calls"
 case "$1" in --version | stop | uninstall) exit {status} ;; esac
 env | tr '\\n' ' '; exit 1
@@ -41,7 +44,6 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("PATH", str(tmp_path / "tools"))
     monkeypatch.setattr(own_program, "CARRIED", tmp_path / "add-on")
-    monkeypatch.setattr(own_program, "_START", "*/Contents/MacOS/flamenco-p2p")
     (tmp_path / "add-on").mkdir()
     return tmp_path
 
@@ -54,8 +56,13 @@ def carry(version: str, committed: str = "1", *, system="linux-x86_64", status=0
     start = zipfile.ZipInfo(START)
     start.external_attr = 0o100755 << 16
     with zipfile.ZipFile(path, "w") as archive:
-        archive.writestr(start, PROGRAM.format(name=f"{version}/{committed}", status=status))
+        archive.writestr(
+            start,
+            PROGRAM.format(python=sys.executable, name=f"{version}/{committed}", status=status),
+        )
         archive.writestr(COMMITTED, committed)
+        archive.writestr(f"{PACKAGE}/_version.py", f"__version__ = '{version}'")
+        archive.writestr(f"{PACKAGE}/distribution/installer.py", "")
     return path
 
 
@@ -95,6 +102,17 @@ def test_only_a_newer_addon_replaces_the_program(version, committed, expected) -
     assert [one.name for one in own_program.programs_folder(os.environ).iterdir()] == ["current"]
 
 
+@pytest.mark.parametrize("fault", [Path.unlink, lambda download: download.write_bytes(b"")])
+def test_an_older_addon_leaves_a_program_that_has_lost_its_zip(fault) -> None:
+    carry("0.9.0")
+    click()
+    fault(own_program.unpacked(os.environ).download)
+    carry("0.8.0")
+    assert not read_setup().is_outdated
+    click()
+    assert calls() == ["0.9.0/1"] * 2
+
+
 def test_no_update_is_offered_to_a_node_that_a_neighbour_has_updated(home, monkeypatch) -> None:
     monkeypatch.setenv("FLAMENCO_P2P_DATA_DIR", str(home / "data"))
     carry("0.3.0")
@@ -113,7 +131,7 @@ def test_the_commit_of_a_download_for_linux_is_found_behind_its_script(home) -> 
     with tarfile.open(fileobj=packed, mode="w:gz") as archive:
         archive.addfile(entry, io.BytesIO(b"77"))
     (file := home / "flamenco-p2p-0.3.0-linux-x86_64").write_bytes(b"exit\n" + packed.getvalue())
-    assert own_program._rank(file) == ((0, 3, 0), 77)
+    assert own_program._rank(file) == (version_key("0.3.0"), 77)
 
 
 @pytest.mark.parametrize("fault", ["does not run", "cut off"])
@@ -143,7 +161,7 @@ def test_a_lost_file_is_unpacked_again_even_without_the_addons_download() -> Non
 def test_an_installed_program_comes_first(home) -> None:
     carry("0.3.0")
     (installed := home / ".local/bin/flamenco-p2p").parent.mkdir(parents=True)
-    installed.write_text(PROGRAM.format(name="installed", status=0))
+    installed.write_text(PROGRAM.format(python=sys.executable, name="installed", status=0))
     installed.chmod(0o755)
     assert not read_setup().is_unpacked
     click()

@@ -22,6 +22,7 @@ def version(home: Path, name: str) -> Installation:
     (program / "bin").mkdir(parents=True)
     (program / "bin/flamenco-p2p").write_text(f"#!/bin/sh\necho {name} $1\n")
     (program / "bin/flamenco-p2p").chmod(0o755)
+    (program / f"flamenco-p2p-{name}-linux").touch()
     return Installation(program, home)
 
 
@@ -45,6 +46,12 @@ def test_the_program_gets_a_command_and_a_menu_entry(tmp_path: Path) -> None:
     command = start.replace("\\\\", "\\").replace("%%", "%")
     assert output_of("sh", "-c", command) == "0.1.2-b --open"
     assert names_in(new.versions) == ["0.1.2-b"]
+
+
+def test_an_older_version_that_starts_leaves_the_newer_one_installed(tmp_path: Path) -> None:
+    version(tmp_path, "0.1.10-b").update()
+    version(tmp_path, "0.1.9-a").update()
+    assert output_of(str(tmp_path / ".local/bin/flamenco-p2p")) == "0.1.10-b"
 
 
 def test_an_entry_for_the_login_survives_an_update(

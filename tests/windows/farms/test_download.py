@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import signal
 import subprocess
 import urllib.request
 from collections.abc import Iterator
@@ -13,10 +14,12 @@ import pytest
 import downloads.windows
 from downloads import pythons, signing
 from downloads.windows import launcher
+from flamenco_p2p import __version__
 from flamenco_p2p.distribution.archives import write_addon_with_node
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.integration.api.requests import eventually
 from tests.network.lab.namespaces import in_the_machines_network
+from tests.software import interrupted_installer
 from tests.software.installations import install
 from tests.windows.farms.machines import HOME, Machine, on_windows, processes, run
 from tests.windows.wine import LIMIT_S, PYTHON, ROOT, keep_wake_ups, on_drive_z
@@ -161,6 +164,41 @@ def test_a_click_that_fails_says_why_in_a_dialog(pc, windows, monkeypatch) -> No
     monkeypatch.setitem(windows.variables, "FLAMENCO_P2P_DATA_DIR", r"C:\browser.exe\data")
     click(windows)
     eventually(lambda: processes(windows, r"The data folder C:\browser.exe\data cannot be used"))
+
+
+def relabel(program: Path, version: str) -> None:
+    (program / "python/packages/flamenco_p2p/_version.py").write_text(f"__version__ = '{version}'")
+
+
+def test_it_starts_after_each_kill_of_an_installer_and_goes_back_only_on_request(
+    pc, windows, built
+) -> None:
+    shutil.unpack_archive(built[".zip"], windows.file("C:/newer"))
+    newer, script = r"C:\newer\flamenco-p2p", on_drive_z(Path(interrupted_installer.__file__))
+    relabel(windows.file(newer), "8.0.0")
+    pc.start("--solo")
+    for step, version in (
+        ("os.rename *._pth", __version__),
+        (r"os.rename *\Lib\abc.py", "8.0.0"),
+    ):
+        argv = (rf"{newer}\python\python.exe", script, "kill", step, newer, INSTALLED)
+        assert "interrupted" in run(windows.start, *argv, expect=signal.SIGTERM)
+        assert version in pc.run("--version")
+    assert pc.node.wait(LIMIT_S) == 0
+    shutil.rmtree(windows.file(newer))
+    shutil.rmtree(windows.file(rf"{INSTALLED}\python\Lib"))  # forwarding needs none of it
+    words = ["", 'a "b\\" c', "C:\\渲 染\\"]
+    echo = (rf"{INSTALLED}\python\python.exe", "-c", "import sys; exit(ascii(sys.argv[1:]))")
+    assert run(windows.start, *echo, *words, expect=1).strip() == ascii(words)
+    click(windows)
+    wait_for_pages(windows, 1)
+    pc.run(*ECHO)
+
+    run(windows.start, built[".exe"], "/S", expect=2)
+    assert "8.0.0" in pc.run("--version")
+    run(windows.start, built[".exe"], "/S", "/ALLOWOLDER")
+    assert __version__ in pc.run("--version")
+    assert [path.name for path in windows.file(INSTALLED).parent.iterdir()] == ["flamenco-p2p"]
 
 
 def test_it_is_updated_from_a_neighbour(pc, linux, windows) -> None:

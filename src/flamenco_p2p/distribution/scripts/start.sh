@@ -27,7 +27,7 @@ fail() {
     exit 2
 }
 archive() { tail -c +@START@ "$0"; }
-if [ ! -e "$place" ]; then
+if [ ! -e "$place/bin/flamenco-p2p" ] || [ -e "$place.new/ready" ]; then
     fresh="$place.$$"
     trap 'rm -rf "$fresh"' EXIT
     # The copy is offered to other machines at /get.
@@ -37,11 +37,20 @@ if [ ! -e "$place" ]; then
         fail "flamenco-p2p could not unpack itself into $place: free 200 MB there," \
             "or name another folder in the variable XDG_DATA_HOME."
     fi
-    "$fresh/program/bin/flamenco-p2p" --version > /dev/null 2>&1 ||
-        fail "flamenco-p2p does not run in $data. It needs a current Linux on the kind of" \
-            "processor in its name, and a disk that allows programs (XDG_DATA_HOME names another folder)." \
-            "On other systems, install its Python package."
-    mv -T "$fresh/program" "$place" 2> /dev/null || [ -e "$place" ] || exit 2
+    said=$("$fresh/program/bin/flamenco-p2p" install-unpacked --side-by-side "$fresh/program" "$place" 2> "$fresh/error")
+    case $? in
+        0) ;;
+        2) fail "$(tail -n 1 "$fresh/error")" ;;
+        3)
+            place=$said
+            echo "A newer flamenco-p2p is installed, and runs instead. To go back, delete $place." >&2
+            ;;
+        *)
+            fail "flamenco-p2p does not run in $data. It needs a current Linux on the kind of" \
+                "processor in its name, and a disk that allows programs (XDG_DATA_HOME names another folder)." \
+                "On other systems, install its Python package."
+            ;;
+    esac
     rm -rf "$fresh"
     trap - EXIT
 fi

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import shutil
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -33,7 +34,6 @@ from flamenco_p2p.rules.settings.farm_settings import UPDATE_TO
 log = logging.getLogger(__name__)
 
 LOOK_EVERY_S: Final = 0.5
-CHECK_WITHIN_S: Final = 120.0
 CUT_OFF_LIMIT_S: Final = 75.0  # a machine that was long away is dialled once a minute
 _SIGNED_ON: Final = (WorkerStatus.AWAKE, WorkerStatus.ASLEEP)
 
@@ -112,11 +112,14 @@ class Updater:
         folder = updates.build_folder(context.data_dir, order.build)
         if updates.is_running(order.build):
             raise Conflict("Its program was changed by hand.", remedy=by_hand)
-        await FolderCopies(context).fetch(source, order.build.id, folder, as_links=False)
-        if lacking := await asyncio.to_thread(_lacking_libraries, folder):
-            raise Conflict(f"The new version needs {', '.join(lacking)}.", remedy=by_hand)
-        if why := await _why_not_starting(folder):
-            raise Conflict(f"The new version does not start there (its output: {why}).")
+        unpacked = folder.with_name(f"{folder.name}.unpacked")
+        try:
+            await FolderCopies(context).fetch(source, order.build.id, unpacked, as_links=False)
+            if lacking := await asyncio.to_thread(_lacking_libraries, unpacked):
+                raise Conflict(f"The new version needs {', '.join(lacking)}.", remedy=by_hand)
+            await asyncio.to_thread(_install, unpacked, folder)
+        finally:
+            await asyncio.to_thread(shutil.rmtree, unpacked, ignore_errors=True)
 
     async def _pass_canary(self, canary: updates.Canary) -> None:
         """The supervisor rolls back if `has_joined` is false once its limit has passed."""
@@ -187,23 +190,10 @@ def _lacking_libraries(folder: Path) -> list[str]:
     ]
 
 
-async def _why_not_starting(folder: Path) -> str:
-    """Return the last output of a version in which even `--version` fails; or ""."""
-    argv, variables = updates.command_for(folder, ["--version"])
-    child = await asyncio.create_subprocess_exec(
-        *argv, env=variables, stdin=asyncio.subprocess.DEVNULL,
-        stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT,
-    )  # fmt: skip
-    try:
-        output, _ = await asyncio.wait_for(child.communicate(), CHECK_WITHIN_S)
-    except TimeoutError:
-        return "nothing, as it does not end"
-    finally:
-        if child.returncode is None:
-            child.kill()
-            await child.wait()
-    lines = output.decode(errors="replace").strip().splitlines() or ["nothing"]
-    return lines[-1][:200] if child.returncode else ""
+def _install(unpacked: Path, folder: Path) -> None:
+    from flamenco_p2p.distribution.installer import install  # a node rarely needs it
+
+    install(unpacked, folder, others=[updates.PACKAGE.parent], command_for=updates.command_for)
 
 
 @dataclass(eq=False)

@@ -28,6 +28,7 @@ from flamenco_p2p import __version__
 from flamenco_p2p.bundled_files import standalone_folder, was_replaced
 from flamenco_p2p.data_folder import FORMAT
 from flamenco_p2p.distribution.archives import wheel_contents
+from flamenco_p2p.distribution.program_folder import COMMITTED_FILE, rank_of
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.software import Build, UpdateFailure, UpdateOrder
 from flamenco_p2p.farm.versions import Rank, version_key
@@ -40,7 +41,6 @@ from flamenco_p2p.config import Config
 
 FOLDER: Final = "updates"
 STATE_FILE: Final = "state.json"
-COMMITTED_FILE: Final = "committed.txt"
 INSTALLED_VARIABLE: Final = "_FLAMENCO_P2P_INSTALLED"
 """The package of the installed program, once it has handed over."""
 
@@ -128,11 +128,8 @@ def installation_mark() -> int:
 
 @functools.cache
 def _installed_rank(package: Path) -> Rank:
-    version = __version__
-    if package != PACKAGE:
-        with suppress(OSError, IndexError):
-            version = (package / "_version.py").read_text("utf-8").rsplit("=", 1)[1].strip(" '\"\n")
-    return version_key(version), committed_s(package)
+    version = version_key(__version__) if package == PACKAGE else rank_of(package.parent)[0]
+    return version, committed_s(package)
 
 
 def committed_s(package: Path = PACKAGE) -> int:
