@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import shutil
 from collections.abc import Iterable
 from email.message import Message
@@ -38,9 +39,14 @@ def _remove_build_traces(folder: Path) -> None:
     """Remove files that differ between builds, and commands that contain this folder's path."""
     shutil.rmtree(folder / "bin", ignore_errors=True)
     (folder / ".lock").unlink(missing_ok=True)
-    for name in ("direct_url.json", "uv_cache.json", "RECORD"):
+    for name in ("direct_url.json", "uv_cache.json"):
         for path in folder.glob(f"*.dist-info/{name}"):
             path.unlink()
+    for record in folder.glob("*.dist-info/RECORD"):  # by it, a node gives a package to another
+        rows = csv.reader(record.read_text("utf-8").splitlines())
+        kept = sorted((path, "", "") for path, *_ in rows if (folder / path).is_file())
+        with record.open("w", encoding="utf-8", newline="") as file:
+            csv.writer(file).writerows(kept)
 
 
 def list_contents(packages: Path, others: Iterable[str]) -> str:

@@ -10,6 +10,7 @@ import sys
 import sysconfig
 import tempfile
 from collections.abc import Iterable
+from contextlib import suppress
 from importlib import metadata
 from pathlib import Path
 from typing import Final
@@ -18,8 +19,10 @@ from flamenco_p2p.bundled_files import standalone_folder
 from flamenco_p2p.distribution import packing
 from flamenco_p2p.distribution.packing import UNNEEDED, Files, below, read_folder
 from flamenco_p2p.farm.errors import Conflict
+from flamenco_p2p.rules.requirements import applicable, package_name
 from flamenco_p2p.system.disk import real_path
 from flamenco_p2p.system.tools import output_of, runs_on
+from flamenco_p2p.vendor.packaging.requirements import Requirement
 
 SERIES: Final = f"3.{sys.version_info.minor}"
 # People may have put files of their own beside these.
@@ -27,7 +30,7 @@ _OF_A_DOWNLOAD: Final = re.compile(
     r"(bin|lib|lib64|python|Contents)/.+"
     r"|CONTENTS\.txt|icon\.ico|(flamenco-p2p|Render.Farm)\.(exe|cmd)"
 )
-_NOT_OF_A_PACKAGE: Final = ("..", "__pycache__", "tests", "direct_url.json", "RECORD", "*.pth")
+_NOT_OF_A_PACKAGE: Final = ("..", "__pycache__", "tests", "direct_url.json", "*.pth")
 # The C library: every Linux has it, and a program must not load two versions of it.
 _SYSTEM_LIBRARY: Final = re.compile(r"ld-linux|linux-vdso|lib(c|m|dl|rt|pthread|util|resolv)\.so")
 _LINKED_LIBRARY: Final = re.compile(r"^\s+([^/\s]+) => (/.+) \(0x", re.MULTILINE)
@@ -46,7 +49,11 @@ def read(system: str) -> Files:
         top = folder.parents[1] if folder.parent.name == "Contents" else folder
         files = read_folder(top, without=("__pycache__", "flamenco-p2p-*", "_CodeSignature"))
         return {path: one for path, one in files.items() if _OF_A_DOWNLOAD.fullmatch(path)}
-    places = _package_files()
+    places = {
+        path: place
+        for package in _required_packages().values()
+        for path, place in _files_of(package).items()
+    }
     packages = {path: place.read_bytes() for path, place in places.items()}
     if runs_on("win32"):
         python = packing.windows_python(read_folder(Path(sys.base_prefix), without=UNNEEDED))
@@ -55,26 +62,35 @@ def read(system: str) -> Files:
     return packing.laid_out(system, SERIES, python, packages)
 
 
-def _package_files() -> dict[str, Path]:
-    """Return the files of the packages that the program requires, also indirectly."""
-    places, names = {}, ["flamenco-p2p", "aiomqtt"]  # any node may come to send the farm's news
-    for name in names:  # grows meanwhile
-        try:
-            package = metadata.distribution(name)
-        except metadata.PackageNotFoundError:
-            continue  # it is optional, or for another system or Python
-        for requirement in package.requires or ():
-            needed = re.split(r"[^\w.-]", requirement)[0]
-            if needed not in names and not re.search(r"\bextra\s*==", requirement):
-                names.append(needed)
-        if name == names[0]:
-            continue  # an update may run in its place
-        if not package.read_text("RECORD"):
-            raise Conflict(f"The system's package manager has installed {name}, not pip.")
-        for path in package.files or ():
-            if not packing.is_among(path.as_posix(), _NOT_OF_A_PACKAGE):
-                places[path.as_posix()] = Path(str(path.locate()))
-    return places
+def read_package(name: str) -> Files:
+    """Return the files of a package that the program requires. Raises `OSError`, `Conflict`."""
+    if (package := _required_packages().get(name)) is None:
+        raise Conflict(f"Its program does not use the package {name[:80]}.")
+    return {path: place.read_bytes() for path, place in _files_of(package).items()}
+
+
+def _required_packages() -> dict[str, metadata.Distribution]:
+    """Return the installed packages that the program requires, also indirectly, by their names."""
+    packages, needs = {}, [Requirement("flamenco-p2p[mqtt]")]  # any node may come to send events
+    for need in needs:  # the list grows meanwhile
+        with suppress(metadata.PackageNotFoundError, ValueError):  # an optional one may be absent
+            package = packages[package_name(need.name)] = metadata.distribution(need.name)
+            further = applicable(package.requires or (), {}, need.extras)
+            needs += [requirement for requirement in further if requirement not in needs]
+    packages.pop("flamenco-p2p", None)  # an update may run in its place
+    return packages
+
+
+def _files_of(package: metadata.Distribution) -> dict[str, Path]:
+    if not package.read_text("RECORD"):
+        raise Conflict(
+            f"The package {package.name} has no list of its files: pip has not installed it."
+        )
+    return {
+        path.as_posix(): Path(str(path.locate()))
+        for path in package.files or ()
+        if not packing.is_among(path.as_posix(), _NOT_OF_A_PACKAGE)
+    }
 
 
 def linux_python(extensions: Iterable[Path] = ()) -> Files:

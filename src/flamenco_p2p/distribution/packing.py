@@ -106,9 +106,10 @@ def laid_out(system: str, series: str, python: Files, packages: Files) -> Files:
 
 
 def pack(system: str, version: str, folder: Files, program: Files) -> bytes:
-    """Return a download, with the files of the wheel `program` in place of an earlier version."""
+    """Return a download, with the packages in `program` in place of their earlier versions."""
     place = next(path for path in folder if path.endswith("/click/core.py")).rsplit("/", 2)[0]
-    own = (f"{place}/flamenco_p2p/", f"{place}/flamenco_p2p-")
+    names = {re.split("[/-]", path)[0] for path in program}  # of modules, and of their metadata
+    own = tuple(f"{place}/{name}{end}" for name in names for end in "/-")
     files = {path: content for path, content in folder.items() if not path.startswith(own)}
     files |= below(place, program)
     if system.startswith("linux"):

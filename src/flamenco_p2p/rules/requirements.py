@@ -2,11 +2,41 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import NamedTuple
 
 from flamenco_p2p.vendor.packaging.requirements import Requirement
 from flamenco_p2p.vendor.packaging.utils import canonicalize_name
 from flamenco_p2p.vendor.packaging.version import InvalidVersion
+
+
+class Package(NamedTuple):
+    """A package that an update would import. `is_brought`: it lies in the update's own folder."""
+
+    version: str
+    requires: Sequence[str] = ()
+    is_brought: bool = False
+
+
+def next_to_bring(program: str, find: Callable[[str], Package | None]) -> Requirement | None:
+    """Return a direct or indirect requirement that is not met. Raises `ValueError`.
+
+    If an installed package rejects a brought one, the installed one has to be brought, too.
+    """
+    first = Requirement(program)
+    waiting, checked = [(first, first)], set()
+    while waiting:
+        requirement, needed_by = waiting.pop(0)
+        if requirement in checked:
+            continue
+        checked.add(requirement)
+        if (package := find(canonicalize_name(requirement.name))) is None:
+            return requirement
+        if not is_met(requirement, package.version):
+            return needed_by if package.is_brought else requirement
+        further = applicable(package.requires, {}, requirement.extras)
+        waiting += [(needed, requirement) for needed in further]
+    return None
 
 
 def applicable(

@@ -3,7 +3,7 @@
 import pytest
 
 from flamenco_p2p.farm.versions import version_key
-from flamenco_p2p.rules.requirements import applicable, is_met
+from flamenco_p2p.rules.requirements import Package, applicable, is_met, next_to_bring
 
 
 @pytest.mark.parametrize(
@@ -39,3 +39,16 @@ def test_a_release_is_newer_than_its_candidates_and_than_an_unknown_version() ->
     assert version_key("unknown") < version_key("0.9.0") < version_key("0.10.0rc1")
     assert version_key("0.10.0rc1") < version_key("0.10.0")
     assert version_key("0.9.0+studio") == version_key("0.9.0")
+
+
+def test_an_installed_package_that_rejects_a_brought_one_is_brought_too() -> None:
+    packages = {
+        "farm": Package("2", ["Yarl>=2", "aiohttp"], is_brought=True),
+        "aiohttp": Package("3", ["yarl<2"]),
+        "yarl": Package("1"),
+    }
+    assert str(next_to_bring("farm", packages.get)) == "Yarl>=2"
+    packages["yarl"] = Package("2", ["aiohttp"], is_brought=True)
+    assert str(next_to_bring("farm", packages.get)) == "aiohttp"
+    packages["aiohttp"] = Package("4", ["yarl"], is_brought=True)
+    assert next_to_bring("farm", packages.get) is None

@@ -103,11 +103,16 @@ def _content(system: str, source: str) -> bytes:
     """`source`: "fetch", or what gets packed: "own", or the path of what was fetched."""
     if source == "fetch":
         return packing.zipped(fetching.fetch(system))
+    program = updates.contents()
     if source == "own":
         folder = own_copy.read(system)
+        if (update := updates.running_update()) is not None:  # it may have brought packages
+            program |= packing.read_folder(
+                update, without=("flamenco_p2p*", "__pycache__", updates.PYTHON_FILE)
+            )
     else:
         folder = fetching.unzipped(Path(source).read_bytes())
-    return packing.pack(system, __version__, folder, updates.contents())
+    return packing.pack(system, __version__, folder, program)
 
 
 def main(target: str, system: str, source: str) -> int:

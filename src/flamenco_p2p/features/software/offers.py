@@ -30,6 +30,8 @@ from flamenco_p2p.transfers.disk_cache import DiskShareFull
 
 log = logging.getLogger(__name__)
 
+PACKAGE_PREFIX: Final = "package-"  # with its name, this is the id of a Python package
+
 SEARCH_KEPT_S: Final = 10.0
 PROBLEMS_SHOWN_S: Final = 120.0  # machines that lack a Blender ask more often
 LISTING_KEPT_S: Final = 45.0  # afterwards, the disk cache may delete the blobs
@@ -110,6 +112,9 @@ class Offers:
             asyncio.get_running_loop().call_later(kept_s, self._listings.pop, program)
 
     async def _store(self, program: str) -> Blob:
+        if program.startswith(PACKAGE_PREFIX):
+            files = await asyncio.to_thread(_read_package, program.removeprefix(PACKAGE_PREFIX))
+            return await self._folders.store_contents(files)
         build = await asyncio.to_thread(updates.running_build)
         if build is not None and build.id == program:
             return await self._folders.store_contents(await asyncio.to_thread(updates.contents))
@@ -118,6 +123,12 @@ class Offers:
                 log.info("preparing %s in %s for other machines", one.program.title, one.folder)
                 return await self._folders.store(await asyncio.to_thread(one.files))
         raise Conflict("The other machine does not have this program any more.")
+
+
+def _read_package(name: str) -> Mapping[str, bytes]:
+    from flamenco_p2p.distribution.own_copy import read_package  # a node rarely needs it
+
+    return read_package(name)
 
 
 class FolderCopies:

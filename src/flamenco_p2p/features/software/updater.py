@@ -11,6 +11,7 @@ import shutil
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from importlib import import_module
 from pathlib import Path
 from typing import Final
 
@@ -28,7 +29,6 @@ from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.features.software import rules, updates
 from flamenco_p2p.features.software.context import SoftwareContext
 from flamenco_p2p.features.software.offers import FolderCopies
-from flamenco_p2p.rules.requirements import applicable, is_met
 from flamenco_p2p.rules.settings.farm_settings import UPDATE_TO
 
 log = logging.getLogger(__name__)
@@ -112,11 +112,14 @@ class Updater:
         folder = updates.build_folder(context.data_dir, order.build)
         if updates.is_running(order.build):
             raise Conflict("Its program was changed by hand.", remedy=by_hand)
-        unpacked = folder.with_name(f"{folder.name}.unpacked")
+        await asyncio.to_thread(import_module, f"{__package__}.packages")  # the import is slow
+        from flamenco_p2p.features.software.packages import bring_packages
+
+        unpacked, copies = folder.with_name(f"{folder.name}.unpacked"), FolderCopies(context)
         try:
-            await FolderCopies(context).fetch(source, order.build.id, unpacked, as_links=False)
-            if lacking := await asyncio.to_thread(_lacking_libraries, unpacked):
-                raise Conflict(f"The new version needs {', '.join(lacking)}.", remedy=by_hand)
+            await copies.fetch(source, order.build.id, unpacked, as_links=False)
+            source_first = sorted(context.neighbours(), key=lambda node: node.id != source.id)
+            await bring_packages(unpacked, source_first, copies, remedy=by_hand)
             await asyncio.to_thread(_install, unpacked, folder)
         finally:
             await asyncio.to_thread(shutil.rmtree, unpacked, ignore_errors=True)
@@ -173,26 +176,10 @@ class Updater:
             await clock.aligned_sleep(5.0)
 
 
-def _lacking_libraries(folder: Path) -> list[str]:
-    from importlib import metadata
-
-    def installed(name: str) -> str | None:
-        with suppress(metadata.PackageNotFoundError):
-            return metadata.version(name)
-        return None
-
-    found = metadata.distributions(path=[str(folder)])
-    requirements = [each for one in found for each in one.requires or ()]
-    return [
-        str(need)
-        for need in applicable(requirements, {})
-        if not is_met(need, installed(need.name) or "")
-    ]
-
-
 def _install(unpacked: Path, folder: Path) -> None:
     from flamenco_p2p.distribution.installer import install  # a node rarely needs it
 
+    shutil.rmtree(folder, ignore_errors=True)  # a failed attempt may have left other packages
     install(unpacked, folder, others=[updates.PACKAGE.parent], command_for=updates.command_for)
 
 

@@ -34,6 +34,7 @@ from flamenco_p2p.farm.software import Build, UpdateFailure, UpdateOrder
 from flamenco_p2p.farm.versions import Rank, version_key
 from flamenco_p2p.features.software.rules import rank
 from flamenco_p2p.system.disk import read_json, write_atomically
+from flamenco_p2p.system.tools import text_of
 
 if TYPE_CHECKING:
     from flamenco_p2p.farm.cluster import NodeView
@@ -41,6 +42,7 @@ from flamenco_p2p.config import Config
 
 FOLDER: Final = "updates"
 STATE_FILE: Final = "state.json"
+PYTHON_FILE: Final = "packages-for.txt"  # it names the Python for which an update has packages
 INSTALLED_VARIABLE: Final = "_FLAMENCO_P2P_INSTALLED"
 """The package of the installed program, once it has handed over."""
 
@@ -76,7 +78,10 @@ def read_state(data_dir: Path) -> UpdateState:
 
     def counts(build: Build) -> bool:
         """A version that a person has installed since then wins, unless it is older."""
-        if not (build_folder(data_dir, build) / PACKAGE.name / "__init__.py").is_file():
+        folder = build_folder(data_dir, build)
+        if not (folder / PACKAGE.name / "__init__.py").is_file():
+            return False
+        if text_of(folder / PYTHON_FILE) not in ("", sys.implementation.cache_tag):
             return False
         installed = _installed_rank(installed_package())
         return rank(build) > installed or (rank(build) == installed and mark == state.installed)
@@ -110,6 +115,11 @@ def build_folder(data_dir: Path, build: Build) -> Path:
 def is_running(build: Build) -> bool:
     """Return whether this process runs from the folder of a version."""
     return PACKAGE.parent.name == build_folder(Path(), build).name
+
+
+def running_update() -> Path | None:
+    """Return the folder of the update that runs; None if the installed version runs."""
+    return None if installed_package() == PACKAGE else PACKAGE.parent
 
 
 def installed_package() -> Path:

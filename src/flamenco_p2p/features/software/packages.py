@@ -1,0 +1,113 @@
+"""Brings the Python packages that an update needs, and the installed program lacks.
+
+They go into the update's own folder, so a rollback finds the former ones untouched.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import shutil
+import sys
+from collections.abc import Sequence
+from email.parser import HeaderParser
+from importlib import metadata
+from importlib.metadata import Distribution
+from pathlib import Path
+
+from flamenco_p2p.distribution import own_copy
+from flamenco_p2p.distribution.replacing import delete
+from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.errors import Conflict, FarmError
+from flamenco_p2p.features.software import updates
+from flamenco_p2p.features.software.offers import PACKAGE_PREFIX, FolderCopies
+from flamenco_p2p.rules.requirements import Package, is_met, next_to_bring, package_name
+from flamenco_p2p.vendor.packaging import tags
+from flamenco_p2p.vendor.packaging.requirements import Requirement
+from flamenco_p2p.vendor.packaging.specifiers import SpecifierSet
+
+log = logging.getLogger(__name__)
+
+
+async def bring_packages(
+    update: Path, neighbours: Sequence[NodeView], copies: FolderCopies, remedy: str
+) -> None:
+    """Add the lacking packages to the folder of an update. Raises `Conflict`, `OSError`."""
+    scratch = update.with_name(f"{update.name}.package")
+
+    async def bring(needed: Requirement) -> None:
+        name = package_name(needed.name)
+        if name in await asyncio.to_thread(_packages_in, update):
+            raise Conflict(
+                f"The new version has packages that conflict with {name}.", remedy=remedy
+            )
+        for source in (*neighbours, None):
+            try:
+                if source is None:  # an earlier update may have brought it to this machine
+                    await asyncio.to_thread(_copy_own, name, scratch)
+                else:
+                    await copies.fetch(source, PACKAGE_PREFIX + name, scratch, as_links=False)
+            except FarmError as error:
+                log.info("no %s from %s: %s", name, source.name if source else "here", error)
+                continue
+            if await asyncio.to_thread(_fits, scratch, needed):
+                return await asyncio.to_thread(_add, scratch, update)
+        raise Conflict(
+            f"The new version needs {needed}, which no machine has for its system and Python.",
+            remedy=remedy,
+        )
+
+    try:
+        while (needed := await asyncio.to_thread(_next_lacking, update)) is not None:
+            await bring(needed)
+    except ValueError as error:
+        log.warning("invalid metadata of a package: %s", error)
+        raise Conflict("The new version's requirements cannot be read.", remedy=remedy) from error
+    finally:
+        await asyncio.to_thread(shutil.rmtree, scratch, ignore_errors=True)
+
+
+def _packages_in(folder: Path) -> dict[str, Distribution]:
+    """Return a folder's packages by name. `metadata` would cache the changing folder."""
+    found = map(metadata.PathDistribution, folder.glob("*.dist-info"))
+    return {package_name(str(package.name)): package for package in found}
+
+
+def _next_lacking(update: Path) -> Requirement | None:
+    brought = _packages_in(update)
+    # The new version does not see the packages that came with the running update.
+    path = [folder for folder in sys.path if Path(folder) != updates.running_update()]
+
+    def find(name: str) -> Package | None:
+        installed = iter(metadata.distributions(name=name, path=path))
+        if (found := brought.get(name, next(installed, None))) is None:
+            return None
+        return Package(str(found.version), found.requires or (), is_brought=name in brought)
+
+    return next_to_bring("flamenco-p2p", find)
+
+
+def _copy_own(name: str, folder: Path) -> None:
+    delete(folder)
+    for path, content in own_copy.read_package(name).items():
+        (folder / path).parent.mkdir(parents=True, exist_ok=True)
+        (folder / path).write_bytes(content)
+
+
+def _fits(folder: Path, needed: Requirement) -> bool:
+    """Return whether the package in a folder meets a requirement, and runs on this Python."""
+    if (package := _packages_in(folder).get(package_name(needed.name))) is None:
+        return False
+    wheel = HeaderParser().parsestr(package.read_text("WHEEL") or "")
+    built_for = {tag for line in wheel.get_all("Tag", ()) for tag in tags.parse_tag(line)}
+    pythons = SpecifierSet(",".join(package.metadata.get_all("Requires-Python", ())))
+    return (
+        is_met(needed, package.version)
+        and pythons.contains(".".join(map(str, sys.version_info[:3])))
+        and not built_for.isdisjoint(tags.sys_tags())
+    )
+
+
+def _add(package: Path, update: Path) -> None:
+    shutil.copytree(package, update, dirs_exist_ok=True)
+    (update / updates.PYTHON_FILE).write_text(sys.implementation.cache_tag, "ascii")
