@@ -20,6 +20,17 @@ def run(*argv: object) -> None:
     subprocess.run([str(one) for one in argv], check=True)
 
 
+def why_missing(commit: str) -> str:
+    """Return why a commit cannot be built here; "" if it can."""
+    query = ["git", "--git-dir", ROOT / ".git", "cat-file", "-e", f"{commit}^{{commit}}"]
+    if shutil.which("git") and subprocess.run(query, capture_output=True).returncode == 0:
+        return ""
+    return (
+        f"The commit {commit} is missing, as in an archive or a shallow clone. "
+        "Use a full git clone, or run `git fetch --unshallow`."
+    )
+
+
 def build_wheel(commit: str, folder: Path) -> Path:
     """Build the wheel of a commit of this repository."""
     run("git", "clone", "--quiet", "--shared", "--no-checkout", ROOT, folder)

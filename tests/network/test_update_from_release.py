@@ -1,0 +1,24 @@
+"""The updater of the last release accepts this version."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+
+from tests.network.lab.studio import Studio
+from tests.software.installations import why_missing
+from tests.software.scenarios import Scenarios
+
+LAST_RELEASE = "2173952644bcf6339ce7e7e3c7ef06d92cf296b3"  # 0.3.0
+
+
+@pytest.mark.blender
+def test_a_farm_of_the_last_release_is_updated_by_a_neighbour_while_it_renders(
+    make_studio: Callable[..., Studio], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if why := why_missing(LAST_RELEASE):
+        pytest.skip(f"The update from the last release is not tested. {why}")
+    monkeypatch.delenv("SSL_CERT_FILE", raising=False)  # packages come from their registry
+    monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)  # each start would compile anew
+    Scenarios(make_studio(3), LAST_RELEASE).update()
