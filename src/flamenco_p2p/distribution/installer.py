@@ -38,7 +38,10 @@ class NewerInstalled(Conflict):
     """The program in `folder` is newer than the offered one, and stays."""
 
     def __init__(self, folder: Path) -> None:
-        super().__init__(f"A newer flamenco-p2p ({rank_of(folder)[0]}) is installed in {folder}.")
+        super().__init__(
+            f"A newer flamenco-p2p ({rank_of(folder)[0]}) is installed in {folder}.",
+            remedy="To repair or update it, use a newer download.",
+        )
         self.folder = folder
 
 

@@ -65,6 +65,13 @@ def download_version(download: Path) -> str:
     return download.name.split("-")[2]
 
 
+def version_in(package: Path) -> str:
+    """Return the version of a package without importing it; "" if it cannot be read."""
+    with suppress(OSError, ValueError):
+        return (package / "_version.py").read_text("utf-8").rpartition("=")[2].strip(" '\"\n")
+    return ""
+
+
 def rank_of(folder: Path) -> Rank:
     """Return the rank of the program in a folder; the lowest rank if there is none."""
     if (staging := Staging(folder)).ready.exists():
@@ -72,8 +79,7 @@ def rank_of(folder: Path) -> Rank:
     # The download's name tells the version of a program that has lost files.
     version, committed_s = next(map(download_version, folder.glob(DOWNLOADS)), ""), 0
     if (package := package_in(folder)) is not None:
-        with suppress(OSError, ValueError, IndexError):
-            version = (package / "_version.py").read_text("utf-8").rsplit("=", 1)[1].strip(" '\"\n")
+        version = version_in(package) or version
         with suppress(OSError, ValueError):
             committed_s = int((package / COMMITTED_FILE).read_text("ascii"))
     return version_key(version), committed_s

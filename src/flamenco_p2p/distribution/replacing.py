@@ -34,8 +34,9 @@ def copy_durably(source: Path, target: Path) -> None:
     delete(target)
     target.mkdir()
     names = _files_in(source)
+    for folder in {name.parent for name in names}:
+        (target / folder).mkdir(parents=True, exist_ok=True)
     for name in names:
-        (target / name).parent.mkdir(parents=True, exist_ok=True)
         # The installer runs from the source, and Windows would lock links to its libraries, too.
         if runs_on("win32") or not disk.link(source / name, target / name):
             shutil.copy(source / name, target / name)
@@ -54,11 +55,11 @@ def overwrite(place: Path, staging: Staging) -> None:
                 delete(former)
     for path in _obsolete(place, staging.program):
         delete(path)
-    _flush(place, names)
+    _flush(place, {name.parent for name in names})
     for name in names:
         if place / name in entries:
             _put(name, place, staging)
-            _flush(place, [name])
+            disk.flush(place / name.parent)
 
 
 def delete(path: Path) -> None:
@@ -99,20 +100,25 @@ def _turn(target: Path) -> tuple[bool, bool, bool]:
 
 def _put(name: Path, place: Path, staging: Staging) -> None:
     source, target, part = staging.program / name, place / name, staging.folder / "part"
-    # An equal file may be in use. But nodes recognise a new installation by new Python files.
-    if target.suffix != ".py" and _are_equal(source, target):
+    # An equal file may be in use. But nodes recognise a new installation by their own files.
+    if "flamenco_p2p" not in name.parts and _are_equal(source, target):
         return
-    for folder in name.parents:
-        if (place / folder).is_file():
-            delete(place / folder)
-    if target.is_dir():
-        delete(target)
-    target.parent.mkdir(parents=True, exist_ok=True)
+    if not target.is_file():
+        _make_room(name, place)
     delete(part)
     if not disk.link(source, part):
         shutil.copy(source, part)
         disk.flush(part)
     disk.replace(part, target)
+
+
+def _make_room(name: Path, place: Path) -> None:
+    """Make a new file's folders. The former version may have used each name for the other kind."""
+    for folder in name.parents:
+        if (place / folder).is_file():
+            delete(place / folder)
+    delete(place / name)
+    (place / name).parent.mkdir(parents=True, exist_ok=True)
 
 
 def _write(target: Path, content: bytes, staging: Staging) -> None:
@@ -135,8 +141,12 @@ def _obsolete(place: Path, program: Path) -> list[Path]:
 
 
 def _files_in(folder: Path) -> list[Path]:
-    names = (path.relative_to(folder) for path in folder.rglob("*") if path.is_file())
-    return sorted(name for name in names if _BYTECODE not in name.parts)
+    return sorted(
+        Path(parent, name).relative_to(folder)
+        for parent, _, names in os.walk(folder)
+        for name in names
+        if Path(parent).name != _BYTECODE
+    )
 
 
 def _are_equal(source: Path, target: Path) -> bool:

@@ -179,7 +179,7 @@ def test_it_starts_after_each_kill_of_an_installer_and_goes_back_only_on_request
     pc.start("--solo")
     for step, version in (
         ("os.rename *._pth", __version__),
-        (r"os.rename *\Lib\abc.py", "8.0.0"),
+        (r"os.rename *\flamenco_p2p\clock.py", "8.0.0"),
     ):
         argv = (rf"{newer}\python\python.exe", script, "kill", step, newer, INSTALLED)
         assert "interrupted" in run(windows.start, *argv, expect=signal.SIGTERM)

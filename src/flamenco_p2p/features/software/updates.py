@@ -28,7 +28,7 @@ from flamenco_p2p import __version__
 from flamenco_p2p.bundled_files import standalone_folder, was_replaced
 from flamenco_p2p.data_folder import FORMAT
 from flamenco_p2p.distribution.archives import wheel_contents
-from flamenco_p2p.distribution.program_folder import COMMITTED_FILE, rank_of
+from flamenco_p2p.distribution.program_folder import COMMITTED_FILE, version_in
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.software import Build, UpdateFailure, UpdateOrder
 from flamenco_p2p.farm.versions import Rank, version_key
@@ -138,8 +138,8 @@ def installation_mark() -> int:
 
 @functools.cache
 def _installed_rank(package: Path) -> Rank:
-    version = version_key(__version__) if package == PACKAGE else rank_of(package.parent)[0]
-    return version, committed_s(package)
+    version = __version__ if package == PACKAGE else version_in(package) or __version__
+    return version_key(version), committed_s(package)
 
 
 def committed_s(package: Path = PACKAGE) -> int:
