@@ -183,6 +183,7 @@ def _wait_until_unused(*folders: Path) -> None:
 
 
 def _running_pythons() -> Iterator[Path]:
-    for process in psutil.process_iter(["exe"]):
-        if (program := Path(process.info["exe"] or "")).name.startswith("python"):
-            yield disk.real_path(program)
+    for process in psutil.process_iter():
+        with suppress(psutil.Error, OSError):  # Windows does not tell it for each process
+            if (program := Path(process.exe())).name.startswith("python"):
+                yield disk.real_path(program)

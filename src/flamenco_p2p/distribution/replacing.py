@@ -5,11 +5,10 @@ All functions block, and raise `OSError`.
 
 from __future__ import annotations
 
-import filecmp
 import os
 import shlex
 import shutil
-from collections.abc import Iterable
+from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
@@ -17,9 +16,9 @@ from typing import Final
 from flamenco_p2p.distribution.packing import script
 from flamenco_p2p.distribution.program_folder import DOWNLOADS, Staging, start_file
 from flamenco_p2p.system import disk
-from flamenco_p2p.system.tools import runs_on
 
 _BYTECODE: Final = "__pycache__"
+_WINDOWS_BINARIES: Final = (".exe", ".dll", ".pyd")
 _FLUSHES_AT_ONCE: Final = 16  # a disk commits simultaneous flushes together
 
 
@@ -38,7 +37,7 @@ def copy_durably(source: Path, target: Path) -> None:
         (target / folder).mkdir(parents=True, exist_ok=True)
     for name in names:
         # The installer runs from the source, and Windows would lock links to its libraries, too.
-        if runs_on("win32") or not disk.link(source / name, target / name):
+        if name.suffix in _WINDOWS_BINARIES or not disk.link(source / name, target / name):
             shutil.copy(source / name, target / name)
     _flush(target, names)
 
@@ -141,20 +140,23 @@ def _obsolete(place: Path, program: Path) -> list[Path]:
 
 
 def _files_in(folder: Path) -> list[Path]:
-    return sorted(
-        Path(parent, name).relative_to(folder)
-        for parent, _, names in os.walk(folder)
-        for name in names
-        if Path(parent).name != _BYTECODE
-    )
+    files: list[Path] = []
+    for parent, _, names in os.walk(folder):
+        if (below := Path(parent).relative_to(folder)).name != _BYTECODE:
+            files += (below / name for name in names)
+    return sorted(files)
 
 
 def _are_equal(source: Path, target: Path) -> bool:
-    filecmp.clear_cache()  # its key is the time of a file, which is the same in all downloads
-    return target.is_file() and filecmp.cmp(source, target, shallow=False)
+    try:
+        return source.read_bytes() == target.read_bytes()
+    except OSError:  # the target is missing, or a folder
+        return False
 
 
-def _flush(folder: Path, names: Iterable[Path]) -> None:
-    paths = {folder / path for name in names for path in (name, *name.parents)}
+def _flush(folder: Path, names: Collection[Path]) -> None:
+    parents = {name.parent for name in names}
+    above = {path for parent in parents for path in parent.parents}
+    paths = [folder / name for name in {*names, *parents, *above}]
     with ThreadPoolExecutor(_FLUSHES_AT_ONCE) as threads:
         list(threads.map(disk.flush, paths))

@@ -150,12 +150,14 @@ class Machine:
         return "".join(file.read_text("utf-8") for file in self.data_dir.glob("logs/*"))
 
 
-def run(start: Callable[..., Program], *arguments: object, expect: int = 0) -> str:
+def run(
+    start: Callable[..., Program], *arguments: object, expect: int = 0, limit_s: float = LIMIT_S
+) -> str:
     """Run a program to its end, and check its exit status; return its output."""
     output = io.BytesIO()
     program = start(*arguments, output=output)
     with suppress(subprocess.TimeoutExpired):
-        program.wait(LIMIT_S)
+        program.wait(limit_s)
     program.kill()
     program.copying.join(5)  # a program that it has started may hold the pipe
     text = output.getvalue().decode(errors="replace")

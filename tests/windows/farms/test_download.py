@@ -7,6 +7,7 @@ import signal
 import subprocess
 import urllib.request
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -47,6 +48,10 @@ bpy.ops.wm.read_userpref()
 runpy.run_path({on_drive_z(ROOT / "tests/addon/blender/with_its_node.py")!r})
 """
 
+# An installer handles thousands of files, which takes Wine minutes on a busy machine.
+run_installer = partial(run, limit_s=3 * LIMIT_S)
+pytestmark = pytest.mark.timeout(8 * LIMIT_S)
+
 
 @pytest.fixture(scope="module")
 def built(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
@@ -76,7 +81,7 @@ def installed(windows, built: dict[str, Path]) -> Machine:
     key = r"HKCR\http\shell\open"
     run(windows.start, "reg", "delete", key, "/f")
     run(windows.start, "reg", "add", rf"{key}\command", "/d", r'"C:\browser.exe" "%1"', "/f")
-    run(windows.start, built[".exe"], "/S")
+    run_installer(windows.start, built[".exe"], "/S")
     return on_windows(windows, rf"{INSTALLED}\flamenco-p2p.exe")
 
 
@@ -182,7 +187,7 @@ def test_it_starts_after_each_kill_of_an_installer_and_goes_back_only_on_request
         (r"os.rename *\flamenco_p2p\clock.py", "8.0.0"),
     ):
         argv = (rf"{newer}\python\python.exe", script, "kill", step, newer, INSTALLED)
-        assert "interrupted" in run(windows.start, *argv, expect=signal.SIGTERM)
+        assert "interrupted" in run_installer(windows.start, *argv, expect=signal.SIGTERM)
         assert version in pc.run("--version")
     assert pc.node.wait(LIMIT_S) == 0
     shutil.rmtree(windows.file(newer))
@@ -194,9 +199,9 @@ def test_it_starts_after_each_kill_of_an_installer_and_goes_back_only_on_request
     wait_for_pages(windows, 1)
     pc.run(*ECHO)
 
-    run(windows.start, built[".exe"], "/S", expect=2)
+    run_installer(windows.start, built[".exe"], "/S", expect=2)
     assert "8.0.0" in pc.run("--version")
-    run(windows.start, built[".exe"], "/S", "/ALLOWOLDER")
+    run_installer(windows.start, built[".exe"], "/S", "/ALLOWOLDER")
     assert __version__ in pc.run("--version")
     assert [path.name for path in windows.file(INSTALLED).parent.iterdir()] == ["flamenco-p2p"]
 
@@ -234,7 +239,7 @@ def test_the_addon_starts_a_node_that_needs_neither_it_nor_blenders_process(
     windows, built, shot, linux, tmp_path: Path
 ) -> None:
     def in_blender(*steps: str) -> None:
-        run(windows.start, PYTHON, r"C:\artist.py", "--", *steps)
+        run_installer(windows.start, PYTHON, r"C:\artist.py", "--", *steps)
 
     own = rf"{HOME}\AppData\Local\flamenco-p2p"
     pc = on_windows(windows, rf"{own}\program\current\flamenco-p2p\flamenco-p2p.exe")
