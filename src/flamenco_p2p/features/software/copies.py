@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec import structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.client.errors import optional_request
 from flamenco_p2p.client.peer_software import ask_for_programs
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict, FarmError
@@ -220,7 +221,7 @@ class Copies:
         offered: Offered = {}
 
         async def ask(node: NodeView) -> None:
-            with suppress(FarmError):  # also an older node, which does not know the route
+            with optional_request(f"{node.name} has not listed its programs.", log.info):
                 for one in await ask_for_programs(self._context.transfers.peers, node.url):
                     has_failed = self._has_failed(one.id, node.id)
                     if one.system == this_system() and is_inside(one.start) and not has_failed:
