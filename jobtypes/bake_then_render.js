@@ -143,6 +143,7 @@ for system in (one.particle_system for obj, one in modifiers if one.type == "PAR
     cache = system.point_cache
     if system.settings.type == "HAIR" and system.use_hair_dynamics and not (cache.is_baked or cache.use_external):  # bake_all skips hair
         print("Baking the hair of", system.id_data.name, flush=True)
+        cache.use_disk_cache = True  # after a bake into memory, the saved file renders no hair
         run(bpy.ops.ptcache.bake, dict(point_cache=cache), bake=True)
 
 for number, (obj, domain) in enumerate(fluids):

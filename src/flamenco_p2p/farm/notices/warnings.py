@@ -156,8 +156,7 @@ FORMER_ENGINE = _lasts("engine", "former-engine", "EEVEE replaces a former rende
     "If it should look different, choose another engine in Blender.")
 UNBAKED = _lasts("unbaked", "unbaked", "A simulation is not baked",
     "A simulation of the {used_by} is not baked: each machine evaluates all earlier frames, "
-    "but the result may not be what the viewport shows. Cloth may not move at all, and "
-    "a fluid may be missing.", _BAKE)
+    "but the result may not be what the viewport shows. It may stand still, or be missing.", _BAKE)
 SEVERAL_UNBAKED = _lasts("unbaked", "several-unbaked", "{count} simulations are not baked", "",
     _BAKE)
 UNBAKED_BODIES = _lasts("unbaked", "unbaked-bodies", "The rigid bodies are not baked",

@@ -4,6 +4,7 @@ import json
 from typing import NamedTuple
 
 import pytest
+from PIL import Image
 
 from flamenco_p2p.in_blender.tables.simulation_kinds import SimulationKind
 from flamenco_p2p.submit.blend.dependencies import DependencyTracer
@@ -65,6 +66,16 @@ def test_the_job_type_bakes_each_kind(scenes):
     if "zone" in found:
         assert found.pop("zone") == ONLY_EVALUATED
     assert found == dict.fromkeys(found, STILL)
+
+
+def test_hair_is_still_in_the_picture_after_the_job_types_bake(scenes, blender, tmp_path):
+    def reach(file):
+        run_script(blender, "render_hair_alone", scenes / file, tmp_path / "hair.png")
+        with Image.open(tmp_path / "hair.png") as picture:
+            left, _, right, _ = picture.getchannel("A").getbbox() or (0, 0, 0, 0)
+        return right - left
+
+    assert reach("baked/hair/hair.blend") > 0.7 * reach("to_bake/hair.blend") > 0
 
 
 def test_earlier_frames_are_also_evaluated_where_no_bake_is_asked_for(scenes):
