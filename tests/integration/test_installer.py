@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.distribution import installer, packing
+from flamenco_p2p.distribution.installation import Installation
 from flamenco_p2p.distribution.installer import NewerInstalled, install
 from flamenco_p2p.distribution.packing import read_folder
 from flamenco_p2p.farm.errors import Conflict
@@ -139,3 +140,18 @@ def test_an_older_download_for_linux_starts_the_newer_program(tmp_path, monkeypa
         done = subprocess.run(["sh", download, "status"], capture_output=True, text=True)
         assert done.stdout == output_of(tmp_path / started), done.stderr
         assert ("A newer flamenco-p2p" in done.stderr) == (version != started)
+
+
+def test_command_and_menu_lead_to_a_new_download_before_it_has_run_a_node(tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
+    old = Installation(unpack(tmp_path / "data/flamenco-p2p/program", "1.0"), tmp_path)
+    old.update()
+    download = tmp_path / "download"
+    files = read_folder(unpack(tmp_path, "2.0"))
+    download.write_bytes(packing.one_file(files, "linux-x86_64", "2.0"))
+    done = subprocess.run(["sh", download, "status"], capture_output=True, text=True, check=True)
+    start = old.command.readlink()
+    assert output_of(start.parents[1]) == output_of(tmp_path / "2.0")
+    assert str(start) in old.menu_entry.read_text()
+    assert "restart" in done.stderr

@@ -8,8 +8,9 @@ from typing import Final
 
 import click
 
+from flamenco_p2p.distribution.installation import Installation
 from flamenco_p2p.distribution.installer import NewerInstalled, install
-from flamenco_p2p.distribution.program_folder import programs_in
+from flamenco_p2p.distribution.program_folder import programs_in, rank_of
 from flamenco_p2p.farm.errors import FarmError
 
 EXIT_FAILED: Final = 2
@@ -36,3 +37,9 @@ def install_unpacked(unpacked: Path, place: Path, *, allow_older: bool, side_by_
     except FarmError as error:
         click.echo(error, err=True)
         sys.exit(EXIT_FAILED)
+    if others:
+        Installation(place.absolute(), Path.home()).supersede()
+        click.echo(
+            f"flamenco-p2p {rank_of(place)[0]} is installed. If a node is running, restart it: "
+            "flamenco-p2p stop, then flamenco-p2p start."
+        )

@@ -20,6 +20,7 @@ from flamenco_p2p.distribution.program_folder import (
     DOWNLOADS,
     LINUX_START,
     Staging,
+    package_in,
     programs_in,
     rank_of,
 )
@@ -29,6 +30,7 @@ from flamenco_p2p.system.node_search import UNPACKED_FOLDER
 from flamenco_p2p.system.tools import runs_on
 
 NAME: Final = "flamenco-p2p"
+_ICON: Final = "icons/favicon.png"
 _ENTRY: Final = """\
 [Desktop Entry]
 Type=Application
@@ -67,7 +69,20 @@ class Installation(Struct, frozen=True):
     def update(self) -> None:
         """Add missing files, and remove versions that are not in use. Raises `OSError`."""
         newest = max((self.program, *programs_in(self.versions)), key=rank_of)
-        start = newest / LINUX_START
+        self._point_to(newest)
+        for unused in self._unused_versions(newest):
+            with suppress(OSError):  # without this file, a half-deleted folder is no program
+                (unused / LINUX_START).unlink()
+            shutil.rmtree(unused, ignore_errors=True)
+
+    def supersede(self) -> None:
+        """Let the command and the menu entry of an earlier version start this one."""
+        with suppress(OSError):  # a node tries again when it starts, and reports a failure
+            if self._is_own_command():
+                self._point_to(self.program)
+
+    def _point_to(self, program: Path) -> None:
+        start = program / LINUX_START
         if self._is_own_command() or not self.command.exists():
             self.command.parent.mkdir(parents=True, exist_ok=True)
             part = self.command.with_name(f".{NAME}.part")
@@ -76,12 +91,9 @@ class Installation(Struct, frozen=True):
             replace(part, self.command)
         self.menu_entry.parent.mkdir(parents=True, exist_ok=True)
         command = desktop_command((str(start), "--open"))
-        entry = _ENTRY.format(command=command, icon=bundled_file("icons/favicon.png"))
-        self.menu_entry.write_text(entry, encoding="utf-8")
-        for unused in self._unused_versions(newest):
-            with suppress(OSError):  # without this file, a half-deleted folder is no program
-                (unused / LINUX_START).unlink()
-            shutil.rmtree(unused, ignore_errors=True)
+        package = package_in(program)
+        icon = package / _ICON if package else bundled_file(_ICON)
+        self.menu_entry.write_text(_ENTRY.format(command=command, icon=icon), encoding="utf-8")
 
     def installed_paths(self) -> list[Path]:
         own = [self.command] if self._is_own_command() else []

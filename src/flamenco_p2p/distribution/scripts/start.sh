@@ -34,12 +34,12 @@ if [ ! -e "$place/bin/flamenco-p2p" ] || [ -e "$place.new/ready" ]; then
     if ! { mkdir -p "$fresh" && archive | tar xzf - -C "$fresh" &&
         cp "$0" "$fresh/program/@NAME@"; } 2> /dev/null; then
         archive | gzip -t 2> /dev/null || fail "The file $0 is incomplete. Download it again."
-        fail "flamenco-p2p could not unpack itself into $place: free 200 MB there," \
-            "or name another folder in the variable XDG_DATA_HOME."
+        fail "flamenco-p2p could not unpack itself into $place: free 200 MB there." \
+            "For a first installation, the variable XDG_DATA_HOME can name another folder for program and data."
     fi
     said=$("$fresh/program/bin/flamenco-p2p" install-unpacked --side-by-side "$fresh/program" "$place" 2> "$fresh/error")
     case $? in
-        0) ;;
+        0) [ -z "$said" ] || echo "$said" >&2 ;;
         2) fail "$(tail -n 1 "$fresh/error")" ;;
         3)
             place=$said
