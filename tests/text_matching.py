@@ -44,7 +44,7 @@ SAFE = {
         "submit/job_settings.py: has no attribute", "wire/json.py: reason",
         "worker/blender/devices.py: _NO_DISPLAY",
         "blender_addon/core/processes.py: _LIBRARY_FAILED",
-        "in_blender/pictures/conversion.py",
+        "in_blender/pictures/conversion.py", "in_blender/ranges/range_merging.py: _NOISY",
         "in_blender/scripts/script_reads.py: warning.message",
     ),
     "reads a file's name, or a mark in a file": (
