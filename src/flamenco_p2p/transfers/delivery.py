@@ -11,6 +11,7 @@ import asyncio
 import logging
 import math
 import os
+import threading
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence, Set
 from contextlib import suppress
@@ -93,6 +94,7 @@ class Delivery(TransferPart):
         # Copies of records, to read without blocking.
         self._lost_folders: Mapping[JobId, Path] = {}
         self._renamed: dict[JobId, Path] = {}
+        self._renamed_lock = threading.Lock()  # an older reading must not replace a new entry
         self._withheld: dict[JobId, str] = {}
         self._absent: set[Path] = set()  # renamed results that are not there at present
 
@@ -147,7 +149,8 @@ class Delivery(TransferPart):
         await asyncio.to_thread(self._read_notices)
 
     def _read_notices(self) -> None:
-        self._renamed = self._output_folders.renamed()
+        with self._renamed_lock:
+            self._renamed = self._output_folders.renamed()
         self._withheld = self._output_folders.withheld()
         self._lost_folders = self._output_folders.lost_folders()
 
@@ -506,7 +509,8 @@ class Delivery(TransferPart):
             for other in self._output_folders.delivered_as(folder, name).keys() - {name}:
                 output_folder.delete_if_unchanged(folder, other, records)
         if delivered.is_renamed:
-            self._renamed.setdefault(job, delivered.path)
+            with self._renamed_lock:
+                self._renamed.setdefault(job, delivered.path)
             log.warning(
                 "“%s” belongs to the artist or to another job, or was changed; the new result is "
                 "“%s”",
