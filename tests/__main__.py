@@ -33,7 +33,8 @@ LINTERS = (
 OTHERS = (*(name for name in table.LANES if name != "quick"), *blenders.PARTS, "windows")
 NAMES = {name: (name,) for name in ("quick", *OTHERS)}
 NAMES |= {"blenders": blenders.PARTS, "others": OTHERS}
-ALONE = "tests/network/test_large.py"  # only reliable if nothing else runs
+# These are only reliable if nothing else runs.
+ALONE = ("tests/network/test_large.py", "tests/network/test_update_from_release.py")
 # More than there are cores, as many tests wait; not many more, as memory is limited.
 TOGETHER = f"--processes={min(5, (os.cpu_count() or 1) + 3)}"
 
@@ -88,13 +89,13 @@ def run_side_by_side(
     install_missing({k: v for name in names for k, v in table.LANES[name].packages.items()})
     checks = (CHECKS if "quick" in names else ()) + (LINTERS if "page" in names else ())
     together = [name for name in names if name != "network"]
-    failed = "network" in names and run_pytest([*options, ALONE], {})
+    failed = "network" in names and run_pytest([*options, *ALONE], {})
     with TemporaryFile() as output, ThreadPoolExecutor() as executor:
         running = [executor.submit(run_checks, checks)]
         if "network" in names:
             # Apart from the others: without root they start again inside namespaces. They mostly
             # wait, so three files run at a time. Their output is shown after that of the others.
-            network = ("--processes=3", "tests/network", f"--ignore={ALONE}")
+            network = ("--processes=3", "tests/network", *(f"--ignore={file}" for file in ALONE))
             running.append(executor.submit(run_pytest, [*options, *network], {}, output))
         if together:
             places = table.to_collect(p for name in together for p in table.LANES[name].places)

@@ -132,7 +132,7 @@ def waiting_blenders(farm: Farm) -> set[int]:
     found = set()
     for child in psutil.Process(farm.node.pid).children(recursive=True):
         with suppress(psutil.NoSuchProcess):  # it has just ended
-            if "serve_without_file" in " ".join(child.cmdline()):
+            if "serve_frames_without_file" in " ".join(child.cmdline()):
                 found.add(child.pid)
     return found
 
@@ -158,7 +158,9 @@ async def test_an_idle_machine_starts_blender_for_the_scene_of_another_one(tmp_p
     def has_blender() -> bool:
         with closing(Doors(laptop.url)) as at, suppress(psutil.NoSuchProcess):
             announce(at, laptop.folder)  # again, as the worker may not be awake yet
-            return any("serve_without_file" in " ".join(c.cmdline()) for c in desktop.children())
+            return any(
+                "serve_frames_without_file" in " ".join(c.cmdline()) for c in desktop.children()
+            )
         return False
 
     async with AsyncExitStack() as stack:
