@@ -38,8 +38,19 @@ def prepare(folder: Path) -> Path:
         with tempfile.TemporaryDirectory() as temporary:
             _unpack(_download(Path(temporary)), root)
         _link_to_own_libraries(root)
-        _write_start_script(script, root)
+        _write_start_script(script, folder)
     return script.parent
+
+
+def start_script(folder: Path, shader_cache: str) -> str:
+    """Return a script that starts the program in `folder`. `shader_cache`: NAME=VALUE for Mesa."""
+    usr = shlex.quote(str(folder / "root" / "usr"))
+    return (
+        "#!/bin/sh\n"
+        f"export BLENDER_SYSTEM_PYTHON={usr} BLENDER_SYSTEM_RESOURCES={usr}/share/blender\n"
+        f"export {shader_cache}\n"
+        f'exec {usr}/bin/blender "$@"\n'
+    )
 
 
 def _download(state: Path) -> list[Path]:
@@ -98,18 +109,12 @@ def _has_own_path(library: Path) -> bool:
     return b"(RUNPATH)" in sections.stdout
 
 
-def _write_start_script(script: Path, root: Path) -> None:
-    usr = shlex.quote(str(root / "usr"))
+def _write_start_script(script: Path, folder: Path) -> None:
     script.parent.mkdir()
     unfinished = script.with_suffix(".new")
-    unfinished.write_text(
-        "#!/bin/sh\n"
-        f"export BLENDER_SYSTEM_PYTHON={usr} BLENDER_SYSTEM_RESOURCES={usr}/share/blender\n"
-        # Two versions of Mesa would resize one mapped file of their cache, and crash each other.
-        # A folder of its own is not enough: a node that the add-on starts would inherit it.
-        "export MESA_SHADER_CACHE_DISABLE=true\n"
-        f'exec {usr}/bin/blender "$@"\n'
-    )
+    # Two versions of Mesa would resize one mapped file of their cache, and crash each other.
+    # A folder of its own is not enough: a node that the add-on starts would inherit it.
+    unfinished.write_text(start_script(folder, "MESA_SHADER_CACHE_DISABLE=true"))
     unfinished.chmod(0o755)
     run(str(unfinished), "--version")
     unfinished.rename(script)
