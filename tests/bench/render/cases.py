@@ -1,4 +1,4 @@
-"""Compares the farm with Blender alone: `blender -a`, and `flamenco-p2p submit` with its defaults.
+"""Compares the farm with Blender alone in cases that shots do not show, on a plain scene.
 
 Both render the same frames of the same file, in turns, and each one begins every other round: so
 a machine that becomes slower, or that others use, slows down both. The ratio is that of the
@@ -7,11 +7,11 @@ more rounds (`--repeats`). *Quickest* compares the best time of each, which othe
 least. *Not rendering* is each time without the render times that Blender has written into the
 frames. It only means something while one frame is rendered at a time.
 
-Each time runs from the start of the command until the last frame is in its folder. Each job has a
-file of its own. After a job, a Blender waits for the next one; `first-submit` closes it before.
+Each job has a file of its own. After a job, a Blender waits for the next one; `first-submit` closes
+it before.
 
-`two-nodes` gives each of two nodes one core, and Blender alone one. So do `image` and
-`adaptive-image`, for one frame with `submit --still`.
+`image` and `adaptive-image` render one frame with `submit --still`. They give each of two nodes one
+core, and Blender alone one.
 
 Only `twos` and `no-holds` look for holds, and their frames must be equal. `no-holds` has none, and
 its first time is that of the farm with `--no-holds`. Two turns differ by more than its goal allows,
@@ -23,36 +23,38 @@ from __future__ import annotations
 import argparse
 import asyncio
 import itertools
-import re
 import shutil
 import statistics
-import sys
 import tempfile
 import time
-from collections.abc import Awaitable, Callable, Iterable, Sequence
-from contextlib import AsyncExitStack, closing
+from collections.abc import Sequence
+from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import NamedTuple
 
 from rich.console import Console
 from rich.table import Table
 
-from flamenco_p2p.files.images import pixel_digest
 from flamenco_p2p.system.background import background
-from tests.bench.callers import Submitter
 from tests.bench.many_workers import farm_of
 from tests.bench.own_node import OwnNode, on_core
+from tests.bench.render.timing import (
+    PROGRAM,
+    Measurement,
+    Time,
+    in_turns,
+    pictures,
+    run,
+    until_idle,
+)
 
-SCENES = Path(__file__).with_name("render_scenes.py")
-RENDER_TIME = re.compile(rb"RenderTime\0(\d\d):(\d\d\.\d\d)")
-WAIT_S = 3600.0
+SCENES = Path(__file__).with_name("plain_scene.py")
 LOOK_EVERY_S = 5.0  # seldom, as each look takes time from the frames
 SWAP_EVERY_S = 0.5
-QUIET_S = 3.0  # after a job, a worker starts a Blender for the next one
 
 
 class Case(NamedTuple):
-    """A scene of `render_scenes`, and how many of its frames to render."""
+    """A scene of `plain_scene`, and how many of its frames to render."""
 
     scene: str
     frame_s: float
@@ -67,12 +69,6 @@ NO_HOLDS = "no-holds"
 CASES = {
     "10ms": Case("plain", 0.01, 1000, "1.3"),
     "70ms": Case("plain", 0.07, 250, "1.1"),
-    "1s": Case("plain", 1, 30, "1.02"),
-    "30s": Case("plain", 30, 2, "1.0"),
-    "objects": Case("objects", 0, 30, "1.1"),
-    "heavy": Case("heavy", 0, 12, "1.05"),
-    "textured": Case("textured", 0, 24, "1.05"),
-    "two-nodes": Case("plain", 2, 24, "0.56", is_pinned=True),
     "image": Case("plain", 60, 1, "0.6", is_pinned=True, options=["--still"]),
     "adaptive-image": Case("adaptive", 60, 1, "0.6", is_pinned=True, options=["--still"]),
     "twos": Case("twos", 2, 48, "0.56", options=["--holds"]),
@@ -80,50 +76,6 @@ CASES = {
     "submit": Case("plain", 0.1, 1, "+0.25 s"),
     FIRST_SUBMIT: Case("plain", 0.1, 1, "+0.25 s"),
 }
-
-
-class Time(NamedTuple):
-    """Seconds until the last frame, and those of them in which no frame was rendered."""
-
-    whole_s: float
-    not_rendering_s: float
-
-    @classmethod
-    def of(cls, whole_s: float, frames: Iterable[Path]) -> Time:
-        """Return the time of these frames."""
-        stamps = (RENDER_TIME.search(frame.read_bytes()) for frame in frames)
-        return cls(
-            whole_s, whole_s - sum(60 * int(one[1]) + float(one[2]) for one in stamps if one)
-        )
-
-
-Measurement = Callable[[int], Awaitable[Time]]  # from the number of the round
-
-
-async def run(*argv: object) -> None:
-    """Run a program. Raises `RuntimeError`."""
-    with tempfile.TemporaryFile() as output:  # a pipe would keep this program busy
-        process = await asyncio.create_subprocess_exec(
-            *map(str, argv), stdout=output, stderr=output
-        )
-        if await process.wait():
-            output.seek(0)
-            raise RuntimeError(f"{argv[0]} has failed: {output.read().decode()[-2000:]}")
-
-
-async def in_turns(
-    name: str, repeats: int, alone: Measurement, farm: Measurement, console: Console
-) -> tuple[list[Time], list[Time]]:
-    """Measure both; return the times of each round."""
-    alone_s, farm_s = [], []
-    for number in range(repeats):
-        if number % 2:
-            farm_s.append(await farm(number))
-        alone_s.append(await alone(number))
-        if not number % 2:
-            farm_s.append(await farm(number))
-        console.print(f"{name}: {alone_s[-1].whole_s:.2f} s, {farm_s[-1].whole_s:.2f} s")
-    return alone_s, farm_s
 
 
 async def side_by_side(
@@ -194,13 +146,13 @@ def on_farm(
 
     async def measure(number: int) -> Time:
         copy = Path(shutil.copy(file, file.with_name(f"{stem}{number}.blend")))
-        output, program = copy.with_suffix(""), Path(sys.executable).with_name("flamenco-p2p")
+        output = copy.with_suffix("")
         if is_first:
             close_blenders(nodes[0])
             await until_idle(nodes)
         began_s = time.time()
         await run(
-            *(program, "submit", copy, "--frames", f"1-{frames}", "--way", "peer"),
+            *(PROGRAM, "submit", copy, "--frames", f"1-{frames}", "--way", "peer"),
             *("--data-dir", nodes[0].folder, "--output", output, *case.options),
         )
         await until_idle(nodes, pause_s=LOOK_EVERY_S if frames > 1 else 1)
@@ -224,18 +176,6 @@ def close_blenders(node: OwnNode) -> None:
     for child in node.children():
         if "blender" in child.name():
             child.kill()
-
-
-async def until_idle(nodes: Sequence[OwnNode], pause_s: float = 1) -> None:
-    """Return when all jobs have ended, and the nodes have started what waits for the next one."""
-    with closing(Submitter(nodes[0].url)) as client:
-        async with asyncio.timeout(WAIT_S):
-            while any(  # noqa: ASYNC110 -- another process
-                job["status"] not in ("completed", "failed")
-                for job in (await client.get("/api/v3/jobs"))["jobs"]
-            ):
-                await asyncio.sleep(pause_s)
-    await asyncio.sleep(QUIET_S)
 
 
 async def compare_case(
@@ -265,10 +205,6 @@ async def compare_case(
         return table_row(name, case, *times)
 
 
-def pictures(folder: Path) -> list[bytes]:
-    return [pixel_digest(path) for path in sorted(folder.rglob("*.png"))]
-
-
 async def compare(names: list[str], options: argparse.Namespace, console: Console) -> None:
     """Print a table with both times for each case."""
     table = Table(
@@ -280,18 +216,3 @@ async def compare(names: list[str], options: argparse.Namespace, console: Consol
         with tempfile.TemporaryDirectory(prefix="flamenco-p2p-render-") as place:
             table.add_row(*await compare_case(name, Path(place), options, console))
     console.print(table)
-
-
-def main() -> None:
-    """Read the command line and compare."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("cases", nargs="*", help=f"some of: {', '.join(CASES)}; default: all")
-    parser.add_argument("--repeats", type=int, default=6)
-    parser.add_argument("--nodes", type=int, default=1)
-    parser.add_argument("--frames", type=int, help="of each scene; default: as many as are useful")
-    options = parser.parse_args()
-    asyncio.run(compare(options.cases or [*CASES], options, Console(width=120)))
-
-
-if __name__ == "__main__":
-    main()
