@@ -99,7 +99,8 @@ async def _measure(
     name: str, files: ShotFiles, plan: Plan, nodes: Sequence[OwnNode], place: Path, console: Console
 ) -> Ratio:
     """Print a shot's row. Raises `RuntimeError` and `TimeoutError`."""
-    frames = plan.frames or (await files.pace(name, plan.prefix)).frames_in(plan.seconds)
+    pace = await files.pace(name, plan.prefix)  # also with given frames: it compiles the shaders
+    frames = plan.frames or pace.frames_in(plan.seconds)
     file = await files.copy(name, place / "alone")
     alone = await render_alone(file, frames, plan.prefix, plan.seconds + HANGS_AFTER_S)
     limit_s = plan.give_up_ratio * alone.seconds + GRACE_S
