@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from tests.bench.render.timing import run
+from tests.random_scenes.rendering import ON_PROCESSOR
 
 SCRIPT = Path(__file__).with_name("shot_scenes.py")
 SHOTS = (
@@ -34,7 +35,10 @@ async def generate(name: str, file: Path, last_frame: int = LAST_FRAME, size: fl
 
 def animation_command(file: Path, output: Path, frames: int) -> list[str]:
     """Return the command of Blender alone. It runs the file's scripts, as the farm does."""
-    return ["blender", "-b", "-y", str(file), "-o", str(output / "####"), "-e", str(frames), "-a"]
+    # The farm subdivides on the processor. By default, Blender does so only for its first frame,
+    # and later frames get slightly other pixels.
+    start = ["blender", "-b", "-y", "--python-expr", ON_PROCESSOR]
+    return [*start, str(file), "-o", str(output / "####"), "-e", str(frames), "-a"]
 
 
 class Pace(NamedTuple):
