@@ -4,23 +4,33 @@ from __future__ import annotations
 
 import re
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
 
-from tests.bench.render.shot_files import SHOTS, generate
+from tests.bench.render.shot_files import SCRIPT, SHOTS
 from tests.integration.running import run_module
 
 pytestmark = pytest.mark.real_blender
 
 SIZE = 0.1
+# One Blender makes all shots, since its start takes longer than a small shot.
+GENERATE_ALL = """
+import bpy, runpy
+
+script = runpy.run_path({script!r})
+for name in script["SHOTS"]:
+    bpy.ops.wm.read_homefile(use_factory_startup=True)
+    script["main"]({folder!r} + "/" + name + ".blend", name, 3, {size})
+"""
 
 
-@pytest.mark.parametrize("name", SHOTS)
-async def test_each_shot_can_be_generated(name: str, tmp_path: Path) -> None:
-    file = tmp_path / "shot.blend"
-    await generate(name, file, last_frame=3, size=SIZE)
-    assert file.exists()
+def test_all_listed_shots_can_be_generated(tmp_path: Path) -> None:
+    code = GENERATE_ALL.format(script=str(SCRIPT), folder=str(tmp_path), size=SIZE)
+    start = ("blender", "-b", "--factory-startup", "--python-exit-code", "1")
+    subprocess.run([*start, "--python-expr", code], check=True)
+    assert {file.stem for file in tmp_path.glob("*.blend")} == set(SHOTS)
 
 
 def test_the_benchmark_measures_a_shot_and_compares_its_frames() -> None:
