@@ -134,6 +134,11 @@ def _enable_cards(kind: str, names: list[str], number: str) -> list[str]:
     return [card_name(card) for card in used] if preferences.get_num_gpu_devices() else []
 
 
+def is_drawn(scene: Any) -> bool:
+    """Return whether a scene's engine draws with OpenGL, Vulkan or Metal, on a single card."""
+    return scene.render.engine in ("BLENDER_EEVEE", "BLENDER_EEVEE_NEXT", "BLENDER_WORKBENCH")
+
+
 def count_cards(scene: Any) -> int:
     """Return how many graphics cards render a scene, or 0 if the processor does."""
     if scene.render.engine != "CYCLES":

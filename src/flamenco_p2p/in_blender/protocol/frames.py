@@ -91,6 +91,8 @@ class RenderAnswer(NamedTuple):
     processor_s: float
     cards: int
     can_reopen: bool  # opening the file again would leave nothing of these frames
+    draws: bool = False  # the engine is EEVEE or Workbench
+    needs_earlier_frames: bool = False  # a simulation or a script must see them first
 
 
 class HoldFinding(IntEnum):

@@ -22,7 +22,7 @@ from pathlib import Path
 import bpy
 
 from ..console import end_answer, print_lines, silence
-from ..devices.device_choice import count_cards
+from ..devices.device_choice import count_cards, is_drawn
 from ..protocol import lines
 from ..protocol.frames import (
     END_BATCH,
@@ -100,7 +100,11 @@ def _serve(messages: Iterator[Message], *, file_is_open: bool) -> None:
             cards = count_cards(bpy.context.scene)
             seconds = time.perf_counter() - began_s
             processor_s = time.process_time() - processor_began_s
-            answer = RenderAnswer(rendered, seconds, processor_s, cards, session.leaves_nothing)
+            draws = is_drawn(bpy.context.scene)
+            answer = RenderAnswer(
+                rendered, seconds, processor_s, cards, session.leaves_nothing, draws,
+                session._needs_earlier_frames,
+            )  # fmt: skip
             result = json.dumps(answer)
         except BaseException as error:
             result = FAILED
