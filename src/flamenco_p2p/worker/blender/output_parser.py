@@ -58,6 +58,19 @@ _ROUTINE: Final = re.compile(
 """Beginnings of lines that explain no failure."""
 _LINES_KEPT: Final = 20
 
+# After these lines, EEVEE and Workbench go on without shadows or meshes, and save the picture.
+_DRAWING_LACKS_MEMORY: Final = (
+    r"Most likely (?:out of GPU memory|an out of memory issue)|"
+    r"Unable to upload data to \w+ buffer .*could not be allocated"
+)
+# These also have other causes, such as a missing texture, or Blender finds a way around them.
+_DRAWING_MAY_LACK_MEMORY: Final = re.compile(
+    f"{_DRAWING_LACKS_MEMORY}|"
+    r"GL_OUT_OF_MEMORY|VK_ERROR_(?:OUT_OF_DEVICE_MEMORY|DEVICE_LOST)|could be an out of memory|"
+    r"Texture allocation failed|Blender Texture Not Loaded|Failed to create GPU texture|"
+    r"Failed to allocate GPU buffers|Error: Could not (?:allocate|create 3D texture)"
+)
+
 _SCRIPT_TO_RUN: Final = re.compile(r", line [0-9]+ \(")  # by the job type Run a Script
 
 _Message = str | Callable[[re.Match[str]], Notice]
@@ -241,6 +254,11 @@ def _parse_progress(line: str) -> FrameProgress | None:
     return FrameProgress(min(1.0, done), None if left is None else round(_seconds(left[1])))
 
 
+def may_lack_card_memory(line: str) -> bool:
+    """Return whether a line may mean that EEVEE or Workbench got no memory on the card."""
+    return _DRAWING_MAY_LACK_MEMORY.search(_without_report_prefix(line)) is not None
+
+
 def first_sample_s(line: str) -> float | None:
     """Return how long a frame had taken when a line about its samples was printed, if it is one."""
     match = _SAMPLE_TIME.search(line)
@@ -399,6 +417,10 @@ _PATTERNS: Final = (
         r"[Oo]ut of memory in (?:CUDA|HIP|cu|hip)|couldn't allocate integrator state",
         errors.CARD_TOO_SMALL,
     ),
+    # Not `CARD_TOO_SMALL`: the farm would then look for a larger card for Cycles, or a processor.
+    _fails_task(
+        _DRAWING_LACKS_MEMORY, _saying("The graphics card ran out of memory while Blender drew.")
+    ),
     # The denoiser's words; Cycles' own about main memory begin with a capital.
     _fails_task(r"(?i:error):? out of memory$", errors.CARD_TOO_SMALL, needs_card=True),
     _fails_task(
@@ -428,8 +450,12 @@ _PATTERNS: Final = (
 )
 
 
+def _without_report_prefix(line: str) -> str:
+    return _REPORT.sub(lambda level: f"{level[1].title()}: ", line)
+
+
 def find_issue(line: str, *, on_card: bool = False) -> BlenderIssue | None:
-    line = _REPORT.sub(lambda level: f"{level[1].title()}: ", line)
+    line = _without_report_prefix(line)
     for issue in _PATTERNS:
         if (on_card or not issue.needs_card) and (match := issue.pattern.search(line)):
             code = issue.message

@@ -5,7 +5,12 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.worker.blender.output_parser import BlenderOutput, Effect, ParsedLine
+from flamenco_p2p.worker.blender.output_parser import (
+    BlenderOutput,
+    Effect,
+    ParsedLine,
+    may_lack_card_memory,
+)
 from tests.unit.notices import text_of
 
 READ = 'Read blend: "/p/a.blend"'
@@ -202,6 +207,42 @@ def test_warnings_neither_fail_the_task_nor_hide_what_ended_blender(line: str, s
 )
 def test_other_texts_about_errors_are_no_errors(line: str) -> None:
     assert text_of(parsed(line).likely_reasons()) == ""
+
+
+# These texts are in the programs of Blender 4.5 to 5.3; none was recorded from a full card.
+@pytest.mark.parametrize(
+    "line",
+    [
+        "Error: Could not allocate shadow atlas. Most likely out of GPU memory.",
+        "Unable to allocate vertex buffer. Most likely an out of memory issue.",
+        "Unable to upload data to storage buffer as the storage buffer could not be allocated on"
+        " GPU.",
+    ],
+)
+def test_a_picture_that_was_drawn_without_enough_memory_does_not_count(line: str) -> None:
+    output = parsed(line, "Saved: '/frames/0001.png'")
+    assert "graphics card ran out of memory" in text_of(output.failure_reasons())
+    assert (output.saved, output.doubtful) == ([], ["/frames/0001.png"])
+    assert may_lack_card_memory(line)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "GPUTexture: Blender Texture Not Loaded!",
+        "00:02.421  gpu.texture      | ERROR Failed to create GPU texture from Blender image",
+        "00:02.421  reports          | ERROR Could not allocate 3D texture for volume.",
+        "gpu::Texture: Texture allocation failed.",
+    ],
+)
+def test_a_line_that_also_has_other_causes_only_raises_a_suspicion(line: str) -> None:
+    assert may_lack_card_memory(line)
+    assert not parsed(line).failure_reasons()
+
+
+def test_a_full_shadow_pool_is_a_setting_of_the_scene_and_no_full_card() -> None:
+    line = "Error: Shadow buffer full, may result in missing shadows and lower performance. (3 / 2)"
+    assert not may_lack_card_memory(line)
 
 
 def test_the_first_of_several_reasons_is_shown() -> None:
