@@ -20,8 +20,8 @@ from flamenco_p2p.manager.work import claims
 from flamenco_p2p.rules.frames import batches
 from flamenco_p2p.system.resources import IdleCores
 from flamenco_p2p.worker import state_machine
-from flamenco_p2p.worker.capacity import FramesAtOnce
 from flamenco_p2p.worker.commands import blender
+from flamenco_p2p.worker.frames_at_once import FramesAtOnce
 from flamenco_p2p.worker.tasks import purposes, task_run, task_runner
 from tests import stand_in_blender
 from tests.integration.api.node_in_a_thread import NodeInAThread
@@ -50,10 +50,10 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[NodeInAThr
         yield running
 
 
-def submit(farm: Farm, token: str, folder: Path, seconds: dict[int, float]) -> str:
-    """Submit a job with a task for each frame; return its id."""
+def submit(farm: Farm, token: str, folder: Path, seconds: dict[int, float], **more: object) -> str:
+    """Submit a job with a task for each frame; return its id. `more`: for the stand-in's file."""
     folder.mkdir()
-    (folder / "scene").write_text(json.dumps(seconds))
+    (folder / "scene").write_text(json.dumps(seconds | more))
     program = folder.with_name("blender")
     if not program.exists():
         program.write_text(

@@ -1,33 +1,18 @@
-"""What this machine has room for: the memory of a task's programs, and frames at the same time.
-
-One Blender often leaves processor cores idle, and several graphics cards render a frame each faster
-than one frame together. This is measured for each job, because disks and memory limit, too.
-"""
+"""What this machine has room for: the memory of a task's programs, and of further Blenders."""
 
 from __future__ import annotations
 
 import asyncio
-import math
 import sys
 from collections.abc import Callable, Collection, Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 import psutil
 
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.rules.errors import is_out_of_memory
-from flamenco_p2p.rules.frames.batches import wanted_size
 from flamenco_p2p.system import resources
-
-MOST: Final = 16
-_FRAMES_ALONE: Final = 3
-_ROUNDS_TOGETHER: Final = 3
-_GAIN: Final = 0.9
-"""Several frames at once must take at most this part of the time that they take one by one."""
-
-_LEAST_ROOM: Final = 0.2
-"""A second frame is tried if the idle cores are at least this part of those that a frame uses."""
 
 _FIRST_PAUSE_S: Final = 0.1  # a small frame takes less than a second
 _MAX_PAUSE_S: Final = 1.0
@@ -43,84 +28,6 @@ IS_SUPPORTED: Final = sys.platform == "linux"
 # A shell sets its own score and then becomes the program. So all programs that it starts inherit
 # the score, and this process never has it.
 _SET_SCORE_AND_EXEC: Final = 'echo "$0" > /proc/self/oom_score_adj; exec "$@"'
-
-
-class FrameCost(NamedTuple):
-    seconds: float
-    processor_s: float  # of all cores together
-    cards: int = 0
-
-
-class FramesAtOnce:
-    """Learns from the frames of the present series: a job, or its probes for one value."""
-
-    def __init__(self, cores: int) -> None:
-        self._cores = cores
-        self._begin("")
-
-    def _begin(self, series: str) -> None:
-        self._series = series
-        self._ends_s: list[float] = []
-        self._alone_s = 0.0  # from frame to frame
-        self._has_tried = False
-        self._frames = 0  # since the first of `_ends_s`
-        self.count = 1  # frames to render at once, each in a Blender of its own
-        self.batch = 1  # frames that each Blender should get in one go
-        self.uses_one_card_each = False
-
-    def begin(self, series: str) -> None:
-        if series != self._series:
-            self._begin(series)
-
-    def time_frames(self, series: str, cost: FrameCost | None) -> None:
-        """Note what the frames of the last task took; None: unknown, as after trouble."""
-        if series == self._series:
-            self.batch = 1 if cost is None else wanted_size(cost.seconds)
-
-    def add(
-        self,
-        series: str,
-        cost: FrameCost,
-        *,
-        ended_s: float,
-        running: int,
-        room_for_more: int,
-        idle_cores: float = math.inf,
-        frames: int = 1,
-    ) -> None:
-        """Add a frame of an open Blender; the first one of each takes longer and does not count.
-
-        `running`: the frames that were rendered at the same time, including this one.
-        `room_for_more`: how many more such Blenders fit into the machine's memory. `idle_cores`:
-        how many cores nothing used, neither this program nor others. `frames`: those of its batch.
-        """
-        if series != self._series or self._has_tried or running != self.count:
-            return
-        self._frames = self._frames + frames if self._ends_s else 0
-        self._ends_s.append(ended_s)
-        tasks = len(self._ends_s) - 1
-        from_frame_to_frame_s = (ended_s - self._ends_s[0]) / max(1, self._frames)
-        if self.count > 1:
-            if tasks >= _ROUNDS_TOGETHER * self.count:
-                self._has_tried = True
-                if from_frame_to_frame_s > _GAIN * self._alone_s:
-                    self.count, self.uses_one_card_each = 1, False
-        elif tasks + 1 >= _FRAMES_ALONE:
-            self._alone_s = from_frame_to_frame_s
-            self._ends_s.clear()
-            self.count = min(self._worth_trying(cost, idle_cores), 1 + room_for_more, MOST)
-            self.uses_one_card_each = self.count > 1 and cost.cards > 1
-            self._has_tried = self.count == 1
-
-    def _worth_trying(self, cost: FrameCost, idle_cores: float) -> int:
-        """Return how many frames may fill the machine."""
-        if cost.cards:
-            return cost.cards
-        # At least one: on a busy machine, Blender waits for its turn.
-        used_cores = max(cost.processor_s / max(cost.seconds, 0.001), 1.0)
-        free_cores = min(self._cores - used_cores, idle_cores)
-        more = free_cores / used_cores
-        return 1 + max(round(more), int(more >= _LEAST_ROOM))
 
 
 class MemoryMonitor:

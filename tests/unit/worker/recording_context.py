@@ -11,7 +11,8 @@ from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
-from flamenco_p2p.worker.capacity import FrameCost
+from flamenco_p2p.worker.blender.shared_card import SharedCard
+from flamenco_p2p.worker.frames_at_once import FrameCost
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs
 from flamenco_p2p.worker.tasks.slot import TaskStopwatch
 
@@ -48,6 +49,7 @@ class RecordingContext:
     started: list[int] = field(default_factory=list)
     ended: list[int] = field(default_factory=list)
     resident_blender: ResidentBlender = field(init=False)
+    shared_card: SharedCard = field(default_factory=SharedCard)
     first_start: asyncio.Event = field(default_factory=asyncio.Event)
     first_file: asyncio.Event = field(default_factory=asyncio.Event)
     first_end: asyncio.Event = field(default_factory=asyncio.Event)

@@ -9,6 +9,7 @@ import os
 import secrets
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack
+from functools import partial
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
@@ -25,11 +26,14 @@ from flamenco_p2p.in_blender.protocol.scenes import SceneQuestion
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.system.resources import IdleCores
 from flamenco_p2p.worker import capacity, process
+from flamenco_p2p.worker.blender.output_parser import may_lack_card_memory
 from flamenco_p2p.worker.blender.reads import ObservedReads
-from flamenco_p2p.worker.capacity import FrameCost, FrameMemory, free_memory_share
+from flamenco_p2p.worker.capacity import FrameMemory, free_memory_share
+from flamenco_p2p.worker.frames_at_once import FrameCost
 
 # Blender is closed after these times, as people may need the memory.
 IDLE_LIMIT_S: Final = 180.0  # without a frame
+IDLE_ON_CARD_LIMIT_S: Final = 10.0  # the same, if it holds memory of a graphics card
 UNUSED_LIMIT_S: Final = 180.0  # without a job
 STUCK_S: Final = 60.0  # without use of processor or disk, after the first frame
 SPARE_AFTER_S: Final = 1.0  # a worker without a task for so long has probably finished its job
@@ -49,6 +53,10 @@ class Setup(NamedTuple):
     family: tuple[str, ...] = ()  # the same for setups that differ only in scene and overrides
 
 
+class _CardMayBeFull(Exception):
+    """Blender may save a wrong picture, because others use the card's memory."""
+
+
 class ResidentBlender:
     """At most one open Blender.
 
@@ -66,6 +74,8 @@ class ResidentBlender:
         self.used_bytes = 0  # of memory; 0 while it is closed
         self.room_for_more = 0  # how many more Blenders like it fit into the memory
         self.idle_cores = math.inf
+        self.draws = False  # its last frame was one of EEVEE or Workbench
+        self.on_card = 1  # the most Blenders on the card during its frame; see `SharedCard`
         self.warnings_of_file: list[Notice] = []  # from when it was opened
         self.reads = ObservedReads()  # also those of a Blender that runs in its place
         self._idle: OpenBlender | None = None
@@ -74,6 +84,16 @@ class ResidentBlender:
         self._idle_cores = IdleCores()
         self._measuring: asyncio.Task[None] | None = None
         self._housekeeping: asyncio.Task[None] | None = None
+
+    @property
+    def is_open(self) -> bool:
+        return (self.rendering or self._idle) is not None
+
+    @property
+    def has_rendered(self) -> bool:
+        """Whether a Blender is open, and past its first frame."""
+        blender = self.rendering or self._idle
+        return blender is not None and blender.has_rendered
 
     def is_open_for(self, setup: Setup) -> bool:
         idle = self._idle
@@ -92,7 +112,8 @@ class ResidentBlender:
         """Render frames in the open Blender, or in a new one that then stays open.
 
         Returns the exit status of a Blender that renders only these frames. Cancelling ends
-        Blender. `request`, `on_line` and errors: see `OpenBlender.render`.
+        Blender, and so does a sign that a shared card is full; the status is then 1.
+        `request`, `on_line` and errors: see `OpenBlender.render`.
         """
         if self._idle is not None and self.can_reopen_for(setup):
             self._idle.change_setup(setup)
@@ -109,7 +130,10 @@ class ResidentBlender:
         )
         self.pid, self.rendering = blender.pid, blender
         try:
-            status = await blender.render(request, on_line)
+            status = await blender.render(request, partial(self._check_line, on_line))
+        except _CardMayBeFull:
+            await blender.close()
+            return 1
         except BaseException:
             await blender.close()
             raise
@@ -117,12 +141,19 @@ class ResidentBlender:
             self.rendering = None
         if status is not None:
             return status
-        self._idle, self.cost = blender, blender.cost
+        self._idle, self.cost, self.draws = blender, blender.cost, blender.draws
         # These outlive the worker's task. The next frame ends the second one, but not the first.
         if self._measuring is None or self._measuring.done():
             self._measuring = asyncio.create_task(self._measure(blender.pid))  # noqa: TID251
-        self._housekeeping = asyncio.create_task(self._close_when_due(self._measuring))  # noqa: TID251
+        limit_s = IDLE_ON_CARD_LIMIT_S if blender.uses_card else IDLE_LIMIT_S
+        closing = self._close_when_due(self._measuring, limit_s)
+        self._housekeeping = asyncio.create_task(closing)  # noqa: TID251
         return 0
+
+    async def _check_line(self, on_line: OnLine, line: str) -> None:
+        await on_line(line)
+        if self.on_card > 1 and may_lack_card_memory(line):
+            raise _CardMayBeFull
 
     async def close(self) -> None:
         """End all Blenders that no task uses."""
@@ -154,11 +185,11 @@ class ResidentBlender:
         self._memory.add(used_bytes, free_share)
         self.used_bytes, self.room_for_more = used_bytes, room
 
-    async def _close_when_due(self, measuring: asyncio.Task[None]) -> None:
+    async def _close_when_due(self, measuring: asyncio.Task[None], limit_s: float) -> None:
         """Close Blender if it needs too much memory, or when it has been idle for long."""
         await asyncio.wait([measuring])
         if not self._memory.is_too_large:
-            await asyncio.sleep(IDLE_LIMIT_S)
+            await asyncio.sleep(limit_s)
         self._housekeeping = None
         await self._close_idle()
 
@@ -177,6 +208,7 @@ class OpenBlender:
         self.pid = 0
         self.cost: FrameCost | None = None  # of the last frame, except the first: it takes longer
         self.can_reopen = False  # opening its file again would leave nothing of its frames
+        self.has_rendered = self.draws = self.uses_card = False
         self._on_start = on_start
         self._on_end = on_end
         self._process: asyncio.Task[int] | None = None
@@ -185,7 +217,7 @@ class OpenBlender:
         self._mark = ""
         self._on_line: OnLine = self._keep_line
         self._first_lines: list[str] = []
-        self._has_rendered = False
+        self._first_request = 0.0, 0  # its seconds, and its frames
         self._answer: asyncio.Future[str] | None = None
         self._slowest_s = 0.0
         self._call_mark = ""
@@ -198,7 +230,7 @@ class OpenBlender:
 
     def change_setup(self, setup: Setup) -> None:
         """Expect requests with other arguments, for which Blender opens the file again."""
-        self.setup, self._has_rendered, self._slowest_s = setup, False, 0.0
+        self.setup, self.has_rendered, self._slowest_s = setup, False, 0.0
 
     def start(self, *, is_awaited: bool = False) -> None:
         """Start Blender, unless that was done before. `render` does this, too.
@@ -231,7 +263,7 @@ class OpenBlender:
         self.start()
         assert self._process is not None  # noqa: S101 -- just started
         async with AsyncExitStack() as stack:
-            if self._has_rendered:  # else it may have to wait for the file
+            if self.has_rendered:  # else it may have to wait for the file
                 limit_s = max(STUCK_S, 3 * self._slowest_s)
                 timeout = idle_timeout(limit_s, is_suspended=lambda: process.is_suspended(self.pid))
                 watch = await stack.enter_async_context(timeout)
@@ -244,12 +276,18 @@ class OpenBlender:
         if result == FAILED:
             await self.close()
             return 0  # as a Blender that reports an error and ends
-        rendered = RenderAnswer(*json.loads(result))
-        self.cost = _cost_per_frame(rendered) if self._has_rendered else None
-        self.can_reopen = rendered.can_reopen
-        self._has_rendered = True
-        self._slowest_s = max(self._slowest_s, clock.steady_s() - began_s)
+        self._note_answer(RenderAnswer(*json.loads(result)), clock.steady_s() - began_s)
         return None
+
+    def _note_answer(self, answer: RenderAnswer, took_s: float) -> None:
+        if self.has_rendered:
+            self.cost = _cost_per_frame(answer, *self._first_request)
+        else:
+            self.cost, self._first_request = None, (took_s, answer.frames)
+        self.has_rendered = True
+        self.can_reopen, self.draws = answer.can_reopen, answer.draws
+        self.uses_card |= answer.cards > 0  # the driver keeps memory for as long as Blender runs
+        self._slowest_s = max(self._slowest_s, took_s)
 
     def end_batch(self) -> None:
         """Let the batch that is being rendered end after its present frame."""
@@ -322,11 +360,15 @@ class OpenBlender:
         self._first_lines.append(line)
 
 
-def _cost_per_frame(answer: RenderAnswer) -> FrameCost | None:
+def _cost_per_frame(answer: RenderAnswer, first_s: float, first_frames: int) -> FrameCost | None:
     """Return what a frame took, from Blender's answer; None if all frames existed already."""
     if not (frames := answer.frames):
         return None
-    return FrameCost(answer.seconds / frames, answer.processor_s / frames, answer.cards)
+    seconds = answer.seconds / frames
+    start_s = max(0.0, first_s - first_frames * seconds)
+    if answer.needs_earlier_frames:  # a new Blender would evaluate all of them
+        start_s = math.inf
+    return FrameCost(seconds, answer.processor_s / frames, answer.cards, answer.draws, start_s)
 
 
 async def _ignore_line(_: str) -> None:

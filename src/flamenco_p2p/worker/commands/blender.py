@@ -39,6 +39,7 @@ from flamenco_p2p.worker.commands.blender_run import (
 from flamenco_p2p.worker.commands.context import (
     CommandContext,
     CommandFailed,
+    Failed,
     Parameters,
     best_blender,
     run_best_blender,
@@ -121,7 +122,7 @@ async def _render_within_memory(
     device_choice: Sequence[str],
 ) -> None:
     """Run a Blender; the processor denoises a file for which the card's memory is too small."""
-    render = partial(_render, parameters, image, context, program)
+    render = partial(_render_on_shared_card, parameters, image, context, program)
     file, known = parameters.text_or_empty("blendfile"), context.programs.denoised_by_processor
     if file not in known:
         try:
@@ -134,6 +135,33 @@ async def _render_within_memory(
             return
     await render(devices.denoising_by_processor(device_choice))
     known.add(file)
+
+
+async def _render_on_shared_card(
+    parameters: Parameters,
+    image: ImagePart | None,
+    context: CommandContext,
+    program: Sequence[str],
+    device_choice: Sequence[str],
+) -> None:
+    """Run a Blender; again alone if it fails while others draw on the same graphics card.
+
+    A full card shows in countless ways, so any failure counts only once the Blender was alone.
+    """
+    render = partial(_render, parameters, image, context, program, device_choice)
+    card, blender = context.shared_card, context.resident_blender
+    try:
+        async with card.together(blender):
+            await render()
+    except Failed as error:
+        if blender.on_card == 1:
+            raise
+        card.step_back(blender.on_card)
+        if context.frame_finished is not None:  # the batch ends, and this frame begins anew
+            raise
+        await context.log(f"note: this is rendered again, alone on the graphics card. {error}")
+        async with card.alone(blender):
+            await render()
 
 
 async def _render(
@@ -217,7 +245,7 @@ async def _render(
     try:
         await in_open_blender()
     except OpenBlenderFailed as error:
-        if is_batch:
+        if is_batch or context.resident_blender.on_card > 1:
             raise
         await context.log(f"note: a new Blender renders this again, as an open one failed: {error}")
         await _move_stale_frames_aside(patterns, context)

@@ -32,7 +32,8 @@ from flamenco_p2p.rules.released_sentences import error_activity
 from flamenco_p2p.system import drives
 from flamenco_p2p.worker import capacity, process
 from flamenco_p2p.worker.blender.output_parser import LACKS_SOMETHING, lacking
-from flamenco_p2p.worker.capacity import FrameCost
+from flamenco_p2p.worker.blender.shared_card import SharedCard
+from flamenco_p2p.worker.frames_at_once import FrameCost
 from flamenco_p2p.worker.programs import (
     BlenderProgram,
     BlenderRequirement,
@@ -75,6 +76,7 @@ class TaskSetup(Struct, frozen=True, kw_only=True):
     programs: Programs
     slot: Slot
     card: int | None  # the slot's, when the task began
+    shared_card: SharedCard
     required_blender: BlenderRequirement | None  # None: unknown
     device_need: DeviceNeed
     oom_score_adjust: int | None  # see `capacity.with_oom_score`
@@ -110,7 +112,7 @@ class CommandContext:
         self.programs, self.required_blender = setup.programs, setup.required_blender
         self.device_need, self.card = setup.device_need, setup.card
         self.oom_score_adjust, self.measured = setup.oom_score_adjust, setup.measured
-        self.resident_blender = setup.slot.resident_blender
+        self.resident_blender, self.shared_card = setup.slot.resident_blender, setup.shared_card
         self.on_start, self.on_end = setup.slot.add, setup.slot.remove  # with a process id
         self.stopwatch = stopwatch
         self.hold_order, self.is_repeated = setup.hold_order, setup.is_repeated

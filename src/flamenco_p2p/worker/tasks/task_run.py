@@ -33,9 +33,11 @@ from flamenco_p2p.system.power import MIN_SLEEP_S
 from flamenco_p2p.wire.blender_versions import BlenderNeed
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.blender.output_parser import LACKS_SOMETHING
-from flamenco_p2p.worker.capacity import FrameCost, MemoryMonitor, memory_bytes, missing_memory
+from flamenco_p2p.worker.blender.shared_card import SharedCard
+from flamenco_p2p.worker.capacity import MemoryMonitor, memory_bytes, missing_memory
 from flamenco_p2p.worker.commands import CommandContext, CommandFailed, run_command
 from flamenco_p2p.worker.commands.context import TaskSetup
+from flamenco_p2p.worker.frames_at_once import FrameCost
 from flamenco_p2p.worker.process import keep_file
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs, format_version
 from flamenco_p2p.worker.tasks import task_files
@@ -141,6 +143,7 @@ class TaskRun:
     new_purpose: Callable[[TaskRun], Purpose] = Purpose
     programs_ended: Callable[[TaskRun], None] = lambda _: None
     commands_ended: Callable[[TaskRun], None] = lambda _: None
+    shared_card: SharedCard = field(default_factory=SharedCard)
     stage: Stage = Stage.CONFIRMED
 
     def __post_init__(self) -> None:
@@ -162,6 +165,7 @@ class TaskRun:
             programs=self.programs,
             slot=self.slot,
             card=self.slot.card,
+            shared_card=self.shared_card,
             required_blender=required_blender(task.blender),
             device_need=task.device,
             oom_score_adjust=self.oom_score_adjust,

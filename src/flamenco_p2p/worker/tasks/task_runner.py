@@ -19,10 +19,11 @@ from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.rules.frames.image_slices import image_part
 from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
-from flamenco_p2p.system import resources
+from flamenco_p2p.system import hardware, resources
 from flamenco_p2p.system.background import background
 from flamenco_p2p.worker import state_machine
-from flamenco_p2p.worker.capacity import FramesAtOnce
+from flamenco_p2p.worker.blender.shared_card import SharedCard
+from flamenco_p2p.worker.frames_at_once import FramesAtOnce
 from flamenco_p2p.worker.giving_way import GivingWay, KeepAwake
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.process import ProcessRegistry
@@ -37,6 +38,9 @@ log = logging.getLogger(__name__)
 
 RENEW_S: Final = 4.0
 """How often the worker tells the farm that it still counts on its next task."""
+
+CARD_MEMORY_EVERY_S: Final = 5.0
+"""How often the card's memory is read while that matters. Each time starts a program."""
 
 _WATCH_S: Final = 30
 _PAUSE_S: Final = 3.0  # between questions, if the farm answers at once or not at all
@@ -64,6 +68,8 @@ class TaskRunner:
         )
         self.slot = Slot(self._children)
         self.frames_at_once = FramesAtOnce(resources.CORES)
+        self._card = SharedCard(self.frames_at_once.step_back)
+        self._watches_card = asyncio.Event()
         self._runs: dict[TaskRun, asyncio.Task[bool]] = {}
         self._present: TaskRun | None = None  # stays after its end
         self._more_slots: dict[int, Slot] = {}
@@ -82,6 +88,7 @@ class TaskRunner:
                 self._children.save_changes(),
                 self.giving_way.run(),
                 self._keep_awake.run(),
+                self._watch_card_memory(),
             ) as self._group,
         ):
             try:
@@ -109,7 +116,7 @@ class TaskRunner:
         return kind(
             task, self.programs, self.outbox, slot, self._previews,
             self._options.file_provider, self._options.oom_score_adjust,
-            _purpose_of, self._programs_ended, self._commands_ended,
+            _purpose_of, self._programs_ended, self._commands_ended, self._card,
         )  # fmt: skip
 
     def _hold(self, run: TaskRun, running: asyncio.Task[bool]) -> None:
@@ -130,14 +137,28 @@ class TaskRunner:
                 run.cost,
                 frames=run.purpose.tasks_done,
                 ended_s=steady_s(),
-                running=1 + len(self.beside),
+                running=1 + sum(one.resident_blender.has_rendered for one in self._filled_slots()),
                 room_for_more=run.slot.resident_blender.room_for_more,
                 idle_cores=run.slot.resident_blender.idle_cores,
             )
+        if self.frames_at_once.watches_card:
+            self._watches_card.set()
         if run.slot is self.slot:
             if reserved := self._reserved():
                 reserved.has_turn.set()
             self._post(state_machine.ProgramsEnded(run.task.uuid))
+
+    async def _watch_card_memory(self) -> None:
+        """Tell the rule how full the card is. Not at the end of a frame: it is emptiest then."""
+        while True:
+            await self._watches_card.wait()
+            await asyncio.sleep(CARD_MEMORY_EVERY_S)
+            if not (self.frames_at_once.watches_card and self._runs):
+                self._watches_card.clear()
+                continue
+            blenders = len(self._card.users())
+            _, percent = await asyncio.to_thread(hardware.graphics_load)
+            self.frames_at_once.add_card_memory((percent or 0.0) / 100, blenders)
 
     def _commands_ended(self, run: TaskRun) -> None:
         if run is self._present:
@@ -265,6 +286,10 @@ class TaskRunner:
     @property
     def beside(self) -> dict[str, TaskRun]:
         return {run.task.uuid: run for run in self._runs if run.slot is not self.slot}
+
+    def _filled_slots(self) -> list[Slot]:
+        """Return the further slots that run a task, or are asking for their next one."""
+        return [slot for number, slot in self._more_slots.items() if number in self._filling]
 
     def _begin_beside(self, present: str) -> None:
         self._beside_of = present

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from flamenco_p2p.worker.capacity import FrameCost, FramesAtOnce
+from flamenco_p2p.worker.frames_at_once import FrameCost, FramesAtOnce
 from flamenco_p2p.worker.tasks import task_runner
 
 PLENTY = 100

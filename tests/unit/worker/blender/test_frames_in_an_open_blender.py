@@ -511,6 +511,28 @@ async def test_an_idle_blender_is_closed(
         await context.first_end.wait()
 
 
+async def test_a_blender_that_has_drawn_soon_frees_the_cards_memory(
+    context: RecordingContext, scenes: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(resident_blender, "IDLE_ON_CARD_LIMIT_S", 0.0)
+    file = scenes / "drawn" / "scene.blend"
+    await run_command("blender-render", render(file, tmp_path, 1), context)
+    assert context.resident_blender.draws
+    async with asyncio.timeout(30):
+        await context.first_end.wait()
+
+
+@pytest.mark.parametrize(("name", "needs_earlier"), [("animated", False), ("sparkling", True)])
+async def test_blender_tells_what_a_further_one_would_cost(
+    context: RecordingContext, scenes: Path, tmp_path: Path, name: str, *, needs_earlier: bool
+) -> None:
+    file = scenes / name / "scene.blend"
+    for frame in (1, 2):
+        await run_command("blender-render", render(file, tmp_path, frame), context)
+    cost = context.costs[-1]
+    assert (cost.draws, math.isinf(cost.start_s)) == (False, needs_earlier)
+
+
 # The scene with the most parts also shows that nothing depends on Blender being forked.
 @pytest.mark.parametrize(
     ("name", "program"),

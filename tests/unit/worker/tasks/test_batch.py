@@ -23,7 +23,7 @@ from flamenco_p2p.worker.tasks.reports import TaskReports
 
 def batch_with(reports: TaskReports) -> Batch:
     setup = TaskSetup(
-        programs=Programs(), slot=Mock(), card=None, required_blender=None,
+        programs=Programs(), slot=Mock(), card=None, shared_card=Mock(), required_blender=None,
         device_need=NO_DEVICE_NEED, oom_score_adjust=None, measured=Mock(),
     )  # fmt: skip
     others = [

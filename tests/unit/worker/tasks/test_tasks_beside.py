@@ -13,7 +13,7 @@ import psutil
 import pytest
 
 from flamenco_p2p.client.answers import AssignedTask
-from flamenco_p2p.worker.capacity import FramesAtOnce
+from flamenco_p2p.worker.frames_at_once import FramesAtOnce
 from flamenco_p2p.worker.loop import WorkerLoop
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import Programs

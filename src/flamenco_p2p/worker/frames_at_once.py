@@ -1,0 +1,204 @@
+"""Decide how many frames of a job a machine renders at the same time, each in its own Blender.
+
+One Blender often leaves processor cores idle, or lets a graphics card wait for one core. Several
+cards render a frame each faster than one frame together. Disks and memory limit, too, so each count
+is tried, and kept only if it is faster.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import Final, NamedTuple
+
+from flamenco_p2p.rules.frames.batches import wanted_size
+
+MOST: Final = 16
+MOST_ON_ONE_CARD: Final = 4
+
+_ROUNDS_ALONE: Final = 2
+_ROUNDS_TOGETHER: Final = 3
+_SHORTEST_MEASUREMENT_S: Final = 2.0
+_GAIN: Final = 0.9
+"""More frames at once must take at most this part of the time that fewer have taken."""
+
+_LEAST_ROOM: Final = 0.2
+"""Cycles tries a second frame if the idle cores are at least this part of those that one uses."""
+
+_LEAST_ROOM_TO_DRAW: Final = 0.7
+"""The same for each further Blender that draws. Without a card, drawing fills the cores itself."""
+
+_STARTS_BEFORE_TRIAL: Final = 20
+"""A job must have been drawn here for as long as so many starts of a Blender take.
+
+A worker does not know how much work is left. If the job ends while a further Blender starts, it
+waits for that Blender's first frame, and so loses at most a twentieth of its time.
+"""
+
+_WATCH_AHEAD_S: Final = 15.0  # so the card's memory is known when a trial is due
+_ROOMY_CARD_SHARE: Final = 0.8  # of its memory; Blenders are added up to this
+_FULL_CARD_SHARE: Final = 0.92  # NVIDIA's driver for Windows reports no error, but gets slow
+
+
+class FrameCost(NamedTuple):
+    """What a frame has taken in a Blender that had rendered before."""
+
+    seconds: float
+    processor_s: float  # of all cores together
+    cards: int = 0
+    draws: bool = False  # with EEVEE or Workbench
+    start_s: float = 0.0  # what a new Blender's first frame takes in addition
+
+
+class _Sample(NamedTuple):
+    ended_s: float
+    frames: int
+    idle_cores: float
+
+
+class FramesAtOnce:
+    """Learns from the frames of the present series: a job, or its probes for one value."""
+
+    def __init__(self, cores: int) -> None:
+        self._cores = cores
+        self._begin("")
+
+    def _begin(self, series: str) -> None:
+        self._series = series
+        self._samples: list[_Sample] = []  # of the present measurement
+        self._frame_s: dict[int, float] = {}  # from frame to frame, for each count that was kept
+        self._rendered_s = 0.0
+        self._card_share: float | None = None  # the peak with the present count
+        self._is_settled = False
+        self.count = 1  # frames to render at once, each in a Blender of its own
+        self.batch = 1  # frames that each Blender should get in one go
+        self.uses_one_card_each = False
+        self.watches_card = False  # `add_card_memory` should be called now and then
+
+    def begin(self, series: str) -> None:
+        if series != self._series:
+            self._begin(series)
+
+    def time_frames(self, series: str, cost: FrameCost | None) -> None:
+        """Note what the frames of the last task took; None: unknown, as after trouble."""
+        if series != self._series:
+            return
+        self.batch = 1 if cost is None else wanted_size(cost.seconds)
+        if cost is None:  # the time of a start or of a suspension would falsify the measurement
+            self._samples.clear()
+
+    def add(
+        self,
+        series: str,
+        cost: FrameCost,
+        *,
+        ended_s: float,
+        running: int,
+        room_for_more: int,
+        idle_cores: float = math.inf,
+        frames: int = 1,
+    ) -> None:
+        """Add a task of an open Blender; the first one of each takes longer and does not count.
+
+        `running`: the Blenders that are at work and past their first frame, including this one.
+        `room_for_more`: how many more such Blenders fit into the machine's memory. `idle_cores`:
+        how many cores nothing used, neither this program nor others. `frames`: those of its batch.
+        """
+        if series != self._series or self._is_settled:
+            return
+        self._rendered_s += frames * cost.seconds / running
+        if running != self.count:
+            self._samples.clear()
+            return
+        self._samples.append(_Sample(ended_s, frames, idle_cores))
+        if self._has_measured():
+            self._judge(cost, room_for_more)
+
+    def add_card_memory(self, used_share: float, blenders: int) -> None:
+        """Note which part of the card's memory is used, with so many Blenders open; 0: unknown."""
+        if not self.watches_card:
+            return
+        if used_share > _FULL_CARD_SHARE:
+            self.step_back(blenders)
+        if self._samples:  # else some Blenders are still loading the scene
+            self._card_share = max(used_share, self._card_share or 0.0)
+
+    def step_back(self, blenders: int) -> None:
+        """Stay below a number of Blenders for the rest of the series: they were too many."""
+        if 1 < blenders <= self.count:
+            self._settle(max((kept for kept in self._frame_s if kept < blenders), default=1))
+
+    def _has_measured(self) -> bool:
+        """Only whole rounds count: Blenders that began together also end their frames together."""
+        rounds, rest = divmod(len(self._samples) - 1, self.count)
+        needed = _ROUNDS_ALONE if self.count == 1 else _ROUNDS_TOGETHER
+        seconds = self._samples[-1].ended_s - self._samples[0].ended_s
+        return rounds >= needed and not rest and seconds >= _SHORTEST_MEASUREMENT_S
+
+    def _judge(self, cost: FrameCost, room_for_more: int) -> None:
+        """End a measurement: go back to fewer Blenders, stay, or try more."""
+        first, *samples = self._samples
+        self._samples = samples[-1:]
+        frame_s = (samples[-1].ended_s - first.ended_s) / sum(one.frames for one in samples)
+        is_trial = self.count > 1 and self.count not in self._frame_s
+        if is_trial and frame_s > _GAIN * self._frame_s[max(self._frame_s)]:
+            self.step_back(self.count)
+            return
+        self._frame_s[self.count] = frame_s
+        idle_cores = sorted(one.idle_cores for one in samples)[len(samples) // 2]
+        room_in_cores = self._room_in_cores(cost, idle_cores)
+        if cost.draws:
+            self._try_more_on_card(cost, room_in_cores, room_for_more)
+        elif self.count == 1:
+            self._try_filling_machine(cost, room_in_cores, room_for_more)
+        else:
+            self._settle(self.count)
+
+    def _room_in_cores(self, cost: FrameCost, idle_cores: float) -> float:
+        """Return for how many more such Blenders cores are idle."""
+        # At least one: on a busy machine, Blender waits for its turn.
+        used_cores = max(cost.processor_s / max(cost.seconds, 0.001), 1.0)
+        return min(self._cores - self.count * used_cores, idle_cores) / used_cores
+
+    def _try_filling_machine(
+        self, cost: FrameCost, room_in_cores: float, room_for_more: int
+    ) -> None:
+        """Try one count, at once: Cycles gains with each card and each idle core."""
+        wanted = cost.cards or 1 + max(round(room_in_cores), int(room_in_cores >= _LEAST_ROOM))
+        count = min(wanted, 1 + room_for_more, MOST)
+        if count == 1:
+            self._settle(1)
+        else:
+            self._try(count)
+            self.uses_one_card_each = cost.cards > 1
+
+    def _try_more_on_card(self, cost: FrameCost, room_in_cores: float, room_for_more: int) -> None:
+        """Try up to twice the count: only a trial shows when the card is busy."""
+        more = min(math.floor(room_in_cores + 1 - _LEAST_ROOM_TO_DRAW), room_for_more, self.count)
+        wait_s = _STARTS_BEFORE_TRIAL * cost.start_s - self._rendered_s
+        self.watches_card = self.count > 1 or (more > 0 and wait_s < _WATCH_AHEAD_S)
+        if more <= 0 or wait_s > 0 or self._card_share is None:
+            return  # the next measurement looks again
+        count = min(self.count + more, _fitting_on_card(self._card_share, self.count))
+        if count > self.count:
+            self._try(count)
+        else:
+            self._settle(self.count)
+
+    def _try(self, count: int) -> None:
+        self.count, self._card_share = count, None
+        self._samples.clear()
+
+    def _settle(self, count: int) -> None:
+        self.count, self._is_settled = count, True
+        if count == 1:
+            self.uses_one_card_each = self.watches_card = False
+
+
+def _fitting_on_card(used_share: float, blenders: int) -> int:
+    """Return how many Blenders fit on a card of whose memory some use a part.
+
+    Windows does not tell what each program uses, so the memory of other programs counts as theirs.
+    """
+    if not used_share:
+        return MOST_ON_ONE_CARD
+    return min(int(blenders * _ROOMY_CARD_SHARE / used_share), MOST_ON_ONE_CARD)
