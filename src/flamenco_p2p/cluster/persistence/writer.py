@@ -99,7 +99,8 @@ class DatabaseWriter:
         """Open both databases and make them agree; see `open_databases`. Blocks."""
         self._node = node_id_of(member_id)
         try:
-            opened = recovery.open_databases(self.folder, member_id)
+            with self.reader_lock.writing():
+                opened = recovery.open_databases(self.folder, member_id)
         except (sqlite3.Error, OSError) as error:
             if is_disk_full(error):
                 if self.reserve.release():
@@ -169,7 +170,8 @@ class DatabaseWriter:
                 return WriteResult([e.Persisted(writes[-1].token)])
             case e.Apply():
                 entries = [one for o in requests if isinstance(o, e.Apply) for one in o.entries]
-                result = self._apply_or_rebuild(entries)
+                with self.reader_lock.writing():
+                    result = self._apply_or_rebuild(entries)
                 size = sum(len(entry.payload) for entry in entries)
                 result.answers += self._checkpoint_if_due(len(entries), size)
                 result.snapshot_due = self.compaction.is_snapshot_due(self._log, self._state)
@@ -179,9 +181,11 @@ class DatabaseWriter:
             case e.ReadRows():
                 return WriteResult(self._read_rows(first))
             case e.InstallSnapshot():
-                return self._install_snapshot(first)
+                with self.reader_lock.writing():
+                    return self._install_snapshot(first)
             case RebuildTables():
-                return self._handle_rebuild(first)
+                with self.reader_lock.writing():
+                    return self._handle_rebuild(first)
 
     def _apply_or_rebuild(self, entries: list[Entry]) -> WriteResult:
         before = self._state.applied_index

@@ -8,11 +8,13 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 import threading
-from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Coroutine, Hashable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from copy import copy
 from enum import Enum, auto
 from functools import wraps
+from itertools import count
 from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
@@ -33,18 +35,33 @@ from flamenco_p2p.store.tables import newest_level
 FARM, JOBS, READS, TASKS = map(queries, ("farm", "jobs", "reads", "tasks"))
 
 READING_THREADS = 2
+MAX_KEPT_ANSWERS = 32
 
 T = TypeVar("T")
 P = ParamSpec("P")
 
 
 class ReaderLock:
-    """Keeps readers out while the farm's file is replaced; otherwise they never wait."""
+    """Keeps readers out while the farm's file is replaced; otherwise they never wait.
+
+    `version`: stays the same for as long as the tables do; None while they are being changed.
+    """
 
     def __init__(self) -> None:
         self._changed = threading.Condition()
         self._inside = 0
         self._closed = False
+        self._versions = count()
+        self.version: int | None = next(self._versions)
+
+    @contextmanager
+    def writing(self) -> Iterator[None]:
+        """Enclose all that the tables' only writer does to them."""
+        self.version = None
+        try:
+            yield
+        finally:
+            self.version = next(self._versions)
 
     @contextmanager
     def reading(self) -> Iterator[None]:
@@ -76,7 +93,7 @@ class Reader:
 
     `repair` is awaited with SQLite's message if the file is damaged; then the query is repeated.
     `on_invalid_data` is awaited with the error if that does not help, or if a row is invalid; what
-    it returns, if anything, is raised instead.
+    it returns, if anything, is raised instead. `reader_lock`: that of the tables' writer.
     """
 
     def __init__(
@@ -89,6 +106,9 @@ class Reader:
     ) -> None:
         self._path = path
         self._reader_lock = reader_lock or ReaderLock()
+        self._knows_writer = reader_lock is not None
+        self._kept: dict[Hashable, Any] = {}
+        self._kept_version: int | None = None
         self._repair = repair
         self._on_invalid_data = on_invalid_data
         self._connections: list[sqlite3.Connection] = []
@@ -112,6 +132,24 @@ class Reader:
             if repair is not None:
                 await repair(damage)
                 repair = None
+
+    async def ask_if_changed(self, key: Hashable, question: Callable[[sqlite3.Connection], T]) -> T:
+        """As `ask`, but return a shallow copy of a key's last answer if the tables are the same."""
+        version = self._reader_lock.version if self._knows_writer else None
+        if version is None:
+            return await self.ask(question)
+        if version != self._kept_version:
+            self._kept, self._kept_version = {}, version
+        kept = self._kept  # if the tables change during the query, nobody looks here again
+        answer: T
+        if key in kept:
+            kept[key] = answer = kept.pop(key)
+            await asyncio.sleep(0)  # callers count on a query to let other tasks run
+        else:
+            kept[key] = answer = await self.ask(question)
+        if len(kept) > MAX_KEPT_ANSWERS:
+            del kept[next(iter(kept))]  # the least recently used
+        return copy(answer)
 
     async def _replacement_for(self, error: Exception) -> FarmError | None:
         if self._on_invalid_data is None or not (is_invalid_row(error) or is_damage(error)):
@@ -154,6 +192,7 @@ class Reader:
 class Reads:
     def __init__(self, reader: Reader) -> None:
         self.ask = reader.ask
+        self.ask_if_changed = reader.ask_if_changed
 
 
 ReadsT = TypeVar("ReadsT", bound=Reader | Reads)
@@ -167,6 +206,22 @@ def query(
     @wraps(method)
     async def ask(self: ReadsT, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return await self.ask(lambda db: method(self, db, *args, **kwargs))
+
+    return ask
+
+
+def cached_query(
+    method: Callable[Concatenate[ReadsT, sqlite3.Connection, P], T],
+) -> Callable[Concatenate[ReadsT, P], Coroutine[Any, Any, T]]:
+    """A `query` that is often repeated. It needs no thread while the tables stay the same.
+
+    Its answer must depend only on the tables and its hashable arguments. Callers share the items.
+    """
+
+    @wraps(method)
+    async def ask(self: ReadsT, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        key = method, args, tuple(kwargs.items())
+        return await self.ask_if_changed(key, lambda db: method(self, db, *args, **kwargs))
 
     return ask
 
@@ -198,7 +253,7 @@ class FarmReads(Reader):
         super().close_connections()
         self._final_level = 0
 
-    @query
+    @cached_query
     def job(self, db: sqlite3.Connection, job_id: JobId) -> Job | None:
         row = JobRow.load_complete(db, job_id)
         return None if row is None else row.record(db)
@@ -267,7 +322,7 @@ class FarmReads(Reader):
         """A submission gives four registers one stamp; also true if all the others have changed."""
         return bool(db.execute(READS["has_changed_priority"], (job,)).fetchone())
 
-    @query
+    @cached_query
     def identity(
         self, db: sqlite3.Connection
     ) -> tuple[list[tuple[FarmId, str]], list[tuple[NodeId, str, bytes]], list[str]]:
@@ -276,7 +331,7 @@ class FarmReads(Reader):
         nodes = db.execute(FARM["nodes"]).fetchall()
         return farms, nodes, [text for (text,) in db.execute(FARM["trusted_networks"])]
 
-    @query
+    @cached_query
     def settings(self, db: sqlite3.Connection) -> dict[str, str | None]:
         """Return the settings that were set, by key, as JSON text."""
         return dict(db.execute(FARM["settings"]).fetchall())
@@ -400,7 +455,7 @@ class FarmReads(Reader):
         is_blocked = row.job.blocks(db, worker, row.type)
         return RejectionReason.BLOCKED if is_blocked else RejectionReason.WORKER
 
-    @query
+    @cached_query
     def blocked_workers(self, db: sqlite3.Connection, job_id: JobId) -> list[tuple[WorkerId, str]]:
         job = JobRow.load(db, job_id)
         rows = db.execute(READS["blocks_of_job"], (job_id, job.requeued)) if job else ()

@@ -41,7 +41,7 @@ from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.queue.waiting import FrameMakers
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.farm_state import load_metadata
-from flamenco_p2p.store.reads.farm import FarmReads, Reads, query, with_roles
+from flamenco_p2p.store.reads.farm import FarmReads, Reads, cached_query, query, with_roles
 from flamenco_p2p.store.reads.frames import frame_states
 from flamenco_p2p.wire.files.transferred_files import JobOutputs
 
@@ -207,7 +207,7 @@ class FileReads(Reads):
             for row in db.execute(FILES["other_versions"], (*one.task, one.file.path, one.file.sha))
         ]
 
-    @query
+    @cached_query
     def count_results(self, db: sqlite3.Connection, job: JobId) -> JobOutputs:
         files, size, delivered = db.execute(FILES["count_results"], (job,)).fetchone()
         (safe,) = db.execute(FILES["count_safe"], (job,)).fetchone()
@@ -258,7 +258,7 @@ class FileReads(Reads):
         job = await self._reads.job(job_id)
         return {} if job is None else {one.job: one for one in job.conditions.after}
 
-    @query
+    @cached_query
     def undelivered(
         self,
         db: sqlite3.Connection,
@@ -298,7 +298,7 @@ class FileReads(Reads):
                 return
             after = page[-1].task
 
-    @query
+    @cached_query
     def jobs_to_deliver(self, db: sqlite3.Connection) -> dict[JobId, NodeId | None]:
         """Return the jobs with undelivered results, each with the node that delivers them."""
         jobs: dict[JobId, NodeId | None] = {}
@@ -340,7 +340,7 @@ class FileReads(Reads):
                     found.setdefault(results.task.job, []).extend(paths)
         return found
 
-    @query
+    @cached_query
     def lost_results(self, db: sqlite3.Connection) -> list[LostResults]:
         """Return tasks that are queued again because their results were lost, with locations."""
         by_task: dict[TaskKey, LostResults] = {}
@@ -350,7 +350,7 @@ class FileReads(Reads):
                 by_task[task] = LostResults(task, AttemptId(attempt), _locations(db, task, epoch))
         return list(by_task.values())
 
-    @query
+    @cached_query
     def locations(
         self, db: sqlite3.Connection, job: JobId, task: int = JOB_INPUTS
     ) -> dict[NodeId, ReplicaState]:
@@ -374,7 +374,7 @@ class FileReads(Reads):
         rows = db.execute(FILES["holders_of_inputs"])
         return [(JobId(job), NodeId(node), ReplicaState(how)) for job, node, how in rows]
 
-    @query
+    @cached_query
     def jobs_with_files(self, db: sqlite3.Connection) -> list[JobWithFiles]:
         jobs, successors, history = [], _successors(db), load_metadata(db).segments
         for job, text, ended, ms, scene, path, name, mod, *flags in db.execute(FILES["travelling"]):
@@ -402,7 +402,7 @@ class FileReads(Reads):
     async def if_taken(self, job_id: JobId) -> IfTaken:
         return if_taken(job) if (job := await self._reads.job(job_id)) else IfTaken.WITHHOLD
 
-    @query
+    @cached_query
     def delivery_node(self, db: sqlite3.Connection, checkout: Checkout) -> NodeId | None:
         """Return the node that delivers a job's results now; None if people fetch them."""
         return _present_node(checkout.submitting_node, _successors(db))

@@ -37,7 +37,7 @@ from flamenco_p2p.rules.workers import timeline
 from flamenco_p2p.store import schema
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.farm_state import meta_value
-from flamenco_p2p.store.reads.farm import Reads, query, with_roles
+from flamenco_p2p.store.reads.farm import Reads, cached_query, query, with_roles
 from flamenco_p2p.store.reads.frames import frame_states, input_pictures
 from flamenco_p2p.store.released import attempt_cause
 from flamenco_p2p.store.rows import JobRow, level_of
@@ -70,13 +70,13 @@ class TaskHistory(Reads):
             for id_, epoch, worker, started, ended, outcome, message, completion, cause in rows
         ]  # fmt: skip
 
-    @query
+    @cached_query
     def stray_attempts(self, db: sqlite3.Connection) -> dict[AttemptId, tuple[WorkerId, TaskKey]]:
         """Return the open attempts that hold no task."""
         rows = db.execute(HISTORY["stray_attempts"])
         return {attempt: (worker, TaskKey(*task)) for attempt, worker, *task in rows}
 
-    @query
+    @cached_query
     def completion_remarks(
         self, db: sqlite3.Connection, job: JobId
     ) -> list[tuple[WorkerId | None, Notice]]:

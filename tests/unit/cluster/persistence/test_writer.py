@@ -14,7 +14,12 @@ from flamenco_p2p import clock
 from flamenco_p2p.cluster.persistence import writer
 from flamenco_p2p.cluster.persistence import writer as writer_module
 from flamenco_p2p.cluster.persistence.recovery import SNAPSHOT_FOLDER, WRITE_FAILED_MARK
-from flamenco_p2p.cluster.persistence.writer import DatabaseWriter, WriteResult, WriterRequest
+from flamenco_p2p.cluster.persistence.writer import (
+    DatabaseWriter,
+    RebuildTables,
+    WriteResult,
+    WriterRequest,
+)
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm.errors import InternalError, NodeRestarting
 from flamenco_p2p.raft.effects import (
@@ -304,6 +309,17 @@ def snapshot_at(folder: Path, last: int, root: Generation = ROOT) -> snapshots.S
     state.apply(entries(1, last, root))
     state.close()
     return snapshots.make_snapshot(folder / "other" / "farm.db", folder / "incoming")
+
+
+def test_each_change_of_the_tables_gives_them_a_new_version(farm: WriterDriver) -> None:
+    snapshot = snapshot_at(farm.folder, 20)
+    install = InstallSnapshot(9, HARD, snapshot.base, str(snapshot.path), keep_tail=True)
+    farm.execute(farm.persist(entry(11)))
+    versions = {None, farm.reader_lock.version}
+    for request in (Apply((entry(11),)), RebuildTables("a test"), install):
+        farm.execute(request)
+        assert farm.reader_lock.version not in versions
+        versions.add(farm.reader_lock.version)
 
 
 def test_a_newer_snapshot_of_the_own_generation_replaces_the_tables(farm: WriterDriver) -> None:
