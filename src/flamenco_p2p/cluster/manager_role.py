@@ -104,7 +104,8 @@ class LeaderDuties:
         async with self._founding:  # the manager asks for this, too, when it starts
             if self._membership.farms:
                 return
-            nearby = await self._membership.refresh_networks()
+            await self._membership.networks.look()
+            nearby = self._membership.networks.nearby
             farm = FarmId(clock.fresh_request_id())
             await self._replica.propose(CreateFarm(farm=farm, name=self._membership.config.farm))
             for fingerprint in sorted(nearby.fingerprints()):

@@ -31,7 +31,6 @@ from flamenco_p2p.rules.cluster import members
 from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.system import power
 from flamenco_p2p.system.disk import read_ids, write_ids
-from flamenco_p2p.system.networks import NearbyNetworks
 from flamenco_p2p.system.node_search import LEFT_FARMS_FILE
 from flamenco_p2p.wire.cluster.announcements import DiscoveredNode
 from flamenco_p2p.wire.cluster.peer_protocol import MAX_CARDS, Address, Greeting
@@ -73,7 +72,7 @@ class Membership(NetworkPolicy):
         self.networks = TrustedNetworks(self.config, self.folder)
         self.networks.listen(self._on_networks_changed)
         self.lock.connector.policy = self
-        self._cards: tuple[NetworkCard, ...] = ()
+        self.cards: tuple[NetworkCard, ...] = ()  # of this machine
         self._addresses: tuple[str, ...] = ()
         self._left = self._to_rejoin = frozenset[bytes]()
         self._requested_farm = ""  # the name of the farm that a person told this node to join
@@ -96,7 +95,7 @@ class Membership(NetworkPolicy):
         self.allows_caller: Callable[[str], bool] = lambda _: False  # by the farm's settings
 
     async def load(self) -> None:
-        self._cards = await asyncio.to_thread(power.own_cards, self.config.host)
+        self.cards = await asyncio.to_thread(power.own_cards, self.config.host)
         farms, nodes, trusted_networks = await self.replica.reads.identity()
         self.farms = dict(sorted(farms))
         self.nodes = {node: (name, key) for node, name, key in nodes if not is_removed(key)}
@@ -189,7 +188,7 @@ class Membership(NetworkPolicy):
             port=self.port(),
             feature=self.level,
             public_key=self.identity.public_key,
-            cards=self._cards[:MAX_CARDS],
+            cards=self.cards[:MAX_CARDS],
             copied_from=self.identity.copied_from,
             temporary=self.config.temporary,
             locks=tuple(self.lock.locks),
@@ -372,12 +371,6 @@ class Membership(NetworkPolicy):
                 del self.last_seen_s[node], self.greetings[node]
                 self._refused.pop(node, None)
                 self.address_book.forget(node)
-
-    async def refresh_networks(self) -> NearbyNetworks:
-        """Return the networks that this machine is on now. Raises `OSError`."""
-        await self.networks.look()
-        self._cards = await asyncio.to_thread(power.own_cards, self.config.host)
-        return self.networks.nearby
 
     def _on_networks_changed(self) -> None:
         nearby = self.networks.nearby

@@ -10,12 +10,14 @@ from contextlib import suppress
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
+from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.errors import FarmError, NodeRestarting, TemporarilyUnavailable
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import NEVER_VOTES, node_id_of
 from flamenco_p2p.rules.cluster.members import MachineTraits, voter_weight
-from flamenco_p2p.system import networks
+from flamenco_p2p.system import networks, power
 from flamenco_p2p.system.hardware import machine_facts
+from flamenco_p2p.system.interface_cache import InterfaceCache
 
 log = logging.getLogger(__name__)
 
@@ -39,17 +41,25 @@ class Upkeep:
         self._machine = MachineTraits()
 
     async def run(self) -> None:
-        folder = self._membership.folder
-        while True:
-            with suppress(OSError):  # keep the last known values
-                await self._membership.refresh_networks()
-                interfaces = await asyncio.to_thread(networks.interfaces)
-                self._machine = await asyncio.to_thread(machine_facts, folder, interfaces)
-            self._membership.forget_temporary_nodes()
-            for _ in range(ROUNDS_PER_REFRESH):
-                self.report_health()
-                self.choose_connections()
-                await clock.aligned_sleep(HEALTH_INTERVAL_S)
+        membership = self._membership
+        with InterfaceCache(self._look_at_machine) as machine:
+            while True:
+                with suppress(OSError):  # keep the last known values
+                    await membership.networks.look()
+                    if self._transport.connected():  # disk and power supply only matter for votes
+                        machine.forget()
+                    membership.cards, self._machine = await machine.get()
+                membership.forget_temporary_nodes()
+                for _ in range(ROUNDS_PER_REFRESH):
+                    self.report_health()
+                    self.choose_connections()
+                    await clock.aligned_sleep(HEALTH_INTERVAL_S)
+
+    def _look_at_machine(self) -> tuple[tuple[NetworkCard, ...], MachineTraits]:
+        """Blocks; raises `OSError`."""
+        membership = self._membership
+        cards = power.own_cards(membership.config.host)
+        return cards, machine_facts(membership.folder, networks.interfaces())
 
     def report_health(self) -> None:
         membership, replica, machine = self._membership, self._replica, self._machine

@@ -20,6 +20,7 @@ from flamenco_p2p.integrations.delivery import Duty
 from flamenco_p2p.rules.cluster import network_interfaces
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, node_urls, select_interfaces
 from flamenco_p2p.system import networks
+from flamenco_p2p.system.interface_cache import InterfaceCache
 from flamenco_p2p.system.sockets import Address, RateLimit, listen, udp_socket
 from flamenco_p2p.wire.cluster import ssdp
 
@@ -46,27 +47,29 @@ class SsdpResponder(Duty):
         self._joined: dict[str, Interface] = {}
         self._urls: tuple[str, ...] = ()
         self._next_alive_s = 0.0
+        self._interfaces = InterfaceCache(lambda: (networks.interfaces(), networks.addresses()))
         self._search_limit = RateLimit(MAX_SEARCHES_PER_S)
         self.problem = ""  # why workers cannot find the farm, as a sentence
 
     async def run(self) -> None:
         """Answer searches until cancelled. A problem is logged once, and retried."""
         try:
-            while True:
-                self._wake.clear()
-                if self._is_managing and self.is_enabled():
-                    await self._serve()
-                    await clock.wait_for(self._wake, CHECK_INTERVAL_S)
-                else:
-                    self._close()
-                    await self._wake.wait()
+            with self._interfaces:
+                while True:
+                    self._wake.clear()
+                    if self._is_managing and self.is_enabled():
+                        await self._serve()
+                        await clock.aligned_wait(self._wake, CHECK_INTERVAL_S)
+                    else:
+                        self._close()
+                        await self._wake.wait()
         finally:
             self._close()
 
     async def _serve(self) -> None:
         try:
-            interfaces = select_interfaces(await asyncio.to_thread(networks.interfaces), self.host)
-            addresses = await asyncio.to_thread(networks.addresses)
+            found, addresses = await self._interfaces.get()
+            interfaces = select_interfaces(found, self.host)
             self._urls = node_urls(addresses, interfaces, self.host, self.port())
             if self._transport is None or self._transport.is_closing():
                 await self._open()

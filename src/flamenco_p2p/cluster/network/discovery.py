@@ -10,7 +10,7 @@ import errno
 import ipaddress
 import logging
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
@@ -22,6 +22,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
 from flamenco_p2p.system import networks
 from flamenco_p2p.system.background import ProblemLog, background
+from flamenco_p2p.system.interface_cache import InterfaceCache
 from flamenco_p2p.system.sockets import Address, RateLimit, listen, udp_socket
 from flamenco_p2p.wire.cluster import announcements as wire
 from flamenco_p2p.wire.cluster.announcements import Announcement, DiscoveredNode
@@ -73,16 +74,19 @@ class Discovery:
         methods = MdnsDiscovery(self.on_sighting), broadcasts
         problem_log = ProblemLog(log, "Cannot read this machine's networks")
         async with background(*(method.run() for method in methods)):
-            while True:
-                with problem_log.catching():
-                    found = await asyncio.to_thread(networks.interfaces)
-                    if (selected := select_interfaces(found, self.host)) != self.interfaces:
-                        names = ", ".join(f"{each.name} {each.address}" for each in selected)
-                        log.info("looking for other nodes on %s", names or "no network")
-                        self.interfaces = selected
-                        for method in methods:
-                            method.announce(self.announcement, selected)
-                await clock.aligned_sleep(INTERFACE_POLL_S)
+            with InterfaceCache(networks.interfaces) as interfaces:
+                while True:
+                    with problem_log.catching():
+                        self._follow(select_interfaces(await interfaces.get(), self.host), methods)
+                    await clock.aligned_sleep(INTERFACE_POLL_S)
+
+    def _follow(self, selected: tuple[Interface, ...], methods: Iterable[_Method]) -> None:
+        if selected != self.interfaces:
+            names = ", ".join(f"{each.name} {each.address}" for each in selected)
+            log.info("looking for other nodes on %s", names or "no network")
+            self.interfaces = selected
+            for method in methods:
+                method.announce(self.announcement, selected)
 
 
 class _Method:

@@ -227,6 +227,7 @@ async def test_discovery_waits_for_a_network_interface(
 
     monkeypatch.setattr("flamenco_p2p.cluster.network.discovery.INTERFACE_POLL_S", 0.01)
     monkeypatch.setattr(networks, "interfaces", interfaces)
+    monkeypatch.setattr("flamenco_p2p.system.interface_cache.MAX_AGE_S", 0.0)  # no real change
     anna, bert = announcement("anna"), announcement("bert")
     found_by_anna = Listener()
     first = Discovery(anna, found_by_anna, port=free_port)
