@@ -319,6 +319,7 @@ class _Node:
             self.id, cluster.status.other_nodes, self.reads, self.management.context.files,
             self.management.live_state, config.host,
         )  # fmt: skip
+        self.bus.subscribe(self.missing_nodes.on_event)
         watched = (*checks, *self.integrations.parts, self.transfers, self.missing_nodes)
         farm = Farm(
             management=self.management,

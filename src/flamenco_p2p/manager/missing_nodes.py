@@ -6,7 +6,6 @@ It also says whether this machine can be disconnected while its own jobs are unf
 from __future__ import annotations
 
 import asyncio
-import math
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
@@ -14,6 +13,7 @@ from typing import Final
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import Contact, NodeView, Unplugging
+from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.manager.live_state import LiveState
@@ -27,7 +27,6 @@ from flamenco_p2p.system import networks
 from flamenco_p2p.system.background import repeat
 
 CHECK_INTERVAL_S: Final = 2.0
-_JOBS_INTERVAL_S: Final = 0.5
 _GONE: Final = (Contact.SILENT, Contact.ENDED, Contact.LOCKED_OUT)
 _NO_NETWORK: Final = (
     "This machine is not connected to a network, so it cannot reach the others. "
@@ -45,21 +44,19 @@ class MissingNodes:
     _host: str  # where this node listens
     problem: str = ""  # a line for each node that results wait for
     unplugging: Unplugging = field(default_factory=Unplugging)
-    _checked: tuple[float, Set[JobId]] = (-math.inf, frozenset())  # when, with which own jobs
+    _rendering: Set[JobId] = frozenset()  # the own jobs at the last check
+    _wake: asyncio.Event = field(default_factory=asyncio.Event)
 
     def why_disconnected(self) -> str:
         return _NO_NETWORK if self._live_state.is_disconnected else ""
 
     async def run(self) -> None:
-        await repeat(self._check_if_due, _JOBS_INTERVAL_S, "checking for missing nodes")
+        await repeat(self._check, CHECK_INTERVAL_S, "checking for missing nodes", self._wake)
 
-    async def _check_if_due(self) -> None:
+    def on_event(self, event: JobChanged) -> None:
         """Check early when an own job has ended, as `unplugging` says that it renders."""
-        own, now_s = {job.id for job in self._own_jobs()}, clock.steady_s()
-        checked_s, before = self._checked
-        if before - own or now_s - checked_s >= CHECK_INTERVAL_S:
-            self._checked = now_s, own
-            await self._check()
+        if event.job.id in self._rendering and not is_schedulable(event.job):
+            self._wake.set()
 
     def _own_jobs(self) -> list[Job]:
         return [
@@ -80,6 +77,7 @@ class MissingNodes:
 
     async def _unplugging(self, others: Sequence[NodeView]) -> Unplugging:
         state, own = self._live_state, self._own_jobs()
+        self._rendering = {job.id for job in own}
         holders = await self._files.holders_of_inputs([job.id for job in own]) if own else {}
         at_work = state.at_work(clock.now_ms())
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -32,6 +33,7 @@ from flamenco_p2p.manager.jobs.rerendering import Rerendering
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
 from flamenco_p2p.manager.missing_nodes import MissingNodes
 from flamenco_p2p.manager.workers.availability import FIRST_BACKOFF_S
+from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -454,6 +456,27 @@ async def test_the_artists_machine_says_whether_it_can_be_disconnected(farm):
     assert (await says()).endswith("connected: results of “mine” are not in their folder yet.")
     [results] = await manager.files.undelivered()
     assert not await says(HOME, FileLocation(*task, results.epoch, ReplicaState.DELIVERED))
+
+
+async def test_the_advice_to_stay_connected_ends_with_the_job_and_not_at_the_next_check(farm):
+    up(farm, HOME, THIRD)
+    others, manager = [NodeView(id=THIRD, name="third", online=True)], farm.manager
+    missing = MissingNodes(
+        HOME, lambda: others, farm.reads, manager.files, manager.live_state, "127.0.0.1"
+    )
+    farm.bus.subscribe(missing.on_event)
+    job = await job_with_files(farm)
+
+    async def until_it_warns(*, warns: bool) -> None:
+        async with asyncio.timeout(60):
+            while missing.unplugging.is_warning != warns:  # noqa: ASYNC110 -- it has no event
+                await asyncio.sleep(0.01)
+
+    with patch("flamenco_p2p.manager.missing_nodes.CHECK_INTERVAL_S", 1e9):
+        async with background(missing.run()):
+            await until_it_warns(warns=True)
+            await farm.replica.propose(jd.RequestDeletion(job=job))
+            await until_it_warns(warns=False)
 
 
 @pytest.mark.parametrize(("path", "is_result"), [("0001.png", True), (".ranges/1.exr", False)])
