@@ -6,6 +6,7 @@ Other modules get the time as a parameter, so that tests and replicas decide by 
 from __future__ import annotations
 
 import asyncio
+import math
 import secrets
 import sys
 import time
@@ -36,8 +37,20 @@ def aligned_end_s(interval_s: float) -> float:
     return (steady_s() // interval_s + 1) * interval_s
 
 
+def aligned_within_s(seconds: float) -> float:
+    """Return the last moment within so many seconds at which periodic tasks wake anyway."""
+    now_s = steady_s()
+    whole_s = math.floor(now_s + seconds)
+    return whole_s if whole_s > now_s + seconds / 2 else now_s + seconds
+
+
+async def sleep_until(end_s: float) -> None:
+    """Sleep until a moment in steady seconds; one that has passed costs no wake-up."""
+    await asyncio.sleep(end_s - steady_s())
+
+
 async def aligned_sleep(interval_s: float) -> None:
-    await asyncio.sleep(aligned_end_s(interval_s) - steady_s())
+    await sleep_until(aligned_end_s(interval_s))
 
 
 async def aligned_wait(event: asyncio.Event, interval_s: float) -> bool:

@@ -104,3 +104,11 @@ async def test_an_aligned_wait_ends_with_the_event_or_the_interval() -> None:
     assert not await clock.aligned_wait(event, 0.01)
     event.set()
     assert await clock.aligned_wait(event, 60.0)
+
+
+@pytest.mark.parametrize(("within_s", "end_s"), [(10.0, 1010.0), (0.5, 1001.25), (0.125, 1000.875)])
+def test_a_long_pause_ends_with_the_periodic_tasks_and_a_short_one_is_kept(
+    monkeypatch: pytest.MonkeyPatch, within_s: float, end_s: float
+) -> None:
+    monkeypatch.setattr(clock, "steady_s", lambda: 1000.75)
+    assert clock.aligned_within_s(within_s) == end_s

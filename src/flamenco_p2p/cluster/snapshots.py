@@ -85,7 +85,7 @@ class SnapshotSchedule:
     async def _run_backups(self) -> None:
         while True:
             pause_s = max(BACKUP_INTERVAL_S, self.store.newest_bytes / BACKUP_BYTES_PER_S)
-            await asyncio.sleep(pause_s)
+            await clock.sleep_until(clock.aligned_within_s(pause_s))
             await self.make_backup()
 
     async def make_backup(self) -> None:

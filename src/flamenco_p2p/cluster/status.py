@@ -29,6 +29,7 @@ MAX_LEADER_SILENCE_S = 0.3
 OFFLINE_AFTER_S = 1.5
 SILENT_AFTER_S = 3.0  # heartbeats come every two seconds at least
 POLL_S = 0.1
+OWN_ROLE_POLL_S = 1.0
 FOREIGN_FARMS_SHOWN_S = 600.0
 REDIAL_WITHIN_S = 40.0  # a rejected node calls again by then
 REFUSED_SHOWN_S = 60.0  # it keeps calling
@@ -147,11 +148,14 @@ class ClusterStatus:
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
                 while self.manager() == manager:
-                    # Until then a silent manager still counts as the manager.
-                    certain_s = 0.0 if manager is None else OFFLINE_AFTER_S
-                    if manager is not None and not manager.here:
-                        certain_s -= self.replica.leader_silence_s()
-                    await self._wait_for_change(max(certain_s, POLL_S))
+                    if manager is None:
+                        await self._wait_for_change()
+                    elif manager.here:
+                        await clock.aligned_wait(self._changed, OWN_ROLE_POLL_S)
+                    else:
+                        # Until then a silent manager still counts as the manager.
+                        certain_s = OFFLINE_AFTER_S - self.replica.leader_silence_s()
+                        await self._wait_for_change(max(certain_s, POLL_S))
 
     async def follow_managers(self, on_new: Callable[[], None]) -> None:
         """Call a function whenever there is a manager again, or another one."""

@@ -92,6 +92,7 @@ class Delivery(TransferPart):
         self._path_locks = WeakValueDictionary[str, Lock]()  # two jobs may bring a name at once
         self._new_path_lock = Lock()
         # Copies of records, to read without blocking.
+        self._has_read_notices = False
         self._lost_folders: Mapping[JobId, Path] = {}
         self._renamed: dict[JobId, Path] = {}
         self._renamed_lock = threading.Lock()  # an older reading must not replace a new entry
@@ -153,6 +154,7 @@ class Delivery(TransferPart):
             self._renamed = self._output_folders.renamed()
         self._withheld = self._output_folders.withheld()
         self._lost_folders = self._output_folders.lost_folders()
+        self._has_read_notices = True
 
     def on_event(self, event: ResultsUndelivered | AttemptsMerged | JobChanged) -> None:
         if isinstance(event, AttemptsMerged):
@@ -217,9 +219,11 @@ class Delivery(TransferPart):
     async def _check_all(self) -> None:
         """Find the jobs with undelivered results, or with a folder to look into."""
         self._checked_s = clock.steady_s()
-        self._check_all_at_s = self._checked_s + CHECK_EVERY_S
+        self._check_all_at_s = clock.aligned_within_s(CHECK_EVERY_S)
         await self._claim_output_folders()
-        await asyncio.to_thread(self._read_notices)
+        # New notices get into the copies at once, but old ones expire only in the records.
+        if not self._has_read_notices or self._renamed or self._withheld or self._lost_folders:
+            await asyncio.to_thread(self._read_notices)
         seen: set[tuple[TaskKey, int]] = set()
         async for page in self._files.undelivered_pages(submitting_node=self._node):
             seen |= {(results.task, results.epoch) for results in page}

@@ -216,6 +216,7 @@ async def _run_periodically(action: Callable[[], Awaitable[None]], wake_up: asyn
         with failures:
             await action()
         # Leave time for other readers of the farm's tables.
-        await asyncio.sleep(max(SOON_S, 10 * (clock.steady_s() - start_s)))
+        rested_s = clock.steady_s() + max(SOON_S, 10 * (clock.steady_s() - start_s))
         await clock.aligned_wait(wake_up, CHECK_EVERY_S)
+        await clock.sleep_until(rested_s)
         wake_up.clear()

@@ -113,12 +113,14 @@ class Copies:
 
     async def run(self) -> None:
         failures = FailureLog("looking for programs on other machines")
+        rested_s = clock.steady_s()
         while True:
             await clock.aligned_wait(self._wake, LOOK_EVERY_S)
+            await clock.sleep_until(rested_s)
             self._wake.clear()
             with failures:
                 await self._copy_missing()
-            await asyncio.sleep(PAUSE_S)
+            rested_s = clock.steady_s() + PAUSE_S
 
     async def _copy_missing(self) -> None:
         context = self._context
