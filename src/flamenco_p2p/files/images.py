@@ -30,6 +30,7 @@ from flamenco_p2p.in_blender.formats.image_metadata import (
     edited_header,
     exr_name,
 )
+from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.system import disk
 
 log = logging.getLogger(__name__)
@@ -94,6 +95,8 @@ def _check(path: Path) -> ImageState:
             return _check_hdr(head + file.read())
         if head == _PNG_MAGIC[:4]:
             return _check_png(file)
+        if is_video(path.name):  # Pillow would load all its formats, which take 3 MiB for good
+            return ImageState.UNKNOWN
         file.seek(0)
         return _check_by_decoding(file)
 

@@ -175,6 +175,14 @@ def test_a_format_that_only_another_program_can_read_is_not_checked(tmp_path: Pa
     assert check_image(path) is ImageState.UNKNOWN
 
 
+def test_a_video_is_not_offered_to_pillow(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Image, "open", lambda *_, **__: pytest.fail("it would load all formats"))
+    (path := tmp_path / "shot.mp4").write_bytes(b"\0\0\0\x20ftypisom")
+    assert check_image(path) is ImageState.UNKNOWN
+    path.write_bytes(b"")
+    assert check_image(path) is ImageState.BROKEN
+
+
 def test_truncated_exr_images_are_incomplete(tmp_path: Path) -> None:
     path = exr(tmp_path / "x.exr")
     data = path.read_bytes()
