@@ -60,6 +60,7 @@ from flamenco_p2p.submit import job_sources
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.submissions import Submissions
 from flamenco_p2p.submit.upload_targets import LocalUploadTarget
+from flamenco_p2p.system import resources
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
 from flamenco_p2p.system.firewall.watch import FirewallWatch
@@ -71,6 +72,7 @@ if TYPE_CHECKING:
     from flamenco_p2p.worker.service import WorkerService
 
 FILE_THREADS = 4
+RETURN_MEMORY_EVERY_S = 30.0
 
 
 class RunningNode(Struct, frozen=True):
@@ -375,6 +377,7 @@ class _Node:
         )  # fmt: skip
         copied = await self.software.copies.load()
         group = await self.stack.enter_async_context(background(*(one.run() for one in parts)))
+        await self.stack.enter_async_context(background(_return_free_memory()))
         if not (self.config.solo or why_unreachable(self.config.host)):
             await self.stack.enter_async_context(background(self.firewall.run()))
         if self.config.worker:
@@ -408,6 +411,12 @@ class _Node:
         threads = ThreadPoolExecutor(count, name)
         self.stack.push_async_callback(asyncio.to_thread, threads.shutdown)
         return threads
+
+
+async def _return_free_memory() -> None:
+    while True:
+        await clock.aligned_sleep(RETURN_MEMORY_EVERY_S)
+        resources.return_free_memory()
 
 
 def _emptied_folder(folder: Path) -> Path:

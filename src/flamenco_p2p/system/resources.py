@@ -48,7 +48,19 @@ def share_one_heap() -> None:
     """Call this before threads start. glibc gives each its own heap, which keeps what was freed."""
     if sys.platform == "linux":
         with suppress(AttributeError):  # musl
-            ctypes.CDLL(None).mallopt(_M_ARENA_MAX, 1)
+            _c_library().mallopt(_M_ARENA_MAX, 1)
+
+
+def return_free_memory() -> None:
+    """Give the heap's free pages back to the system. By itself, glibc only shortens its end."""
+    if sys.platform == "linux":
+        with suppress(AttributeError):  # musl
+            _c_library().malloc_trim(0)
+
+
+@cache
+def _c_library() -> ctypes.CDLL:
+    return ctypes.CDLL(None)
 
 
 def host_cores() -> int:
