@@ -49,6 +49,7 @@ from flamenco_p2p.wire.jobs import Job
 
 _MOST_TRIES: Final = 2  # for files of the same machines that are off: each try takes seconds
 _RESULTS_TO_LOCATE: Final = 500
+_FIRST_POLL_S: Final = 0.05  # the last frame is usually on its way already
 _POLL_INTERVAL_S: Final = 0.5
 
 Say = Callable[[str], None]
@@ -65,6 +66,7 @@ async def wait_for_results(
 
     `notice` gets why it takes longer; `say` gets what people should know afterwards.
     """
+    pause_s = _FIRST_POLL_S
     while True:
         files = None
         try:
@@ -90,7 +92,8 @@ async def wait_for_results(
                 return
             progress = f"Copying the results: {delivered} of {total} files are delivered."
             notice(files.trouble or progress)
-        await asyncio.sleep(_POLL_INTERVAL_S)
+        await asyncio.sleep(pause_s)
+        pause_s = min(2 * pause_s, _POLL_INTERVAL_S)
 
 
 async def result_folder(farm: FarmClient, job: str, output: str, expected: str) -> str:
