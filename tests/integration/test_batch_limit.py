@@ -12,19 +12,24 @@ from flamenco_p2p.in_blender import loader
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
 
 IN_BLENDER = """
-import bpy, runpy, time
+import bpy, collections, runpy, time
 runpy.run_path({loader!r})["load"]()
-from flamenco_p2p_in_blender.rendering.batches import Batch
-from flamenco_p2p_in_blender.rendering.render_calls import render_run
+from flamenco_p2p_in_blender.rendering import open_animation
+from flamenco_p2p_in_blender.rendering.render_session import RenderSession
 scene, seconds = bpy.context.scene, {seconds}
 scene.render.engine, scene.cycles.samples, scene.cycles.use_denoising = "CYCLES", 1, False
-scene.render.resolution_percentage, scene.render.filepath = 1, {folder!r} + "/"
+scene.render.resolution_percentage = 1
 scene.frame_current, scene.frame_end = 0, len(seconds)
 time.perf_counter = lambda: sum(seconds[: scene.frame_current])
-batch = Batch(dict(outputs={folder!r}, batch_limit_s=6))
-with batch:
-    frames = [*range(1, len(seconds) + 1)]
-    render_run(scene, frames, lambda *_: bpy.ops.render.render(animation=True), batch)
+request = collections.defaultdict(str, holds=None, image=None, batch_limit_s=6)
+request.update(outputs={folder!r}, output={folder!r} + "/", frames=range(1, len(seconds) + 1))
+
+async def render():
+    session = RenderSession(file_is_open=True)
+    await session.render(request)
+    await session.close()
+
+open_animation.run(render())
 """
 
 

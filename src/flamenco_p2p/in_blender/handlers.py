@@ -1,8 +1,10 @@
-"""Add this package's handlers to Blender's, and tell them from those of the artist."""
+"""Add handlers to Blender's, mute or call them, and tell ours from those of the artist."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+import sys
+import types
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, TypeVar
@@ -36,3 +38,27 @@ def handling(handlers: list[Any], function: Any, *, first: bool = False) -> Iter
     finally:
         if function in handlers:  # a script of the file may have removed it
             handlers.remove(function)
+
+
+@contextmanager
+def muted(*handler_lists: list[Any]) -> Iterator[None]:
+    """Keep Blender from calling the present functions of some handler lists in a context."""
+    functions_before = [list(handlers) for handlers in handler_lists]
+    for handlers in handler_lists:
+        handlers.clear()
+    try:
+        yield
+    finally:
+        for handlers, functions in zip(handler_lists, functions_before, strict=True):
+            handlers[:0] = functions
+
+
+def call_handlers(handlers: Iterable[Any], scene: Any, depsgraph: Any = None) -> None:
+    """Call handlers as Blender does: the error of one is printed, and the next one runs."""
+    for function in handlers:
+        takes_one = isinstance(function, types.FunctionType) and function.__code__.co_argcount == 1
+        try:
+            function(*((scene,) if takes_one else (scene, depsgraph)))
+        except Exception as error:
+            in_handler = error.__traceback__ and error.__traceback__.tb_next
+            sys.excepthook(type(error), error.with_traceback(in_handler), in_handler)

@@ -18,6 +18,7 @@ from ..handlers import forgets_frames
 from ..protocol import lines
 from ..scene import compositor
 from ..scene.sequencer import all_strips
+from ..tables.engines import DRAWING_ENGINES
 from .device_list import card_name, cards_of_type, cycles_preferences
 
 _FIRST_WITH_OSL_ON_OPTIX = (3, 5)
@@ -136,7 +137,7 @@ def _enable_cards(kind: str, names: list[str], number: str) -> list[str]:
 
 def is_drawn(scene: Any) -> bool:
     """Return whether a scene's engine draws with OpenGL, Vulkan or Metal, on a single card."""
-    return scene.render.engine in ("BLENDER_EEVEE", "BLENDER_EEVEE_NEXT", "BLENDER_WORKBENCH")
+    return scene.render.engine in DRAWING_ENGINES
 
 
 def count_cards(scene: Any) -> int:

@@ -66,21 +66,13 @@ class HeldFrames:
             self._report({"copied": 1, "saved_s": round(kept.seconds, 2)})
         return not self._has_given_up
 
-    def first_run(self, run: list[int]) -> list[int]:
-        """Return the first frames that one call may render: a frame of a hold is alone."""
-        if len(run) > 1:
-            with self._or_give_up():
-                self._search()
-        held = (index for index, frame in enumerate(run) if frame in self._hold_of)
-        return run[: max(1, next(held, len(run)))]
-
     def watching_render(self) -> AbstractContextManager[None]:
         """Complete the proof during a render. That is costly, so it waits for the first hold."""
         is_due = self._holds and not self._proof.is_complete
         return self._proof.watching_render() if is_due else nullcontext()
 
     def add_render(self, frame: int, seconds: float) -> None:
-        """Search on after a call that has ended with this frame; keep or compare its files."""
+        """Search on after a frame was rendered; keep or compare its files."""
         self._budget_s += _SEARCH_SHARE * seconds
         with self._or_give_up():
             self._search()

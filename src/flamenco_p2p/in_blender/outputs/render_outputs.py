@@ -268,7 +268,7 @@ class _Renders:
             return before
         if event == "render_init" and scene.name in _chosen_paths:
             return before  # each call to render repeats this event, which an animation has once
-        if event != "render_init" and not is_temporary:
+        if not is_temporary:
             _chosen_paths[scene.name] = path.replace(root, OUTPUTS) if root else path
         return self._places.for_blender(scene.render.filepath) if self._depth else before
 

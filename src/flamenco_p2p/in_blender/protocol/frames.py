@@ -114,6 +114,14 @@ class HoldFacts(TypedDict, total=False):
     spans: Sequence[tuple[int, int]]
 
 
+class JumpFacts(TypedDict):
+    """What it has cost that a Blender left out frames before the one that follows."""
+
+    frame_s: float  # for each of them, as the frame needs them evaluated
+    restart_s: float  # once, as the animation had to begin anew
+    in_frame_s: float  # the part of both that Blender counts as the frame's render time
+
+
 class RangeFacts(TypedDict):
     """The samples or rows that a picture shows, which the worker reads as a `ShownRange`."""
 

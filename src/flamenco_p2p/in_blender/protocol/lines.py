@@ -26,6 +26,7 @@ NO_HOLDS = "Every frame is rendered, even if it is held: "
 FRAME_FINISHED = "This frame of the batch is finished: "  # the paths of its files
 RANGE_PICTURE = "Picture of a range: "  # its path, and `frames.RangeFacts`
 HOLDS = "Holds: "  # `frames.HoldFacts`
+JUMP = "Jump: "  # `frames.JumpFacts`
 DEVICES = "flamenco-p2p devices: "  # `devices.DeviceFacts`
 OBSERVED = "Observed by flamenco-p2p: "  # a list of an `Observed` and its values
 NOT_PACKED = "Not packed: "  # the paths of the files that Blender cannot pack

@@ -15,9 +15,9 @@ from ..protocol.frames import RenderRequest
 class Batch:
     """A batch consists of frames that are tasks of their own. After each, a line names its files.
 
-    The batch ends early after a frame that was not saved, and when its time is over. Inside `with`,
-    Blender's messages are passed on frame by frame, because each line would wake the node. A crash
-    loses the last messages, but that frame is then rendered on its own.
+    The batch ends early when its time is over. Inside `with`, Blender's messages are passed on
+    frame by frame, because each line would wake the node. A crash loses the last messages, but that
+    frame is then rendered on its own.
     """
 
     def __init__(self, request: RenderRequest) -> None:
@@ -26,7 +26,6 @@ class Batch:
         self._began_s = time.perf_counter()
         self._used_s = 0.0
         self._known_files: set[str] = set()
-        self._is_pending = False  # a saved frame waits for its preview
         self.goes_on = True
 
     def __enter__(self) -> None:
@@ -55,25 +54,12 @@ class Batch:
         self._real_output.write(last_line.encode())
         self._real_output.flush()
 
-    def end_frame(self, *, is_last: bool) -> None:
-        """Note that a frame is saved. With `is_last`, it ends the present call to Blender."""
+    def end_frame(self) -> None:
+        """Print that a frame is finished, with the files that are new since the frame before."""
         before_s = self._used_s
         self._used_s = time.perf_counter() - self._began_s
         frame_s = self._used_s - before_s  # the next one probably takes as long
         self.goes_on = self._used_s + frame_s < (self._request["batch_limit_s"] or 0)
-        self._is_pending = is_last or not self.goes_on
-        if not self._is_pending:
-            self._report_frame()
-
-    def end_run(self, *, is_whole: bool) -> None:
-        """Note that a call to Blender has ended. With `is_whole`, it has saved all its frames."""
-        self.goes_on &= is_whole
-        if self._is_pending:
-            self._is_pending = False
-            self._report_frame()
-
-    def _report_frame(self) -> None:
-        """Print that a frame is finished, with the files that are new since the frame before."""
         prefix_length = len(self._folder) + 1
         files = {
             f"{folder}/{name}"[prefix_length:]

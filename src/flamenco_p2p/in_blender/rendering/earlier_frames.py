@@ -1,4 +1,8 @@
-"""Evaluate the frames before a frame, as unbaked simulations and some scripts need them."""
+"""Evaluate the frames before a frame, as unbaked simulations and some scripts need them.
+
+An engine that makes no picture does so, in calls of its own. `scene.frame_set` is not enough: it
+simulates what the viewport shows. Where it is possible, `fast_forward` needs no such call.
+"""
 
 from __future__ import annotations
 
@@ -7,17 +11,20 @@ import re
 import shutil
 import sys
 import tempfile
-from collections.abc import Iterable, Iterator
+import time
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 import bpy
 
+from ..handlers import handling, muted
 from ..protocol import lines
 from ..scene.simulations import moves_bodies
-from ..scripts.script_memory import run_after_frame
-from .render_calls import render_frames, set_frame_unnoticed
+from ..scripts.script_memory import handlers_after_frame
+from ..tables.engines import DRAWING_ENGINES
+from .render_calls import changed, render_frames, set_frame_unnoticed
 
 _ONLY_FOR_PICTURES = (
     "render_init",
@@ -59,59 +66,104 @@ class _NoDrawnPictures(_NoPictures):
 
 
 def _evaluate(engine: Any, scene: Any) -> None:
-    """Evaluate the times that a picture with motion blur consists of."""
-    # The node takes silence for a stall, and the standard output is discarded meanwhile.
-    sys.stderr.write(f"{lines.PROGRESS}earlier frame {scene.frame_current}\n")
+    """Evaluate the times that a picture consists of."""
+    print_progress(scene.frame_current)
+    for frame, subframe in times_of_blur(scene):
+        engine.frame_set(frame, subframe)
+
+
+def print_progress(frame: int) -> None:
+    """Name an earlier frame, as the node takes silence for a stall."""
+    sys.stderr.write(f"{lines.PROGRESS}earlier frame {frame}\n")  # stdout is discarded meanwhile
     sys.stderr.flush()
-    if scene.render.use_motion_blur:
-        frame = scene.frame_current
-        half_shutter = scene.render.motion_blur_shutter / 2
-        for time in (frame - half_shutter, frame + half_shutter):
-            engine.frame_set(math.floor(time), time - math.floor(time))
-        engine.frame_set(frame, 0.0)
 
 
-def play(scene: Any, frames: Iterable[int]) -> None:
-    """Evaluate frames as an animation does.
+def print_begin(frame: int) -> None:
+    """Name an earlier frame before it is evaluated, in case Blender crashes there."""
+    sys.stderr.write(f"{lines.EARLIER_FRAME_BEGINS}{frame}\n")
+    sys.stderr.flush()
 
-    `scene.frame_set` is not enough: it simulates what the viewport shows.
-    """
+
+def times_of_blur(scene: Any) -> list[tuple[int, float]]:
+    """Return the frames and subframes that motion blur evaluates after the present frame."""
+    if not scene.render.use_motion_blur:
+        return []
+    frame = scene.frame_current
+    half_shutter = scene.render.motion_blur_shutter / 2
+    moments = frame - half_shutter, frame + half_shutter, float(frame)
+    return [(math.floor(moment), moment - math.floor(moment)) for moment in moments]
+
+
+def play(scene: Any, frames: Sequence[int]) -> float:
+    """Evaluate neighbouring frames as an animation does; return the seconds of each."""
+    after_frame = handlers_after_frame()
+    # Scripts notice Freestyle, which calls them for a scene of its own.
+    if scene.render.engine in DRAWING_ENGINES and not scene.render.use_freestyle:
+        return _play_as_one(scene, _NoDrawnPictures, frames[0], frames[-1], after_frame)
+    began_s = time.perf_counter()
     for frame in frames:
-        sys.stderr.write(f"{lines.EARLIER_FRAME_BEGINS}{frame}\n")  # in case it crashes there
-        sys.stderr.flush()
+        print_begin(frame)
         with _other_engine(scene, _NoPicture), suppress(RuntimeError):
             render_frames(scene, frame, frame)
-        _run_handlers_after(scene, frame)
+        with _showing(scene, frame):
+            _call_quietly(after_frame, scene)
+    return (time.perf_counter() - began_s) / len(frames)
 
 
-def _run_handlers_after(scene: Any, frame: int) -> None:
-    """Run the handlers that follow a frame, although Blender is back in the frame it showed."""
-    scenes = bpy.data.scenes
-    shown_frames = [other.frame_current for other in scenes]
+@contextmanager
+def _showing(scene: Any, frame: int) -> Iterator[None]:
+    """Let handlers see a frame, although Blender is back in the one that it showed."""
+    shown_frame = scene.frame_current
     set_frame_unnoticed(scene, frame)
-    run_after_frame(scene)
-    if len(scenes) == len(shown_frames):
-        scenes.foreach_set("frame_current", shown_frames)
+    try:
+        yield
+    finally:
+        set_frame_unnoticed(scene, shown_frame)
 
 
-def play_at_once(scene: Any, frame: int) -> int:
-    """Evaluate an animation as one, at least up to a frame; return its last frame.
+def _call_quietly(handlers: Sequence[Any], scene: Any) -> None:
+    for function in handlers:
+        with suppress(Exception):  # the error is reported after the frames that are rendered
+            function(*(scene, None)[: function.__code__.co_argcount or None])
+
+
+def play_at_once(scene: Any, frame: int) -> tuple[int, float]:
+    """Evaluate an animation as one, at least up to a frame; return its last one, and their seconds.
 
     Simulations then store all of these frames, and each can be rendered by itself. It has to begin
     anew each time, so it goes further than necessary: up to twice as far, or to the end with
     fluids, which cannot go on from stored frames.
     """
-    fluids = [domain for obj in bpy.data.objects for domain in _replayed_fluids(obj)]
+    fluids = replayed_fluids()
     for domain in fluids:
         domain.openvdb_data_depth = "32"  # else pictures would show rounded numbers
     last = scene.frame_end if fluids else min(scene.frame_end, 2 * frame - scene.frame_start)
     last = max(last, frame)
     engine = _NoPictures if scene.render.use_persistent_data else _NoDrawnPictures
-    # An error is ignored here, as the next picture reports its reason, too.
-    with _other_engine(scene, engine), suppress(RuntimeError):
-        render_frames(scene, scene.frame_start, last)
+    frame_s = _play_as_one(scene, engine, scene.frame_start, last)
     _hold_bodies(scene)
-    return last
+    return last, frame_s
+
+
+def _play_as_one(
+    scene: Any, engine: type[_NoPictures], first: int, last: int, after_frame: Sequence[Any] = ()
+) -> float:
+    """Evaluate frames in one call; return the seconds of each after the first, or 0."""
+    ends_s: list[float] = []
+
+    def end_frame(*_: Any) -> None:
+        _call_quietly(after_frame, scene)
+        ends_s.append(time.perf_counter())
+
+    with (
+        _other_engine(scene, engine),
+        changed(scene.render, use_freestyle=False),  # it would crash without a picture
+        handling(bpy.app.handlers.render_pre, lambda *_: print_begin(scene.frame_current)),
+        handling(bpy.app.handlers.render_post, end_frame),
+        suppress(RuntimeError),  # the next picture reports its reason, too
+    ):
+        render_frames(scene, first, last)
+    return (ends_s[-1] - ends_s[0]) / (len(ends_s) - 1) if len(ends_s) > 1 else 0.0
 
 
 def _hold_bodies(scene: Any) -> None:
@@ -133,22 +185,13 @@ def _other_engine(scene: Any, other: type[_NoPicture | _NoPictures]) -> Iterator
     with suppress(ValueError):  # the engine is registered already
         bpy.utils.register_class(other)
     handler_lists = [getattr(bpy.app.handlers, name, []) for name in _ONLY_FOR_PICTURES]
-    own_handlers = [list(functions) for functions in handler_lists]
-    own_engine = scene.render.engine
-    scene.render.engine = other.bl_idname
-    for functions in handler_lists:
-        functions.clear()
-    own_path = scene.render.filepath
-    try:
-        # Blender would skip the frames that exist, and some Blenders save empty pictures.
-        with tempfile.TemporaryDirectory() as folder:
-            scene.render.filepath = str(Path(folder, "######"))
-            yield
-    finally:
-        scene.render.engine = own_engine
-        scene.render.filepath = own_path
-        for functions, before in zip(handler_lists, own_handlers, strict=True):
-            functions[:] = before
+    # Blender would skip the frames that exist, and some Blenders save empty pictures.
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        changed(scene.render, engine=other.bl_idname, filepath=str(Path(folder, "######"))),
+        muted(*handler_lists),
+    ):
+        yield
 
 
 def goes_on_from_frame_to_frame(scene: Any) -> bool:
@@ -158,7 +201,7 @@ def goes_on_from_frame_to_frame(scene: Any) -> bool:
     not move at all in such frames.
     """
     render = scene.render
-    return bool(render.engine.startswith("BLENDER_") or render.use_persistent_data)
+    return bool(render.engine in DRAWING_ENGINES or render.use_persistent_data)
 
 
 def use_own_fluid_caches() -> None:
@@ -167,18 +210,18 @@ def use_own_fluid_caches() -> None:
     Another Blender may render the same copy of the scene at the same time. The new folders are
     beside the .blend, so they are deleted with the copy.
     """
-    for obj in bpy.data.objects:
-        for domain in _replayed_fluids(obj):
-            folder = Path(bpy.path.abspath(domain.cache_directory, library=obj.library))
-            own_folder = tempfile.mkdtemp(prefix="fluid-", dir=Path(bpy.data.filepath).parent)
-            if folder.is_dir():
-                shutil.copytree(folder, own_folder, copy_function=_link_or_copy, dirs_exist_ok=True)
-            domain.cache_directory = own_folder
+    for domain in replayed_fluids():
+        folder = Path(bpy.path.abspath(domain.cache_directory, library=domain.id_data.library))
+        own_folder = tempfile.mkdtemp(prefix="fluid-", dir=Path(bpy.data.filepath).parent)
+        if folder.is_dir():
+            shutil.copytree(folder, own_folder, copy_function=_link_or_copy, dirs_exist_ok=True)
+        domain.cache_directory = own_folder
 
 
-def _replayed_fluids(obj: Any) -> list[Any]:
+def replayed_fluids() -> list[Any]:
     """Return the domains of fluids that are simulated while frames are shown or rendered."""
-    domains = [modifier.domain_settings for modifier in obj.modifiers if modifier.type == "FLUID"]
+    modifiers = (modifier for obj in bpy.data.objects for modifier in obj.modifiers)
+    domains = [modifier.domain_settings for modifier in modifiers if modifier.type == "FLUID"]
     return [domain for domain in domains if domain is not None and domain.cache_type == "REPLAY"]
 
 

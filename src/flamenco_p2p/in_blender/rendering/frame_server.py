@@ -32,6 +32,7 @@ from ..protocol.frames import (
     QuestionMessage,
     RenderAnswer,
 )
+from . import open_animation
 from .render_session import RenderSession
 
 _FIRST_REQUEST_S = 0.005  # this is enough to read a request that was sent while Blender started
@@ -51,7 +52,8 @@ def serve_without_file() -> None:
     with suppress(Exception):  # this only saves time
         _load_colour_transforms()
     waiting = [first] if first else []
-    _serve(itertools.chain(waiting, iter(requests.get, None)), file_is_open=False)
+    messages = itertools.chain(waiting, iter(requests.get, None))
+    open_animation.run(_serve(messages, file_is_open=False))
 
 
 def _load_colour_transforms() -> None:
@@ -67,7 +69,8 @@ def serve() -> None:
     requests = _read_requests()
     first = requests.get()
     print_lines(lines.FILE_IS_OPEN)
-    _serve(itertools.chain([first], iter(requests.get, None)), file_is_open=True)
+    messages = itertools.chain([first], iter(requests.get, None))
+    open_animation.run(_serve(messages, file_is_open=True))
 
 
 def _answer_question(message: QuestionMessage) -> None:
@@ -80,12 +83,13 @@ def _answer_question(message: QuestionMessage) -> None:
     end_answer(message["mark"])
 
 
-def _serve(messages: Iterator[Message], *, file_is_open: bool) -> None:
+async def _serve(messages: Iterator[Message], *, file_is_open: bool) -> None:
     """Answer each message in turn. A request with other arguments begins a new session."""
     session = RenderSession(file_is_open=file_is_open)
     arguments = None
     for message in messages:
         if "question" in message:
+            await session.end_animation()
             _answer_question(message)
             continue
         request = message["render"]
@@ -93,17 +97,17 @@ def _serve(messages: Iterator[Message], *, file_is_open: bool) -> None:
         processor_began_s = time.process_time()
         try:
             if arguments not in (None, request["arguments"]):
-                session.close()
+                await session.close()
                 session = RenderSession(file_is_open=False)
             arguments = request["arguments"]
-            rendered = session.render(request)
+            rendered = await session.render(request)
             cards = count_cards(bpy.context.scene)
             seconds = time.perf_counter() - began_s
             processor_s = time.process_time() - processor_began_s
             draws = is_drawn(bpy.context.scene)
             answer = RenderAnswer(
                 rendered, seconds, processor_s, cards, session.leaves_nothing, draws,
-                session._needs_earlier_frames,
+                session.needs_earlier_frames,
             )  # fmt: skip
             result = json.dumps(answer)
         except BaseException as error:

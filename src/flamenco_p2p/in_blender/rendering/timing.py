@@ -1,10 +1,11 @@
-"""Time the phases of a frame that another setting could shorten."""
+"""Time the phases of a frame that another setting, or another order of frames, could shorten."""
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Any, NamedTuple
 
 import bpy
@@ -12,6 +13,8 @@ import bpy
 from ..console import print_lines
 from ..handlers import handling
 from ..protocol import lines
+from ..protocol.frames import JumpFacts
+from .earlier_frames import goes_on_from_frame_to_frame
 
 # Cycles reports one of these steps before it finishes a view layer.
 _LAST_STEPS = ("Sample", "Rendered", "Denoising")
@@ -82,3 +85,44 @@ def timing_denoising(scene: Any, *, is_wanted: bool) -> Iterator[None]:
     handlers = bpy.app.handlers
     with handling(handlers.render_pre, begin), handling(handlers.render_stats, on_statistics):
         yield
+
+
+class JumpTimer:
+    """Times what the frames that were left out before a frame cost, and prints it after `with`."""
+
+    def __init__(self, scene: Any) -> None:
+        self._scene = scene
+        self._began_s = time.perf_counter()
+        self._evaluating_s = 0.0  # for all of these frames
+        self._facts = JumpFacts(frame_s=0.0, restart_s=0.0, in_frame_s=0.0)
+        self._handlers = ExitStack()
+
+    def __enter__(self) -> JumpTimer:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._handlers.close()
+        if any(self._facts.values()):
+            print_lines(f"{lines.JUMP}{json.dumps(self._facts)}")
+
+    def note_fast_forward(self, frames: int, seconds: float) -> None:
+        """Note that the picture has evaluated earlier frames before its own."""
+        self._facts["frame_s"] = seconds / frames
+        self._facts["in_frame_s"] = seconds
+
+    def note_played(self, frames: int, frame_s: float) -> None:
+        """Note that other calls have evaluated earlier frames."""
+        self._facts["frame_s"] = frame_s
+        self._evaluating_s = frames * frame_s
+
+    def time_restart(self) -> None:
+        """Time the new call, until it is as far as an open one would have been."""
+
+        def note_ready(*_: Any) -> None:
+            seconds = time.perf_counter() - self._began_s - self._evaluating_s
+            self._facts["restart_s"] = self._facts["restart_s"] or max(seconds, 0.0)
+
+        handlers = bpy.app.handlers
+        keeps_scene = goes_on_from_frame_to_frame(self._scene)
+        event = handlers.frame_change_post if keeps_scene else handlers.render_pre
+        self._handlers.enter_context(handling(event, note_ready))

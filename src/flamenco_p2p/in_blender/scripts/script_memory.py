@@ -11,12 +11,13 @@ import math
 import sys
 import types
 from collections.abc import Iterable
-from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
 import bpy
+
+from ..handlers import is_ours
 
 _NO_CODE = compile("", "", "exec")  # stands for the code of a handler that is no function
 _BEFORE_EACH_FRAME = ("frame_change_pre", "frame_change_post")
@@ -190,6 +191,12 @@ def handlers_remember() -> bool:
     return not all(map(_forgets_frames, _handlers(_BEFORE_EACH_FRAME)))
 
 
+def handlers_only_read_the_frame() -> bool:
+    """Return whether the code of all foreign handlers is known to read nothing but the frame."""
+    handlers = _handlers((*_BEFORE_EACH_FRAME, *_OTHER_HANDLERS))
+    return all(is_ours(function) or _has_known_code(function) for function in handlers)
+
+
 def is_of_addon(function: Any) -> bool:
     """Return whether a function is an add-on's, and not that of a text or a project's module.
 
@@ -213,16 +220,16 @@ def drivers_remember(expressions: Iterable[str]) -> bool:
     )
 
 
-def run_after_frame(scene: Any) -> None:
-    """Run the handlers that follow a saved frame, as if a frame had been saved.
+def handlers_after_frame() -> list[Any]:
+    """Return the handlers that follow a saved frame, and may also follow one that is not saved.
 
     Handlers that may do something with its file, or whose code is unknown, are left out.
     """
-    for function in _handlers(("render_post", "render_write")):
-        names = getattr(getattr(function, "__code__", None), "co_names", None)
-        if names is not None and _FOR_FILES.isdisjoint(names):
-            with suppress(Exception):  # the error is reported after the frames that are rendered
-                function(scene, None)
+    return [
+        function
+        for function in _handlers(("render_post", "render_write"))
+        if hasattr(function, "__code__") and _FOR_FILES.isdisjoint(function.__code__.co_names)
+    ]
 
 
 def _handlers(names: Iterable[str]) -> list[Any]:
@@ -231,8 +238,11 @@ def _handlers(names: Iterable[str]) -> list[Any]:
 
 def _forgets_frames(function: Any) -> bool:
     """Return whether a function is independent of earlier frames, by its mark or by its code."""
-    if getattr(function, "forgets_frames", False):
-        return True
+    return getattr(function, "forgets_frames", False) or _has_known_code(function)
+
+
+def _has_known_code(function: Any) -> bool:
+    """Return whether a function's code sets values from the frame number alone."""
     try:
         node = _definition(function.__code__)
         return node is not None and _Reader(function.__globals__).forgets_frames(node)

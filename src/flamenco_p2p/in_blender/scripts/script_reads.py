@@ -99,8 +99,7 @@ class ScriptReads:
         submitted = bpy.path.abspath(next(filter(None, originals), bpy.data.filepath))
         _print_observation(Observed.OPENED, os.path.dirname(os.path.normpath(submitted)))
         self.look_at_data()
-        nodes = (node for group in bpy.data.node_groups for node in group.nodes)
-        if any(node.bl_idname.startswith("GeometryNodeImport") for node in nodes):
+        if has_import_nodes():
             bpy.app.handlers.frame_change_post.append(_report_nodes)
 
     def look_at_data(self) -> None:
@@ -245,6 +244,12 @@ def _split_pattern(pattern: str) -> tuple[str, str]:
 
 def _lists_for_a_search(frame: FrameType) -> bool:
     return bool(_LISTS_FOR_A_SEARCH.search(f"{frame.f_code.co_filename}:{frame.f_code.co_name}"))
+
+
+def has_import_nodes() -> bool:
+    """Return whether geometry nodes read files. Only the viewport keeps their errors."""
+    nodes = (node for group in bpy.data.node_groups for node in group.nodes)
+    return any(node.bl_idname.startswith("GeometryNodeImport") for node in nodes)
 
 
 @forgets_frames

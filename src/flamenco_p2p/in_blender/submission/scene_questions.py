@@ -10,7 +10,7 @@ import ast
 import json
 import os
 import sys
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
@@ -20,6 +20,7 @@ import bpy
 from ..devices.device_choice import wants_card
 from ..overrides.enforcement import DoesNotHold, Overrides
 from ..protocol.scenes import SceneAnswer, SceneQuestion, SceneSummary, SettingsQuestion
+from ..scene.viewport import may_read_geometry, without_modifiers
 from . import setting_values
 from .frame_order import WHOLE_SHOT_FIRST, order_settings
 from .scene_output import NODE_FOLDERS, BadOutputPath, output_of
@@ -131,11 +132,20 @@ def answer_and_forget(request: SceneQuestion, folder: str, answer_path: str) -> 
     own_folder = Path.cwd()
     try:
         os.chdir(folder)
-        bpy.ops.wm.open_mainfile(filepath=request["blendfile"], load_ui=False, use_scripts=False)
+        with nullcontext() if _reads_geometry(request) else without_modifiers():
+            bpy.ops.wm.open_mainfile(
+                filepath=request["blendfile"], load_ui=False, use_scripts=False
+            )
         _write_answer(request, answer_path)
     finally:
         os.chdir(own_folder)
         bpy.ops.wm.read_homefile(use_empty=True, use_factory_startup=True, load_ui=False)
+
+
+def _reads_geometry(request: SceneQuestion) -> bool:
+    """Return whether a job type's settings may read what modifiers make."""
+    settings = [] if "contents" in request else request["settings"]
+    return may_read_geometry(setting.get("eval") or "" for setting in settings)
 
 
 def _write_answer(request: SceneQuestion, answer_path: str) -> None:

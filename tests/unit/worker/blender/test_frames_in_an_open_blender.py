@@ -141,12 +141,10 @@ async def test_an_open_blender_renders_and_warns_as_a_new_one_does(
     file = scenes / name / "scene.blend"
     for frames in ([1], [2], [7] if name == "fragile_handler" else [6, 7]):
         await render_with_warnings(context, file, tmp_path / "open", *frames)
-    assert len(context.started) == (2 if name == "fragile_handler" else 1)
+    assert len(context.started) == 1
     assert not any("The file is opened again" in line for line in context.lines)
-    needs_earlier = any("Evaluating" in line for line in context.lines)
-    assert needs_earlier == (name == "fragile_handler")
-    told = [one.is_evaluating for one in context.progress if isinstance(one.is_evaluating, bool)]
-    assert told == [True, False] * needs_earlier
+    assert not any("Evaluating" in line for line in context.lines)
+    assert not any(isinstance(one.is_evaluating, bool) for one in context.progress)
     assert pixels(tmp_path / "open" / "0007.png") == frame_7_alone(forked, file)
 
 
@@ -237,8 +235,12 @@ async def test_a_frame_whose_script_fails_is_the_one_of_the_whole_animation(
     """What the script sets is then as in the frame before."""
     file = scenes / "fragile_handler" / "scene.blend"
     run(program, file, *ARGS, "--render-output", f"{tmp_path}/all-####", "-e", 8, "-a")
-    await run_command("blender-render", render(file, tmp_path, 8), context)
-    assert pixels(tmp_path / "0008.png") == pixels(tmp_path / "all-0008.png")
+    for frame in (5, 6, 8):
+        await run_command("blender-render", render(file, tmp_path, frame), context)
+        assert pixels(tmp_path / f"000{frame}.png") == pixels(tmp_path / f"all-000{frame}.png")
+    assert len(context.started) == 2
+    told = [one.is_evaluating for one in context.progress if isinstance(one.is_evaluating, bool)]
+    assert told == [True, False] * 2
 
 
 async def test_times_tell_starting_blender_from_opening_the_file_again(

@@ -1,0 +1,188 @@
+"""Render the frames of a newly opened file so that each looks as in `blender -a`.
+
+Frames in a row simply are that animation. If a simulation was not baked, or if scripts may remember
+earlier frames, the frames that were left out are evaluated first.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import AbstractContextManager, ExitStack, nullcontext
+from typing import Any
+
+import bpy
+
+from ..console import end_answer, print_lines, silence
+from ..protocol import lines
+from ..scene.drivers import find_drivers, keep_driver_values
+from ..scene.simulations import simulates
+from ..scripts.script_memory import drivers_remember, handlers_remember
+from ..tables.engines import DRAWING_ENGINES
+from .earlier_frames import (
+    goes_on_from_frame_to_frame,
+    play,
+    play_at_once,
+    replayed_fluids,
+    use_own_fluid_caches,
+)
+from .fast_forward import can_fast_forward, fast_forwarding
+from .hair import hair_depends_on_first_frame, hair_grown_in_first_frame
+from .open_animation import OpenAnimation
+from .render_calls import render_alone, use_camera_of
+from .render_events import RenderEvents
+from .script_failures import ending_if_a_script_fails
+from .timing import JumpTimer
+
+
+class FrameSequence:
+    """The frames that one opening of a file renders, and what they leave behind."""
+
+    def __init__(self, scene: Any, *, files_may_change: bool) -> None:
+        drivers = list(find_drivers())
+        keep_driver_values(drivers)
+        expressions = [curve.driver.expression for _, curve in drivers]
+        self._scene = scene
+        self._drivers_remember = drivers_remember(expressions)  # they notice each evaluation
+        self.remembers = self._drivers_remember or handlers_remember()
+        self._simulates = simulates()
+        self._has_fluids = bool(replayed_fluids())
+        self._runs_python = _runs_python(scene, [curve.driver for _, curve in drivers])
+        self._events = RenderEvents(scene)
+        self._animation = OpenAnimation(scene, self._events)
+        self._last_frame: int | None = None  # the last frame that was rendered
+        self._is_in_row = True  # all frames so far have followed each other from the start
+        self._played_to: int | None = None  # simulations have stored the frames up to this one
+        self._fast_forwards = False  # simulations live in the open animation, and end with it
+        if self._simulates:  # the simulation in the file may be out of date in a later frame
+            scene.frame_current = scene.frame_start
+        if self._simulates and not files_may_change:
+            use_own_fluid_caches()
+
+    @property
+    def needs_earlier_frames(self) -> bool:
+        return self._simulates or self.remembers
+
+    @property
+    def leaves_nothing(self) -> bool:
+        """Whether no effect of the frames outlasts opening the file again."""
+        return not (self._runs_python or self.needs_earlier_frames)
+
+    def can_continue(self, frame: int) -> bool:
+        """Return whether a frame looks right after the last one, without opening the file again."""
+        if self._fast_forwards:
+            return self._animation.reaches(frame)
+        return not self.needs_earlier_frames or self._last_frame is None or self._last_frame < frame
+
+    async def close(self) -> None:
+        """End the open animation, so that Blender can do something else."""
+        await self._animation.close()
+
+    async def render(self, frame: int, *, stays_open: bool) -> bool:
+        """Render a frame of the animation; return whether it was saved."""
+        scene, left_out = self._scene, self._left_out_before(frame)
+        if self._last_frame is None and self._simulates and not self.remembers:
+            self._fast_forwards = stays_open and can_fast_forward(scene)
+        with JumpTimer(scene) as timer, ExitStack() as picture:
+            if not (stays_open and self._animation.reaches(frame)):
+                await self.close()
+            if self._fast_forwards:
+                picture.enter_context(self._fast_forwarding_to(frame, timer))
+            else:
+                if stays_open and self.needs_earlier_frames and left_out:
+                    self._events.begin_before_earlier_frames()
+                picture.enter_context(await self._catch_up_with(frame, timer))
+            if not self._animation.is_open:
+                self._animation = OpenAnimation(scene, self._events)
+            if not (self._animation.is_open or self._fast_forwards):
+                # The first call is no cost of a jump, unless other calls have come before it.
+                if left_out and (self._last_frame is not None or self.needs_earlier_frames):
+                    timer.time_restart()
+                picture.enter_context(self._hair_as_in_an_animation())
+            use_camera_of(scene, frame - scene.frame_step)
+            self._last_frame = frame
+            return await self._animation.render(frame) if stays_open else render_alone(scene, frame)
+
+    async def render_image(self, frame: int, subframe: float) -> bool:
+        """Render a single image, after `close`; return whether it was saved."""
+        with await self._catch_up_with(frame, JumpTimer(self._scene)):
+            use_camera_of(self._scene, frame)
+            self._last_frame = frame
+            return render_alone(self._scene, frame, subframe)
+
+    def _left_out_before(self, frame: int) -> range:
+        """Return the frames that Blender alone renders between the last one and this one."""
+        start, step = self._scene.frame_start, self._scene.frame_step
+        if self._last_frame is not None and self._last_frame >= start:
+            start = self._last_frame + step - (self._last_frame - start) % step
+        return range(start, frame, step)
+
+    def _fast_forwarding_to(self, frame: int, timer: JumpTimer) -> AbstractContextManager[None]:
+        """Return a context in which a picture first evaluates the frames that it needs."""
+        left_out = self._left_out_before(frame)
+        if not self._animation.is_open:
+            left_out = range(self._scene.frame_start, frame)
+        if not left_out:
+            end_answer(lines.FRAME_BEGINS)
+            return nullcontext()
+
+        def end(seconds: float) -> None:
+            timer.note_fast_forward(len(left_out), seconds)
+            end_answer(lines.FRAME_BEGINS)
+
+        _print_evaluating(left_out)
+        return fast_forwarding(self._scene, left_out, end)
+
+    async def _catch_up_with(self, frame: int, timer: JumpTimer) -> AbstractContextManager[None]:
+        """Evaluate the frames that a frame needs; return the context in which to render it."""
+        scene, left_out = self._scene, self._left_out_before(frame)
+        is_back = self._last_frame is not None and frame <= self._last_frame
+        self._is_in_row &= not (left_out or is_back)
+        if not self.needs_earlier_frames:
+            return nullcontext() if self._is_in_row else ending_if_a_script_fails()
+        # Scripts that remember would see some frames twice.
+        if self._simulates and goes_on_from_frame_to_frame(scene) and not self.remembers:
+            if not self._is_simulated(frame):
+                await self.close()
+                print_lines(f"Evaluating other{lines.EVALUATES_END}")
+                with silence():
+                    self._played_to, frame_s = play_at_once(scene, frame)
+                timer.note_played(len(left_out), frame_s)
+        elif left_out:
+            await self.close()
+            _print_evaluating(left_out)
+            with silence():
+                timer.note_played(len(left_out), play(scene, left_out))
+        end_answer(lines.FRAME_BEGINS)
+        return nullcontext()
+
+    def _is_simulated(self, frame: int) -> bool:
+        """Return whether simulations have stored a frame, or reach it in the open animation."""
+        if frame <= (self._scene.frame_start if self._played_to is None else self._played_to):
+            return True
+        # After a later gap, fluids could not go on from the frames that they store here.
+        return self._is_in_row and self._animation.is_open and not self._has_fluids
+
+    def _hair_as_in_an_animation(self) -> AbstractContextManager[None]:
+        """Return a context in which a new call grows particle hair as the whole animation does."""
+        render = self._scene.render
+        # Cycles keeps its evaluated scene for all calls, or for none.
+        is_first_evaluation = render.engine in DRAWING_ENGINES or (
+            render.use_persistent_data and self._last_frame is None
+        )
+        may_regrow = is_first_evaluation and not self._drivers_remember
+        if may_regrow and hair_depends_on_first_frame(self._scene):
+            return hair_grown_in_first_frame(self._scene)
+        return nullcontext()
+
+
+def _print_evaluating(frames: Sequence[int]) -> None:
+    print_lines(f"Evaluating {len(frames)} earlier{lines.EVALUATES_END}")
+
+
+def _runs_python(scene: Any, drivers: list[Any]) -> bool:
+    """Return whether the file has Python code that runs: modules keep what it does to them."""
+    return (
+        scene.render.use_freestyle
+        or any(text.use_module for text in bpy.data.texts)
+        or any(driver.type == "SCRIPTED" and not driver.is_simple_expression for driver in drivers)
+    )

@@ -1,0 +1,194 @@
+"""Runs in Blender: save a shot whose set prints a line whenever it is evaluated.
+
+Arguments: the .blend, and the names of the parts that the shot has besides.
+"""
+
+import sys
+from pathlib import Path
+
+import bpy
+
+sys.path.append(str(Path(__file__).parent))
+from in_blender import add_compositor, add_file_output
+
+LAST_FRAME = 24
+
+# A driver that calls a function would be evaluated in each frame. The farm may silence stdout.
+COUNTER = """
+import bpy, os
+
+class Counter:
+    @property
+    def one(self):
+        os.write(2, b"The set is evaluated.\\n")
+        return 0.1
+
+bpy.app.driver_namespace["counter"] = Counter()
+os.write(2, b"The scripts are run.\\n")
+"""
+SHOWS_THE_FRAME = """
+import bpy
+
+def show(scene):
+    scene.objects["Cube"].location.y = scene.frame_current / 10
+
+bpy.app.handlers.frame_change_pre.append(show)
+"""
+COUNTS_FRAMES = """
+import bpy
+
+frames = []
+
+def begin(scene):
+    frames.clear()
+    scene.objects["Cube"].scale.x *= 1.2
+
+def count(scene, *_):
+    frames.append(scene.frame_current)
+    scene.objects["Cube"].location.y = len(frames) / 10
+
+def turn(scene):
+    scene.objects["Cube"].rotation_euler.z += 0.1
+
+bpy.app.handlers.render_init.append(begin)
+bpy.app.handlers.frame_change_pre.append(count)
+bpy.app.handlers.render_post.append(turn)
+"""
+REBUILDS_AN_OBJECT = """
+import bpy
+
+def rebuild(scene, *_):
+    if "copy" in bpy.data.objects:
+        bpy.data.objects.remove(bpy.data.objects["copy"])
+    copy = bpy.data.objects.new("copy", scene.objects["Cube"].data)
+    copy.location = (0, scene.frame_current / 10, 2)
+    scene.collection.objects.link(copy)
+
+bpy.app.handlers.frame_change_pre.append(rebuild)
+"""
+REMOVES_ITSELF = """
+import bpy
+
+def once_in(handlers):
+    def once(*_):
+        handlers.remove(once)
+    once.forgets_frames = True
+    handlers.append(once)
+
+for event in ("render_init", "render_pre", "render_post", "render_write"):
+    once_in(getattr(bpy.app.handlers, event))
+"""
+
+scene = None
+
+
+def add_text(code):
+    text = bpy.data.texts.new("script.py")
+    text.write(code)
+    text.use_module = True
+    return text
+
+
+def animate(owner, name, first, last):
+    for frame, value in ((1, first), (LAST_FRAME, last)):
+        setattr(owner, name, value)
+        owner.keyframe_insert(name, frame=frame)
+
+
+def begin():
+    """Let a camera pass a set that stands still. The scene and its compositor have keyframes."""
+    render = scene.render
+    render.engine, scene.display.render_aa = "BLENDER_WORKBENCH", "OFF"
+    render.resolution_x, render.resolution_y, render.resolution_percentage = 64, 36, 100
+    render.filepath, scene.frame_end = "//alone/####", LAST_FRAME
+    scene.view_settings.view_transform = "Standard"
+    animate(scene.camera, "location", (7, -7, 4), (7, -7, 6))
+    animate(scene.view_settings, "exposure", 0, 1)
+    tree, picture = add_compositor(scene)
+    if hasattr(render, "compositor_device"):
+        render.compositor_device = "CPU"
+    exposure = tree.nodes.new("CompositorNodeExposure")
+    tree.links.new(picture, exposure.inputs[0])
+    animate(exposure.inputs[1], "default_value", -1, 1)
+    add_file_output(tree, exposure.outputs[0], "//alone/passes/", "graded")
+    bpy.ops.mesh.primitive_monkey_add(location=(-2.5, 0, 0))
+    rough = bpy.context.object.modifiers.new("rough", "DISPLACE")
+    add_text(COUNTER).as_module()
+    rough.driver_add("strength").driver.expression = "counter.one"
+
+
+def script():
+    add_text(SHOWS_THE_FRAME)
+
+
+def memory():
+    add_text(COUNTS_FRAMES)
+
+
+def rebuilding():
+    add_text(REBUILDS_AN_OBJECT)
+
+
+def leaving():
+    add_text(REMOVES_ITSELF)
+
+
+def sparks():
+    """Add particles and cloth that were not baked."""
+    settings = scene.objects["Cube"].modifiers.new("", "PARTICLE_SYSTEM").particle_system.settings
+    settings.count, settings.frame_end, settings.particle_size = 60, LAST_FRAME, 0.3
+    settings.normal_factor = 6
+    bpy.ops.mesh.primitive_ico_sphere_add(subdivisions=1, location=(0, 0, -99))
+    settings.render_type, settings.instance_object = "OBJECT", bpy.context.object
+    bpy.ops.mesh.primitive_grid_add(x_subdivisions=6, y_subdivisions=6, size=3, location=(2, 0, 3))
+    bpy.context.object.modifiers.new("", "CLOTH")
+
+
+def zone():
+    """Add a simulation zone that lifts the cube a little in each frame, if Blender has those."""
+    if bpy.app.version < (4, 0):
+        return
+    tree = bpy.data.node_groups.new("rising", "GeometryNodeTree")
+    for side in ("INPUT", "OUTPUT"):
+        tree.interface.new_socket("Geometry", in_out=side, socket_type="NodeSocketGeometry")
+    kinds = ("SimulationInput", "Transform", "SimulationOutput")
+    start, lift, end = (tree.nodes.new(f"GeometryNode{kind}") for kind in kinds)
+    start.pair_with_output(end)
+    lift.inputs["Translation"].default_value = (0, 0, 0.08)
+    chain = [tree.nodes.new("NodeGroupInput"), start, lift, end, tree.nodes.new("NodeGroupOutput")]
+    for source, target in zip(chain, chain[1:], strict=False):  # noqa: RUF007
+        tree.links.new(source.outputs["Geometry"], target.inputs["Geometry"])
+    scene.objects["Cube"].modifiers.new("", "NODES").node_group = tree
+
+
+def layers():
+    scene.view_layers.new("second")
+
+
+def stereo():
+    scene.render.use_multiview = True
+
+
+def twos():
+    scene.frame_step = 2
+
+
+def only_passes():
+    if hasattr(scene.render, "save_output"):  # since 5.2
+        scene.render.save_output = False
+
+
+def cycles():
+    scene.render.engine, scene.cycles.samples, scene.cycles.use_denoising = "CYCLES", 1, False
+
+
+def persistent():
+    scene.render.use_persistent_data = True
+
+
+file, *parts = sys.argv[sys.argv.index("--") + 1 :]
+bpy.ops.wm.read_homefile(use_factory_startup=True)
+scene = bpy.context.scene
+for part in ("begin", *parts):
+    globals()[part]()
+bpy.ops.wm.save_as_mainfile(filepath=file)
