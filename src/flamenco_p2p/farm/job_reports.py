@@ -60,6 +60,16 @@ class Preparation(Struct, frozen=True, kw_only=True):
     denoising_s: Annotated[float, Meta(ge=0, le=1e9)] = 0.0
 
 
+class JumpCost(Struct, frozen=True):
+    """What it has cost a Blender to leave out frames.
+
+    `frame_s`: for each of them, as simulations or scripts need it. `restart_s`: once for all.
+    """
+
+    frame_s: Annotated[float, Meta(ge=0, le=1e9)]
+    restart_s: Annotated[float, Meta(ge=0, le=1e9)]
+
+
 class SpeedUp(Struct, frozen=True, kw_only=True):
     """About how many times as fast a job is with a setting; 0: it changes the pixels.
 

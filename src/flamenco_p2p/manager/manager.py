@@ -48,6 +48,7 @@ from flamenco_p2p.manager.work.comparisons import Comparisons
 from flamenco_p2p.manager.work.dispatch import Dispatch
 from flamenco_p2p.manager.work.failures import Failures
 from flamenco_p2p.manager.work.frame_checks import FrameChecks
+from flamenco_p2p.manager.work.frame_segments import FrameSegments
 from flamenco_p2p.manager.work.held_frames import HeldFrames
 from flamenco_p2p.manager.work.images import Images
 from flamenco_p2p.manager.work.lost_attempts import LostAttempts
@@ -259,9 +260,11 @@ class Manager:
         self.comparisons = Comparisons(context, workers)
         self.output_tracking = OutputTracking(context, workers.files)
         self.held_frames = HeldFrames(context, self.ready_tasks)
+        self.frame_segments = FrameSegments(context, self.ready_tasks)
         self.dispatch = Dispatch(
             context, workers, self.ready_tasks, self._one_blender, images, self.task_updates,
-            self.second_attempts, self.comparisons, self.held_frames, lost, choosing,
+            self.second_attempts, self.comparisons, self.held_frames, self.frame_segments, lost,
+            choosing,
         )  # fmt: skip
 
         # The queue.
@@ -321,6 +324,7 @@ class Manager:
             Check(self.second_attempts.check),
             Check(self.comparisons.check),
             Check(self.held_frames.check),
+            Check(self.frame_segments.check),
             Check(self.workers.probation.check, every_s=5),
             Check(self.pause_tasks.check),
             Check(lambda _: self.fair_queue.check()),

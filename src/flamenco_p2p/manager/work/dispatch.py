@@ -23,6 +23,7 @@ from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.work.claims import Claim, Range, Stage
 from flamenco_p2p.manager.work.comparisons import Comparison, Comparisons
+from flamenco_p2p.manager.work.frame_segments import FrameSegments
 from flamenco_p2p.manager.work.held_frames import HeldFrames
 from flamenco_p2p.manager.work.images import Images
 from flamenco_p2p.manager.work.lost_attempts import LostAttempts
@@ -67,6 +68,7 @@ class Dispatch(ManagerPart):
     _second_attempts: SecondAttempts
     _comparisons: Comparisons
     _held_frames: HeldFrames
+    _frame_segments: FrameSegments
     _lost: LostAttempts
     _choosing: asyncio.Lock
     # The batch sizes that workers have asked for tell how quick each one is.
@@ -189,6 +191,7 @@ class Dispatch(ManagerPart):
             case Comparison() as comparison:
                 self._comparisons.report(comparison, update)
             case Claim() as lease:
+                self._frame_segments.report(lease, update)
                 await self._held_frames.report(lease, update)
                 await self._updates.report(lease, update, request)
             case None:

@@ -22,11 +22,12 @@ from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
-from flamenco_p2p.manager.work.claims import Candidate, Claim, Claims, QueuePosition, Range
+from flamenco_p2p.manager.work.claims import Candidate, Claim, Claims, QueuePosition, Range, Stage
 from flamenco_p2p.manager.work.images import Images
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames.holds import HoldOwners, Lane, has_same_holds
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
+from flamenco_p2p.rules.frames.segments import Segments
 from flamenco_p2p.rules.jobs.approval import PendingPause
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, allowed_task_types, is_schedulable
 from flamenco_p2p.rules.queue.waiting import FrameGate
@@ -340,6 +341,7 @@ class Queue:
         self._tests: list[QueuePosition] = []  # the ready tasks before the pause
         self.holds = HoldOwners()
         self._owned: set[QueuePosition] = set()  # put aside for the owners of their holds
+        self.segments = Segments()
 
     def exclude(self, task: Candidate, worker: WorkerId, why: RejectionReason) -> None:
         """Note that a worker cannot have a task, or any task of its type."""
@@ -406,6 +408,13 @@ class Queue:
             return window.is_complete
         return all(window.reaches((-one.priority, one.no)) for one in self._pause.tasks)
 
+    async def _all_frames(self) -> Window:
+        """Load all tasks for Blender: a hold or a new segment may be far down the queue."""
+        window = self.windows[BLENDER_TASK_TYPE]
+        while not window.is_complete:
+            await window.refill(self._reads, self.job.id, BLENDER_TASK_TYPE)
+        return window
+
     def _pop(self, task_type: str) -> QueuePosition | None:
         """Take out the first loaded task that passes the gates; put those before it aside."""
         window = self.windows[task_type]
@@ -458,7 +467,7 @@ class Queue:
         yield from (one for one in self._tests if one in own or not self.holds.is_owned(one[1]))
         yield from self.holds.tasks_of(lane)
 
-    def _pop_held(self, positions: Iterable[QueuePosition]) -> QueuePosition | None:
+    def _pop_first_of(self, positions: Iterable[QueuePosition]) -> QueuePosition | None:
         """Take out the first of these tasks that may start, wherever it is in the queue."""
         for position in positions:
             is_free = self._passes(position) and not self._is_taken(position)
@@ -472,9 +481,44 @@ class Queue:
     def _start_of_hold(self, position: QueuePosition) -> QueuePosition:
         """Exchange a task for the first one of its hold, as the frames of a batch must ascend."""
         earlier = takewhile(position.__ne__, self.holds.tasks_with(position[1]))
-        if (first := self._pop_held(earlier)) is not None:
+        if (first := self._pop_first_of(earlier)) is not None:
             self.windows[BLENDER_TASK_TYPE].add(position)
         return first or position
+
+    # --- segments; see `rules/frames/segments`
+
+    def _has_segments(self, task_type: str) -> bool:
+        """Return whether segments decide. Holds, tests, gates and doubts have their own order."""
+        has_own_order = self.holds.known or self._pause or self.gates or any(self.doubted.values())
+        return self.segments.are_wanted and task_type == BLENDER_TASK_TYPE and not has_own_order
+
+    def last_claimed(self) -> dict[Lane, int]:
+        """Return the last task that each Blender has, unless a person needs its machine."""
+        claims = (one for one in self._claims if one.task.job == self.job.id and one.chosen)
+        return {
+            claim.lane: max(task.no for task in (claim.task, *claim.batch))
+            for claim in claims
+            if claim.stage is not Stage.LOST and claim.suspended_ms is None
+        }
+
+    async def _pop_for_segment(self, lane: Lane) -> QueuePosition | None:
+        """Take out the task that continues a Blender's segment, or that begins a new one."""
+        window = await self._all_frames()
+        while window:
+            priority, _ = min(window)
+            waiting = {no for of_task, no in window if of_task == priority}
+            no = self.segments.next_task(lane, waiting, self.last_claimed(), clock.steady_s())
+            if no is None:
+                return None
+            window.remove((priority, no))
+            if not self._is_taken((priority, no)):  # else it comes back when its claim ends
+                return priority, no
+        return None
+
+    def _pop_following(self, after: int) -> QueuePosition | None:
+        """Take out the next task of a segment."""
+        window = self.windows[BLENDER_TASK_TYPE]
+        return self._pop_first_of([(min(window)[0], after + 1)]) if window else None
 
     # --- choosing
 
@@ -513,10 +557,13 @@ class Queue:
         if not window and not window.is_complete:
             await window.refill(self._reads, self.job.id, task_type)
         while not self.doubted and len(taken) < most:
-            if (position := self._pop_held(self.holds.tasks_with(after))) is None:
-                if (position := self._pop(task_type)) is None:
-                    break
-                position = self._start_of_hold(position)
+            if self._has_segments(task_type):
+                position = self._pop_following(after)
+            elif (position := self._pop_first_of(self.holds.tasks_with(after))) is None:
+                position = self._pop(task_type)
+                position = position and self._start_of_hold(position)
+            if position is None:
+                break
             after = position[1]
             taken.append(Candidate(self.job.id, task_type, position))
         return taken
@@ -524,10 +571,11 @@ class Queue:
     async def _next_position(self, lane: Lane, task_type: str) -> QueuePosition | None:
         window, barred = self.windows[task_type], {*self._failed.get(lane.worker, ())}
         barred |= self._unfit.get(lane.worker, set())
+        if self._has_segments(task_type) and not barred:
+            return await self._pop_for_segment(lane)
         if self.holds.known and task_type == BLENDER_TASK_TYPE:
-            while not window.is_complete:  # the tasks of a hold may be far apart in the queue
-                await window.refill(self._reads, self.job.id, task_type)
-            if own := self._pop_held(p for p in self._preferred_by(lane) if p[1] not in barred):
+            await self._all_frames()
+            if own := self._pop_first_of(p for p in self._preferred_by(lane) if p[1] not in barred):
                 return own
         excluded: list[QueuePosition] = []
         try:

@@ -24,7 +24,7 @@ from flamenco_p2p.farm.notices import Notice, errors, remarks, said
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.images import name_artists_file
 from flamenco_p2p.in_blender.protocol import lines
-from flamenco_p2p.in_blender.protocol.frames import NO_REQUESTS_STATUS, RenderRequest
+from flamenco_p2p.in_blender.protocol.frames import NO_REQUESTS_STATUS, JumpFacts, RenderRequest
 from flamenco_p2p.rules.files.origins import ORIGINS_PLACE, Origins
 from flamenco_p2p.rules.frames.kept import COMPARED_FOLDER
 from flamenco_p2p.system import drives
@@ -256,6 +256,11 @@ class BlenderRun:
             with suppress(msgspec.DecodeError):  # a script of the file may print anything
                 facts = line.removeprefix(lines.HOLDS)
                 self._context.holds += msgspec.json.decode(facts, type=HoldReport)
+                return
+        if line.startswith(lines.JUMP):
+            with suppress(msgspec.DecodeError):
+                jump = msgspec.json.decode(line.removeprefix(lines.JUMP), type=JumpFacts)
+                self._context.stopwatch.add_jump(jump)
                 return
         if line.startswith(lines.RANGE_PICTURE):
             found = msgspec.json.decode(

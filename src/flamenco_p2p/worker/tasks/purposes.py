@@ -138,7 +138,9 @@ class Batch(Purpose, CommandContext):
             if frame.task is not None
         ]
         await self._reports.report_files(first.files)
-        await self._reports.completed(first.result(peak_bytes), batch=batch, reads=self.reads)
+        await self._reports.completed(
+            first.result(peak_bytes), batch=batch, reads=self.reads, jump=first.stopwatch.jump
+        )
         await self.run.previews.until_read()  # the files are deleted next
 
     async def release(self) -> None:

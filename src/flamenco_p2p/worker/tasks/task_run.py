@@ -114,6 +114,7 @@ class Purpose:
             undivided=commands.is_undivided,
             reads=commands.reads,
             preparation=run.stopwatch.preparation,
+            jump=run.stopwatch.jump,
         )
 
     async def report_failure(self, why: CommandFailed) -> None:
