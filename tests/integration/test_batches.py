@@ -14,6 +14,8 @@ import pytest
 from PIL import Image
 
 from flamenco_p2p.system.resources import IdleCores
+from flamenco_p2p.worker import frames_at_once
+from flamenco_p2p.worker.commands import blender
 from flamenco_p2p.worker.tasks import purposes
 from tests.integration.studio import (
     ONE_TRY,
@@ -161,6 +163,9 @@ def test_no_saved_frame_is_lost_when_batches_are_interrupted(
     monkeypatch.setenv("SAVED_FRAMES", str(saved))
     monkeypatch.setattr(IdleCores, "measure", lambda _: 0)  # one Blender, so frames are in order
     monkeypatch.setattr(purposes, "LAST_FRAME_S", LIMIT_S)
+    # A frame that a busy machine delays would make the next batch one frame long.
+    monkeypatch.setattr(frames_at_once, "wanted_size", lambda _: 12)
+    monkeypatch.setattr(blender, "BATCH_LIMIT_S", LIMIT_S)
     interrupted, report = threading.Event(), purposes.Batch.report
 
     async def report_late(self: purposes.Batch) -> None:
@@ -184,7 +189,7 @@ def test_no_saved_frame_is_lost_when_batches_are_interrupted(
         elif interruption != "stop":
             farm.run(interruption, "counting")
         interrupted.set()
-        if interruption != "stop":  # a batch may have run out of time, and left a gap
+        if interruption != "stop":
             patiently(lambda: len([*tmp_path.glob("counting/*/*.png")]) > last)
     with studio_in(tmp_path / "node") as farm:
         completed = [task["status"] for task in first_tasks(farm)].count("completed")

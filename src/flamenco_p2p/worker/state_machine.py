@@ -38,6 +38,7 @@ class WorkerStateMachine:
         self._reporting = False
         self._tasks_are_short = False
         self._next_task_requested = False  # or reserved
+        self._next_task_is_due = False  # the programs have ended, and it was not requested since
         self._leaving: State | None = None  # after the present task, if there is one
         self._state_reported = False  # the farm knows the present state
         self._programs_changed = False  # since the last sign-on
@@ -64,7 +65,7 @@ class WorkerStateMachine:
                 return self._prepare_next(NothingReserved(after))
             case TaskEnded(reported, duration_s):
                 self._tasks_are_short = duration_s < SHORT_TASK_S
-                self._next_task_requested = False
+                self._next_task_requested = self._next_task_is_due = False
                 return self._after_task(reported=reported)
             case StopRequested() | FinishRequested():
                 return self._stop(at_once=isinstance(event, StopRequested))
@@ -167,17 +168,22 @@ class WorkerStateMachine:
         """Begin the next task while the results of this one are still being saved."""
         match event:
             case ProgramsEnded(task) if self._may_prepare_after(task):
-                if self._next_task_requested:
-                    return []
-                self._next_task_requested = True
-                return [AskForNextTask(task)]
+                self._next_task_is_due = True
+                return self._ask_for_due_task(task)
             case NextTaskReserved(after, task) if self._may_prepare_after(after):
                 return [PrepareTask(task)]
             case NothingReserved(after) if self._may_prepare_after(after):
                 self._next_task_requested = False
-                return []
+                return self._ask_for_due_task(after)
             case _:
                 return []
+
+    def _ask_for_due_task(self, after: str) -> list[Instruction]:
+        """Ask once after the programs, also if an early request comes to nothing only then."""
+        if self._next_task_requested or not self._next_task_is_due:
+            return []
+        self._next_task_requested, self._next_task_is_due = True, False
+        return [AskForNextTask(after)]
 
     def _may_prepare_after(self, task: str) -> bool:
         is_running = self._running is not None and self._running.uuid == task

@@ -173,6 +173,14 @@ def test_a_task_that_appears_while_another_one_runs_is_prepared_after_its_progra
     assert machine.handle(ProgramsEnded("task-1")) == [AskForNextTask("task-1")]
 
 
+def test_a_reservation_that_lapses_just_as_the_programs_end_is_asked_for_once_more() -> None:
+    machine = awake(TASK, TaskEnded(reported=True, duration_s=0.5))
+    for event in (TASK, NextTaskReserved("task-1", NEXT), ProgramsEnded("task-1")):
+        machine.handle(event)
+    assert machine.handle(NothingReserved("task-1")) == [AskForNextTask("task-1")]
+    assert machine.handle(NothingReserved("task-1")) == []
+
+
 def test_a_late_or_empty_answer_about_the_next_task_changes_nothing() -> None:
     machine = awake(TASK)
     assert machine.handle(NothingReserved("task-1")) == []
