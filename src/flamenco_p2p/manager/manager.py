@@ -48,12 +48,13 @@ from flamenco_p2p.manager.work.comparisons import Comparisons
 from flamenco_p2p.manager.work.dispatch import Dispatch
 from flamenco_p2p.manager.work.failures import Failures
 from flamenco_p2p.manager.work.frame_checks import FrameChecks
+from flamenco_p2p.manager.work.frame_gates import FrameGates
 from flamenco_p2p.manager.work.frame_segments import FrameSegments
 from flamenco_p2p.manager.work.held_frames import HeldFrames
 from flamenco_p2p.manager.work.images import Images
 from flamenco_p2p.manager.work.lost_attempts import LostAttempts
 from flamenco_p2p.manager.work.one_blender import OneBlender
-from flamenco_p2p.manager.work.ready_tasks import FrameGates, ReadyTasks
+from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.work.second_attempts import SecondAttempts
 from flamenco_p2p.manager.work.timeouts import TaskTimeouts
 from flamenco_p2p.manager.work.updates import TaskLogNotes, TaskUpdates

@@ -16,7 +16,8 @@ from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.work.claims import Claim, Extra
-from flamenco_p2p.manager.work.ready_tasks import Queue, ReadyTasks
+from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
+from flamenco_p2p.manager.work.task_queue import Queue
 from flamenco_p2p.rules.frames.holds import hold_order
 from flamenco_p2p.wire.tasks import TaskUpdate
 

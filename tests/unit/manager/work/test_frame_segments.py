@@ -24,7 +24,7 @@ COSTLY = JumpCost(frame_s=0.0, restart_s=2.0)
 
 @pytest.fixture
 async def workers(farm: SmallFarm, monkeypatch: pytest.MonkeyPatch) -> tuple[WorkerId, WorkerId]:
-    monkeypatch.setattr("flamenco_p2p.manager.work.ready_tasks.WINDOW", 5)
+    monkeypatch.setattr("flamenco_p2p.manager.work.task_queue.WINDOW", 5)
     farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
     farm.manager.workers.files.check_nodes(clock.steady_s())
     frames = (Task(commands=commands(f"{n}")) for n in range(1, FRAMES + 1))

@@ -30,7 +30,7 @@ COPY = HoldReport(copied=1, saved_s=5700)
 @pytest.fixture
 async def workers(farm: SmallFarm, monkeypatch: pytest.MonkeyPatch) -> tuple[WorkerId, WorkerId]:
     """Their job has every fourth frame first."""
-    monkeypatch.setattr("flamenco_p2p.manager.work.ready_tasks.WINDOW", 5)
+    monkeypatch.setattr("flamenco_p2p.manager.work.task_queue.WINDOW", 5)
     farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
     farm.manager.workers.files.check_nodes(clock.steady_s())
     tasks = (
