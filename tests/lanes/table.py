@@ -81,6 +81,7 @@ ON_EACH_WHEEL = (
     "tests/unit/in_blender/test_hold_proof.py",
     "tests/unit/in_blender/test_judged_settings.py",
     "tests/unit/in_blender/test_loader.py",
+    "tests/unit/in_blender/test_motion_times.py",
     "tests/unit/in_blender/test_render_devices.py::test_a_scene_set_to_gpu_gets_the_best_cards[embedded]",
     "tests/unit/in_blender/test_render_devices.py::test_denoising_by_the_processor_is_timed_beside_a_card",
     "tests/unit/in_blender/test_render_devices.py::test_the_processor_denoises_a_file_once_the_cards_memory_was_too_small",

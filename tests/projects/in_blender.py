@@ -99,3 +99,13 @@ def evaluate_settings(scene: Any, blendfile: str, settings: str) -> tuple[dict[s
     names = setting_values.names_for(bpy, blendfile, "job")
     given = {"blendfile": blendfile, "render_output_root": "//farm", "chunk_size": 1}
     return setting_values.evaluate_all(json.loads(settings), given, names)
+
+
+def use_quick_eevee(scene):
+    """Use the EEVEE of Blender 5, without what takes seconds of each frame in software."""
+    scene.render.engine, settings = "BLENDER_EEVEE", scene.eevee
+    settings.taa_render_samples = 1
+    settings.use_shadows = settings.use_fast_gi = False
+    settings.gi_irradiance_pool_size = settings.shadow_pool_size = "16"
+    settings.gi_cubemap_resolution = scene.world.probe_resolution = "128"
+    scene.world.sun_threshold = 0

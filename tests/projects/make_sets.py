@@ -9,7 +9,7 @@ from pathlib import Path
 import bpy
 
 sys.path.append(str(Path(__file__).parent))
-from in_blender import add_compositor, add_file_output
+from in_blender import add_compositor, add_file_output, use_quick_eevee
 
 LAST_FRAME = 24
 
@@ -176,6 +176,55 @@ def twos():
 def only_passes():
     if hasattr(scene.render, "save_output"):  # since 5.2
         scene.render.save_output = False
+
+
+def steps():
+    """Let shape, colour and visibility change once, between frames 5 and 6."""
+    monkey, light = scene.objects["Suzanne"], scene.objects["Light"]
+    shader = bpy.data.materials["Material"].node_tree.nodes["Principled BSDF"]
+    bpy.ops.mesh.primitive_cone_add(location=(0, -3, 0))
+    for owner, name, value in (
+        (bpy.context.object, "hide_render", True),
+        (monkey, "scale", (2, 2, 2)),
+        (monkey.modifiers["rough"], "mid_level", -2),
+        (light.data, "energy", 3000),
+        (shader.inputs["Base Color"], "default_value", (1, 0, 0, 1)),
+    ):
+        owner.keyframe_insert(name, frame=5)
+        setattr(owner, name, value)
+        owner.keyframe_insert(name, frame=6)
+
+
+def eevee():
+    use_quick_eevee(scene)
+
+
+def blur():
+    """Add motion blur with a shutter that closes on the frame."""
+    scene.render.use_motion_blur = True
+    settings = scene.render if bpy.app.version >= (4, 2) else scene.cycles
+    settings.motion_blur_position = "END"
+
+
+def cuts():
+    other = bpy.data.objects.new("other", scene.camera.data)
+    other.location, other.rotation_euler = (9, -9, 6), scene.camera.rotation_euler
+    scene.collection.objects.link(other)
+    for frame, camera in ((1, scene.camera), (6, other)):
+        scene.timeline_markers.new("", frame=frame).camera = camera
+
+
+def chase():
+    """Let the simulation zone move the cube towards the active camera."""
+    if bpy.app.version < (4, 1):
+        return
+    tree = bpy.data.node_groups["rising"]
+    kinds = ("GeometryNodeInputActiveCamera", "GeometryNodeObjectInfo", "ShaderNodeVectorMath")
+    camera, place, step = map(tree.nodes.new, kinds)
+    step.operation, step.inputs[1].default_value = "MULTIPLY", (0.02, 0, 0.02)
+    tree.links.new(camera.outputs[0], place.inputs[0])
+    tree.links.new(place.outputs["Location"], step.inputs[0])
+    tree.links.new(step.outputs[0], tree.nodes["Transform Geometry"].inputs["Translation"])
 
 
 def cycles():

@@ -36,6 +36,9 @@ REPLACED = row("replaced", "A frame looked wrong, and was replaced",
 KEPT_DIFFERS = row("kept-differs", "No frame is kept, as a check found a difference",
     "A frame that seemed unchanged has another picture than in the earlier version, so every frame "
     "is rendered.")
+SIMULATION_MAY_DIFFER = row("simulation-may-differ", "A simulation may jump between frames",
+    "A machine could not repeat an unbaked simulation exactly, so it may jump between frames. "
+    "Bake it, and render again.", section="rendering#frames-that-depend-on-earlier-ones")
 NO_PREVIEW = row("no-preview", "There is no preview video", "There is no preview video. {why}",
     section=_VIDEOS)
 NO_SOUND = row("no-sound", "The video has no sound", "The video has no sound. {why}",

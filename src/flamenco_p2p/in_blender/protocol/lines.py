@@ -14,6 +14,7 @@ FILE_OPENS_AGAIN = "The file is opened again, as a frame may depend on the ones 
 NEEDS_FRAMES_BEFORE = "This frame depends on the ones before."
 EVALUATES_END = " frames, as this one needs them."  # ends a line
 FRAME_BEGINS = "The frame itself begins."
+SIMULATION_MAY_DIFFER = "A simulation goes on from its cache."
 PROGRESS = "Progress: "
 EARLIER_FRAME_BEGINS = f"{PROGRESS}begins earlier frame "
 PREPARING = "Preparing: "

@@ -6,7 +6,6 @@ simulates what the viewport shows. Where it is possible, `fast_forward` needs no
 
 from __future__ import annotations
 
-import math
 import re
 import shutil
 import sys
@@ -21,6 +20,7 @@ import bpy
 
 from ..handlers import handling, muted
 from ..protocol import lines
+from ..scene.motion_times import motion_times
 from ..scene.simulations import moves_bodies
 from ..scripts.script_memory import handlers_after_frame
 from ..tables.engines import DRAWING_ENGINES
@@ -41,9 +41,10 @@ class _NoPicture(bpy.types.RenderEngine):  # type: ignore[misc]
 
     bl_idname = "FLAMENCO_P2P_NO_PICTURE"
     bl_label = "No Picture"
+    stands_in_for = ""  # the scene's own engine
 
     def render(self, depsgraph: Any) -> None:
-        _evaluate(self, depsgraph.scene)
+        _evaluate(self, depsgraph)
         self.report({"ERROR"}, "There is no picture.")  # else Blender would save one
 
 
@@ -53,9 +54,10 @@ class _NoPictures(bpy.types.RenderEngine):  # type: ignore[misc]
     bl_idname = "FLAMENCO_P2P_NO_PICTURES"
     bl_label = "No Pictures"
     bl_use_image_save = False
+    stands_in_for = ""
 
     def render(self, depsgraph: Any) -> None:
-        _evaluate(self, depsgraph.scene)
+        _evaluate(self, depsgraph)
 
 
 class _NoDrawnPictures(_NoPictures):
@@ -65,10 +67,10 @@ class _NoDrawnPictures(_NoPictures):
     bl_use_gpu_context = True
 
 
-def _evaluate(engine: Any, scene: Any) -> None:
+def _evaluate(engine: Any, depsgraph: Any) -> None:
     """Evaluate the times that a picture consists of."""
-    print_progress(scene.frame_current)
-    for frame, subframe in times_of_blur(scene):
+    print_progress(depsgraph.scene.frame_current)
+    for frame, subframe in motion_times(depsgraph, engine.stands_in_for):
         engine.frame_set(frame, subframe)
 
 
@@ -84,16 +86,6 @@ def print_begin(frame: int) -> None:
     sys.stderr.flush()
 
 
-def times_of_blur(scene: Any) -> list[tuple[int, float]]:
-    """Return the frames and subframes that motion blur evaluates after the present frame."""
-    if not scene.render.use_motion_blur:
-        return []
-    frame = scene.frame_current
-    half_shutter = scene.render.motion_blur_shutter / 2
-    moments = frame - half_shutter, frame + half_shutter, float(frame)
-    return [(math.floor(moment), moment - math.floor(moment)) for moment in moments]
-
-
 def play(scene: Any, frames: Sequence[int]) -> float:
     """Evaluate neighbouring frames as an animation does; return the seconds of each."""
     after_frame = handlers_after_frame()
@@ -106,7 +98,7 @@ def play(scene: Any, frames: Sequence[int]) -> float:
         with _other_engine(scene, _NoPicture), suppress(RuntimeError):
             render_frames(scene, frame, frame)
         with _showing(scene, frame):
-            _call_quietly(after_frame, scene)
+            call_quietly(after_frame, scene)
     return (time.perf_counter() - began_s) / len(frames)
 
 
@@ -121,7 +113,7 @@ def _showing(scene: Any, frame: int) -> Iterator[None]:
         set_frame_unnoticed(scene, shown_frame)
 
 
-def _call_quietly(handlers: Sequence[Any], scene: Any) -> None:
+def call_quietly(handlers: Sequence[Any], scene: Any) -> None:
     for function in handlers:
         with suppress(Exception):  # the error is reported after the frames that are rendered
             function(*(scene, None)[: function.__code__.co_argcount or None])
@@ -152,7 +144,7 @@ def _play_as_one(
     ends_s: list[float] = []
 
     def end_frame(*_: Any) -> None:
-        _call_quietly(after_frame, scene)
+        call_quietly(after_frame, scene)
         ends_s.append(time.perf_counter())
 
     with (
@@ -184,6 +176,7 @@ def _other_engine(scene: Any, other: type[_NoPicture | _NoPictures]) -> Iterator
     """Render with another engine, and without the handlers that are only for pictures."""
     with suppress(ValueError):  # the engine is registered already
         bpy.utils.register_class(other)
+    other.stands_in_for = scene.render.engine
     handler_lists = [getattr(bpy.app.handlers, name, []) for name in _ONLY_FOR_PICTURES]
     # Blender would skip the frames that exist, and some Blenders save empty pictures.
     with (

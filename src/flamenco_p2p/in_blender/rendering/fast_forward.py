@@ -13,40 +13,45 @@ from typing import Any
 import bpy
 
 from ..console import silence
-from ..handlers import call_handlers, handling, muted
+from ..handlers import call_handlers, handling, is_ours, muted
 from ..scene import compositor
+from ..scene.motion_times import motion_times
 from ..scene.sequencer import renders_sequencer
 from ..tables.engines import DRAWING_ENGINES
-from .earlier_frames import print_begin, print_progress, times_of_blur
+from .earlier_frames import call_quietly, goes_on_from_frame_to_frame, print_begin, print_progress
 from .open_animation import can_skip
-from .render_calls import set_frame_unnoticed
+from .render_calls import set_frame_unnoticed, switch_camera
 
 
 def can_fast_forward(scene: Any) -> bool:
-    """Return whether a picture needs just one evaluated scene, which only time changes.
-
-    Cycles would miss the changes, even with Persistent Data. Markers change the camera, which nodes
-    may read.
-    """
+    """Return whether a picture needs just one evaluated scene, which only time changes."""
     render = scene.render
     return (
-        render.engine in DRAWING_ENGINES
+        goes_on_from_frame_to_frame(scene)
+        and (render.engine in DRAWING_ENGINES or _changes_only_with_time(scene))
         and can_skip(scene)
         and scene.frame_step == 1
         and len(scene.view_layers) == 1
         and compositor.composed_scenes(scene) == [scene]
         and not (render.use_freestyle or renders_sequencer(scene))
-        and not any(marker.camera for marker in scene.timeline_markers)
     )
+
+
+def _changes_only_with_time(scene: Any) -> bool:
+    """Cycles keeps its own copy of the scene, and misses what a cut or script changes in a gap."""
+    handlers = bpy.app.handlers
+    has_scripts = not all(map(is_ours, [*handlers.frame_change_pre, *handlers.frame_change_post]))
+    return not (has_scripts or any(marker.camera for marker in scene.timeline_markers))
 
 
 @contextmanager
 def fast_forwarding(
-    scene: Any, left_out: Sequence[int], on_end: Callable[[float], None]
+    scene: Any, left_out: Sequence[int], after_frame: Sequence[Any], on_end: Callable[[float], None]
 ) -> Iterator[None]:
     """Let the next picture evaluate frames before its own. `on_end` gets the seconds of that.
 
     Blender itself evaluates the first one, as only then does it hand out the evaluated scene.
+    `after_frame`: the handlers that follow each of them.
     """
     handlers = bpy.app.handlers
     wanted_frame: int | None = None
@@ -58,6 +63,7 @@ def fast_forwarding(
             wanted_frame = scene.frame_current
             print_begin(left_out[0])
             set_frame_unnoticed(scene, left_out[0])
+            switch_camera(scene, left_out[0])
 
     def go_forward(_: Any, depsgraph: Any) -> None:
         nonlocal has_begun
@@ -69,10 +75,13 @@ def fast_forwarding(
             for frame in left_out:
                 if frame != left_out[0]:
                     print_begin(frame)
+                    switch_camera(scene, frame)
                     _begin_change(scene, depsgraph, frame)
                 _end_frame(scene, depsgraph)
+                call_quietly(after_frame, scene)
                 print_progress(frame)
-            _begin_change(scene, depsgraph, wanted_frame)  # Blender ends this one
+            switch_camera(scene, wanted_frame)
+            _arrive(scene, depsgraph, wanted_frame)
         on_end(time.perf_counter() - began_s)
 
     with (
@@ -82,12 +91,21 @@ def fast_forwarding(
         yield
 
 
+def _arrive(scene: Any, depsgraph: Any, frame: int) -> None:
+    """Begin the change to the picture's own frame, which Blender then ends."""
+    if scene.render.engine in DRAWING_ENGINES:
+        _begin_change(scene, depsgraph, frame)
+        return
+    # Cycles only learns of the changes that Blender itself evaluates, after the handlers.
+    set_frame_unnoticed(scene, frame, 0.0)
+    call_handlers(bpy.app.handlers.frame_change_pre, scene)
+    scene.update_tag()
+
+
 def _end_frame(scene: Any, depsgraph: Any) -> None:
     """End the change to a frame, and evaluate the other times that its picture consists of."""
     _end_change(scene, depsgraph)
-    if scene.render.engine == "BLENDER_WORKBENCH":  # it has no motion blur
-        return
-    for frame, subframe in times_of_blur(scene):
+    for frame, subframe in motion_times(depsgraph, scene.render.engine):
         _begin_change(scene, depsgraph, frame, subframe)
         _end_change(scene, depsgraph)
 

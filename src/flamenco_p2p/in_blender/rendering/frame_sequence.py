@@ -13,10 +13,12 @@ from typing import Any
 import bpy
 
 from ..console import end_answer, print_lines, silence
+from ..handlers import handling, is_ours
 from ..protocol import lines
 from ..scene.drivers import find_drivers, keep_driver_values
-from ..scene.simulations import simulates
-from ..scripts.script_memory import drivers_remember, handlers_remember
+from ..scene.motion_times import shows_motion
+from ..scene.simulations import simulates, unbaked_simulations
+from ..scripts.script_memory import drivers_remember, handlers_after_frame, handlers_remember
 from ..tables.engines import DRAWING_ENGINES
 from .earlier_frames import (
     goes_on_from_frame_to_frame,
@@ -45,6 +47,7 @@ class FrameSequence:
         self._drivers_remember = drivers_remember(expressions)  # they notice each evaluation
         self.remembers = self._drivers_remember or handlers_remember()
         self._simulates = simulates()
+        self._has_physics = any(unbaked_simulations(bpy.data.objects))
         self._has_fluids = bool(replayed_fluids())
         self._runs_python = _runs_python(scene, [curve.driver for _, curve in drivers])
         self._events = RenderEvents(scene)
@@ -80,7 +83,7 @@ class FrameSequence:
     async def render(self, frame: int, *, stays_open: bool) -> bool:
         """Render a frame of the animation; return whether it was saved."""
         scene, left_out = self._scene, self._left_out_before(frame)
-        if self._last_frame is None and self._simulates and not self.remembers:
+        if self._last_frame is None and self._should_fast_forward():
             self._fast_forwards = stays_open and can_fast_forward(scene)
         with JumpTimer(scene) as timer, ExitStack() as picture:
             if not (stays_open and self._animation.reaches(frame)):
@@ -91,6 +94,8 @@ class FrameSequence:
                 if stays_open and self.needs_earlier_frames and left_out:
                     self._events.begin_before_earlier_frames()
                 picture.enter_context(await self._catch_up_with(frame, timer))
+                if self._physics_may_differ():
+                    print_lines(lines.SIMULATION_MAY_DIFFER)
             if not self._animation.is_open:
                 self._animation = OpenAnimation(scene, self._events)
             if not (self._animation.is_open or self._fast_forwards):
@@ -98,7 +103,7 @@ class FrameSequence:
                 if left_out and (self._last_frame is not None or self.needs_earlier_frames):
                     timer.time_restart()
                 picture.enter_context(self._hair_as_in_an_animation())
-            use_camera_of(scene, frame - scene.frame_step)
+            picture.enter_context(self._camera_of_frame_before(frame))
             self._last_frame = frame
             return await self._animation.render(frame) if stays_open else render_alone(scene, frame)
 
@@ -108,6 +113,18 @@ class FrameSequence:
             use_camera_of(self._scene, frame)
             self._last_frame = frame
             return render_alone(self._scene, frame, subframe)
+
+    def _should_fast_forward(self) -> bool:
+        """Other calls show scripts all events of a frame, but physics begin anew in each call."""
+        if not self.remembers:
+            return self._simulates
+        return self._has_physics and all(map(is_ours, bpy.app.handlers.render_pre))
+
+    def _physics_may_differ(self) -> bool:
+        """Return whether physics come from a cache that lacks what an animation would keep."""
+        if self._is_in_row or not (self._has_physics and goes_on_from_frame_to_frame(self._scene)):
+            return False
+        return self.remembers or shows_motion(self._scene)
 
     def _left_out_before(self, frame: int) -> range:
         """Return the frames that Blender alone renders between the last one and this one."""
@@ -130,7 +147,8 @@ class FrameSequence:
             end_answer(lines.FRAME_BEGINS)
 
         _print_evaluating(left_out)
-        return fast_forwarding(self._scene, left_out, end)
+        scripts = [one for one in handlers_after_frame() if self.remembers and not is_ours(one)]
+        return fast_forwarding(self._scene, left_out, scripts, end)
 
     async def _catch_up_with(self, frame: int, timer: JumpTimer) -> AbstractContextManager[None]:
         """Evaluate the frames that a frame needs; return the context in which to render it."""
@@ -161,6 +179,14 @@ class FrameSequence:
             return True
         # After a later gap, fluids could not go on from the frames that they store here.
         return self._is_in_row and self._animation.is_open and not self._has_fluids
+
+    def _camera_of_frame_before(self, frame: int) -> AbstractContextManager[None]:
+        """Return a context for `use_camera_of`. Before the call, a simulation would see it."""
+
+        def switch(*_: Any) -> None:
+            use_camera_of(self._scene, frame - self._scene.frame_step)
+
+        return handling(bpy.app.handlers.render_init, switch, first=True)
 
     def _hair_as_in_an_animation(self) -> AbstractContextManager[None]:
         """Return a context in which a new call grows particle hair as the whole animation does."""

@@ -108,15 +108,22 @@ def use_camera_of(scene: Any, frame: int) -> None:
 
     Their File Output nodes name the files after the camera of the frame before.
     """
+    if frame >= scene.frame_start and (5, 0) <= bpy.app.version < (5, 2):
+        switch_camera(scene, frame)
+
+
+def switch_camera(scene: Any, frame: int) -> None:
+    """Make the camera active that the markers choose for a frame, if there are any."""
     cuts = [
         marker
         for marker in scene.timeline_markers
         if marker.camera and not marker.camera.hide_render
     ]
-    if cuts and frame >= scene.frame_start and (5, 0) <= bpy.app.version < (5, 2):
-        first = min(cuts, key=lambda marker: marker.frame)
-        passed = (marker for marker in cuts if marker.frame <= frame)
-        scene.camera = max(passed, key=lambda marker: marker.frame, default=first).camera
+    first = min(cuts, key=lambda marker: marker.frame, default=None)
+    passed = (marker for marker in cuts if marker.frame <= frame)
+    cut = max(passed, key=lambda marker: marker.frame, default=first)
+    if cut is not None and cut.camera != scene.camera:
+        scene.camera = cut.camera
 
 
 @contextmanager

@@ -15,12 +15,13 @@ import pytest
 from PIL import Image
 
 from flamenco_p2p.farm.files import TaskFolders
+from flamenco_p2p.farm.notices import Notice, remarks
 from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from flamenco_p2p.worker.tasks.slot import TaskStopwatch
 from tests.forked_blender import OPTIONS, fork_of
-from tests.projects.blenders import run_script
+from tests.projects.blenders import NEW, run_script
 from tests.unit.worker.recording_context import RecordingContext
 
 EVALUATED = "The set is evaluated."
@@ -52,27 +53,32 @@ class Shot:
         run_script(self._program, "make_sets", self._file, *parts.split())
         self._rules = "only_passes=1" if "only_passes" in parts else ""
         argv = [*self._program.argv, *OPTIONS, self._file, "-a"]
-        alone = subprocess.run(argv, check=True, capture_output=True, text=True, timeout=120)
+        alone = subprocess.run(argv, check=True, capture_output=True, text=True, timeout=300)
         (self._file.parent / "alone").rename(self._folder / "alone")
         return alone.stderr.count(EVALUATED)
 
     async def render(self, frames: Iterable[int]) -> None:
-        """Render each frame as a task with a folder of its own, and compare it."""
+        """Render each frame as a task, and compare it."""
         for frame in frames:
-            outputs = self._folder / f"task-{frame}"
-            outputs.mkdir()
-            checkout = str(self._file.parent)
-            self.context.folders = TaskFolders(checkout=checkout, outputs=str(outputs))
-            self.context.stopwatch = TaskStopwatch()
-            command = {
-                "exe": "blender", "exeArgs": " ".join(OPTIONS), "blendfile": str(self._file),
-                "args": ["--render-output", f"{outputs}/####", "--render-frame", str(frame)],
-                "outputRules": self._rules,
-            }  # fmt: skip
-            await run_command("blender-render", command, self.context)
+            outputs = await self.render_task(frame)
             expected = pictures(self._folder / "alone", f"*{frame:04}*")
             assert expected
             assert pictures(outputs, "*.*") == expected, f"frame {frame} differs"
+
+    async def render_task(self, frame: int) -> Path:
+        """Render a frame into a folder of its own; return that."""
+        outputs = self._folder / f"task-{frame}"
+        outputs.mkdir()
+        checkout = str(self._file.parent)
+        self.context.folders = TaskFolders(checkout=checkout, outputs=str(outputs))
+        self.context.stopwatch = TaskStopwatch()
+        command = {
+            "exe": "blender", "exeArgs": " ".join(OPTIONS), "blendfile": str(self._file),
+            "args": ["--render-output", f"{outputs}/####", "--render-frame", str(frame)],
+            "outputRules": self._rules,
+        }  # fmt: skip
+        await run_command("blender-render", command, self.context)
+        return outputs
 
     def count(self, line: str) -> int:
         return sum(line in printed for printed in self.context.output())
@@ -127,12 +133,34 @@ async def test_frames_that_others_render_are_left_out_without_a_new_evaluation(
     [
         *("", "twos", "only_passes", "sparks zone", "sparks twos", "sparks zone layers"),
         *("memory", "cycles memory", "cycles persistent script", "cycles sparks zone"),
+        *("sparks zone cuts chase", "cycles sparks zone blur", "cycles memory blur"),
+        *("sparks memory", "cycles persistent sparks zone steps blur"),
     ],
 )
 async def test_frames_are_the_same_in_any_order(shot: Shot, parts: str) -> None:
     shot.make(parts)
     await shot.render([1, 3, 9, 11, 5, 7, 23, 13])
     assert len(shot.context.started) == 1
+    assert not shot.context.remarks
+
+
+@pytest.mark.parametrize("parts", ["sparks layers memory", "cycles persistent sparks script blur"])
+async def test_a_simulation_that_may_differ_after_a_gap_gets_a_remark(
+    shot: Shot, parts: str
+) -> None:
+    shot.make(parts)
+    await shot.render([1, 2])
+    assert not shot.context.remarks
+    await shot.render_task(9)
+    assert shot.context.remarks == [str(Notice(remarks.SIMULATION_MAY_DIFFER))]
+
+
+@pytest.mark.bpy("5.2")
+@pytest.mark.parametrize("forked", [NEW], indirect=True)
+async def test_eevee_blurs_a_simulation_alike_after_a_gap_with_a_cut(shot: Shot) -> None:
+    shot.make("eevee sparks zone cuts chase blur")
+    await shot.render([2, 3, 9, 10])
+    assert shot.count(OPENED) == 1
 
 
 async def test_scripts_begin_the_render_before_they_see_earlier_frames(shot: Shot) -> None:
