@@ -33,7 +33,14 @@ open_animation.run(render())
 """
 
 
-@pytest.mark.parametrize(("seconds", "saved"), [([0.1, 5, 5, 5], 2), ([1.4] * 4, 4)])
+@pytest.mark.parametrize(
+    ("seconds", "saved"),
+    [
+        pytest.param([0.1, 5, 5, 5], 2, id="frames become slow"),
+        pytest.param([1.4] * 4, 4, id="frames just fit"),
+        pytest.param([7, 0.1, 0.1, 0.1], 4, id="only the start of the animation is slow"),
+    ],
+)
 def test_a_batch_begins_no_frame_that_would_end_after_its_time(
     tmp_path: Path, seconds: list[float], saved: int
 ) -> None:

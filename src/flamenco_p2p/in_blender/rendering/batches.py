@@ -54,6 +54,13 @@ class Batch:
         self._real_output.write(last_line.encode())
         self._real_output.flush()
 
+    def restart_clock(self) -> None:
+        """Leave out the time of a first frame that says nothing about those after it.
+
+        A batch that ended there would make a Blender jump back for the rest, as slowly again.
+        """
+        self._began_s = time.perf_counter()
+
     def end_frame(self) -> None:
         """Print that a frame is finished, with the files that are new since the frame before."""
         before_s = self._used_s

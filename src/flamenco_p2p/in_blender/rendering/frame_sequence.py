@@ -76,6 +76,11 @@ class FrameSequence:
             return self._animation.reaches(frame)
         return not self.needs_earlier_frames or self._last_frame is None or self._last_frame < frame
 
+    def is_ready_for(self, frame: int) -> bool:
+        """Return whether a frame needs neither a new call nor the evaluation of earlier frames."""
+        catches_up = self.needs_earlier_frames and self._left_out_before(frame)
+        return self._animation.reaches(frame) and not catches_up
+
     async def close(self) -> None:
         """End the open animation, so that Blender can do something else."""
         await self._animation.close()

@@ -187,10 +187,13 @@ async def _render_frames(
         if not is_saved:
             rendered += 1
             began_s = time.perf_counter()
+            starts_slowly = frame == frames[0] and stays_open and not sequence.is_ready_for(frame)
             with holds.watching_render() if holds else nullcontext():
                 is_saved = await sequence.render(frame, stays_open=stays_open)
             if is_saved:
                 _finish_frame(scene, frame, time.perf_counter() - began_s, holds)
+            if batch is not None and starts_slowly:
+                batch.restart_clock()
         if batch is not None and is_saved:
             batch.end_frame()
         if batch is not None and not (is_saved and batch.goes_on):
