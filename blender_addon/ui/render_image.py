@@ -192,25 +192,29 @@ class _Picture:
 
     def __init__(self, engine, layer):
         self._engine, self._layer = engine, layer
-        self._mean, self._samples, self._has_ranges = None, 0, False
+        self._samples, self._has_ranges = 0, False
+        result = engine.get_result()
+        self._values_in_row = 4 * result.resolution_x
+        self._pixels = merging.Pixels("f", bytes(4 * self._values_in_row * result.resolution_y))
 
     def add(self, file):
         one = merging.read_name(file.name)
         if one is None or (one.kind == merging.SKETCH and self._has_ranges):
             return
         try:
-            new = merging.read_range(self._engine, self._layer, file.parent, one, ["Combined"])
+            passes = merging.read_range(self._engine, self._layer, file.parent, one, ["Combined"])
         except ValueError:  # the scene has another size by now
             return
         self._has_ranges = one.kind != merging.SKETCH
+        new = passes["Combined"]
         if one.kind == merging.SAMPLES:
-            self._samples += one.end - one.first
-            if self._mean is not None:
-                share = (one.end - one.first) / self._samples
-                new["Combined"] = merging.mixed(self._mean, new["Combined"], share)
-            self._mean = new["Combined"]
-        first = one.first if one.kind == merging.ROWS else 0
-        merging.write_rows(self._engine, self._layer, first, new)
+            count = one.end - one.first
+            if self._samples:
+                new = merging.mixed(self._pixels, new, count / (self._samples + count))
+            self._samples += count
+        start = one.first * self._values_in_row if one.kind == merging.ROWS else 0
+        self._pixels[start : start + len(new)] = new
+        merging.write_rows(self._engine, self._layer, 0, {"Combined": self._pixels})
 
 
 class Finished(bpy.types.RenderEngine):

@@ -101,16 +101,24 @@ def test_an_image_grows_in_render_result_and_only_escape_cancels_it(tmp_path: Pa
     assert statuses - {"active", "queued"} == {"canceled", "completed"}
     assert len(statuses) == 3
     files = (folder / "alone" / "000003.png", tmp_path / "saved.png", *folder.glob("render/*/*/*"))
-    pictures = [Image.open(io.BytesIO(file.read_bytes())).tobytes() for file in files]
+    pictures = [_pixels(file) for file in files]
     assert pictures == pictures[:1] * 3
 
 
 @pytest.mark.blender
 @pytest.mark.timeout(LIMIT_S + 60)
-def test_one_click_renders_three_cameras_in_four_variants_on_two_nodes(tmp_path: Path) -> None:
-    def pixels(file: Path) -> bytes:
-        return Image.open(io.BytesIO(file.read_bytes())).tobytes()
+def test_blender_does_not_freeze_if_rows_arrive_while_the_artist_pans(tmp_path: Path) -> None:
+    run_script("installed", "images_in_ranges", tmp_path, "few_samples")
+    folder, script = tmp_path / "few_samples", SCRIPT.with_name("rows_in_a_window.py")
+    assert "ranges of rows" in (folder / "made.txt").read_text(encoding="utf-8")
+    seen = _seen_in_blender(tmp_path, tmp_path / "no node", folder / "shot.blend", script, ())
+    assert _pixels(Path(seen["Growing"])) == _pixels(folder / "alone" / "000003.png")
+    assert _pixels(Path(seen["Finished"])) == _pixels(folder / "alone" / "000003.png")
 
+
+@pytest.mark.blender
+@pytest.mark.timeout(LIMIT_S + 60)
+def test_one_click_renders_three_cameras_in_four_variants_on_two_nodes(tmp_path: Path) -> None:
     output, script = tmp_path / "render" / "chair", SCRIPT.with_name("variants_in_a_window.py")
     with SeveralNodes(tmp_path, ("anna", "ben")).running() as farm:
         seen = _seen_in_blender(tmp_path, tmp_path / "anna", ORRERY, script, ())
@@ -123,10 +131,10 @@ def test_one_click_renders_three_cameras_in_four_variants_on_two_nodes(tmp_path:
     assert seen == {"rows": [["chair", "done", str(folder)]], "saves": 1}
     assert {task["worker"]["name"] for task in tasks} == {"anna", "ben"}
     assert len({job["storage"]["files"]["sha"] for job in jobs}) == 1
-    local = {file.stem: pixels(file) for file in tmp_path.glob("local/*.png")}
+    local = {file.stem: _pixels(file) for file in tmp_path.glob("local/*.png")}
     assert len({*local.values()}) == 12
     assert {
-        file.name.removesuffix("_000001.png"): pixels(file) for file in folder.iterdir()
+        file.name.removesuffix("_000001.png"): _pixels(file) for file in folder.iterdir()
     } == local
 
 
@@ -143,6 +151,10 @@ def test_the_buttons_of_an_offer_show_accept_and_decline_it(
     assert seen["buttons"] == ["Keep 64 Samples", f"Use {seen['job']} Samples"]
     assert seen["compared"] == ["64 samples", f"{seen['job']} samples"]
     assert (seen["scene"], seen["left"]) == (64, "")
+
+
+def _pixels(file: Path) -> bytes:
+    return Image.open(io.BytesIO(file.read_bytes())).tobytes()
 
 
 def _seen_in_blender(

@@ -133,7 +133,8 @@ def read_range(
     width = whole.resolution_x
     height = len(part.with_margin) if part.kind == ROWS else whole.resolution_y
     left, bottom, right, top = struct.unpack("<4i", _header(folder / part.file_name)["dataWindow"])
-    if (right - left + 1, top - bottom + 1) != (width, height) or height > whole.resolution_y:
+    has_other_height = part.kind == ROWS and part.total != whole.resolution_y
+    if (right - left + 1, top - bottom + 1) != (width, height) or has_other_height:
         raise ValueError("it was rendered in another size than the scene has")
     result = engine.begin_result(0, 0, width, height, layer=layer)
     try:
@@ -153,7 +154,11 @@ def read_range(
 
 
 def write_rows(engine: Any, layer: str, first: int, passes: Mapping[str, Pixels]) -> None:
-    """Hand in rows of passes, among them Combined."""
+    """Hand in rows of passes, among them Combined.
+
+    A Blender with a window must get all rows at once: 5.2 freezes for good if it draws
+    *Render Result* just after a part of it has changed.
+    """
     width = engine.get_result().resolution_x
     result = engine.begin_result(
         0, first, width, len(passes[_COMBINED]) // (4 * width), layer=layer
@@ -187,23 +192,31 @@ def hand_in(
 ) -> None:
     """Hand in passes of a view layer from a `cover`. Only one range at a time is read."""
     row = 4 * engine.get_result().resolution_x
-    passes: dict[str, Pixels] = {}
-    for part in ranges:
-        new = read_range(engine, layer, folder, part, [name for name in names if name != _NOISY])
-        if part.kind == ROWS or part.first == 0:
-            passes = new
-        else:
-            for name in new.keys() - OF_FIRST_SAMPLE:
-                passes[name] = mixed(passes[name], new[name], (part.end - part.first) / part.end)
-        if part.kind == ROWS or part.end == part.total:
-            first = part.first if part.kind == ROWS else 0
-            if _NOISY in names:
-                passes[_NOISY] = noisy = passes[_COMBINED]
-                if denoised is not None:
-                    passes[_COMBINED] = Pixels(
-                        "f", denoised[row * first : row * first + len(noisy)]
-                    )
-            write_rows(engine, layer, first, passes)
+    # Single ranges of rows need less memory, but `write_rows` allows them only without a window.
+    is_one_by_one = ranges[0].kind == ROWS and bpy.app.background
+    groups: Sequence[Sequence[Range]] = [[part] for part in ranges] if is_one_by_one else [ranges]
+    for group in groups:
+        passes = _merged(engine, layer, folder, group, [name for name in names if name != _NOISY])
+        first = group[0].first
+        if _NOISY in names:
+            passes[_NOISY] = noisy = passes[_COMBINED]
+            if denoised is not None:
+                passes[_COMBINED] = Pixels("f", denoised[row * first : row * first + len(noisy)])
+        write_rows(engine, layer, first, passes)
+
+
+def _merged(
+    engine: Any, layer: str, folder: Path, ranges: Sequence[Range], names: Sequence[str]
+) -> dict[str, Pixels]:
+    """Return the passes of adjoining ranges: their rows together, or the mean of their samples."""
+    passes = read_range(engine, layer, folder, ranges[0], names)
+    for part in ranges[1:]:
+        for name, new in read_range(engine, layer, folder, part, names).items():
+            if part.kind == ROWS:
+                passes[name].extend(new)
+            elif name not in OF_FIRST_SAMPLE:
+                passes[name] = mixed(passes[name], new, (part.end - part.first) / part.end)
+    return passes
 
 
 def hand_in_layer(
