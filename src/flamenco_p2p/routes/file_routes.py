@@ -153,7 +153,7 @@ RENDER_JOB_AGAIN = Route[None, shots.ShotsSubmission](
     "POST", "/api/p2p/v1/jobs/{job_id}/render-again", "jobs.shots.render_job_again",
     "Submit the job's present files in the same way; only for that user.",
     Role.MACHINE, errors=(403, 404), limit_s=math.inf,
-    query={"only_frames": "Render these, and keep the others from the last completed version.",
+    query={"only_frames": "Render these, and keep the others from the last version.",
            "changed_frames": "true: render those that have changed since that version."})
 FIND_CHANGED_FRAMES = Route[submissions.SubmissionWanted, submissions.ChangedFrames](
     "POST", "/api/p2p/v1/changed-frames", "jobs.shots.find_changed_frames",

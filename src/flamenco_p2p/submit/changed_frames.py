@@ -55,6 +55,11 @@ class NewVersion(NamedTuple):
     stale_frames: str = ""  # see `JobSource`
 
 
+class _Frames(NamedTuple):
+    covered: set[int]  # for these, a version takes the place of older ones
+    finished: set[int]  # those of them that it has by now
+
+
 class _Proof(NamedTuple):
     same: set[int]  # the frames that it shows to be the same
     causes: list[str]  # what has changed
@@ -103,6 +108,9 @@ async def new_version(
     # Without a comparison, the artist's word stands.
     stale = kept & await comparison.stale_frames(old)
     stale |= kept - proof.same if proof.causes and not proof.obstacle else set()
+    if only and (old.frames & frames) - only - kept:
+        unfinished = f"job {short_id(old.job_id)} is unfinished"
+        proof = proof._replace(causes=[unfinished, *proof.causes])
     changes = _described(old.job_id, frames - kept, kept, proof, stale)
     return NewVersion(changes, keep if kept else None, format_frames(stale))
 
@@ -165,25 +173,43 @@ def _check_picture(old: JobSource, new: JobSource, now: Picture | None) -> None:
 async def _last_version(
     comparison: Comparison, earlier: Sequence[JobSource], new: JobSource, wanted: set[int]
 ) -> tuple[JobSource | None, set[int]]:
-    """Return the last completed job with the same settings, and which wanted frames it has.
+    """Return the last version with the same settings, and which wanted frames it can give.
 
     One with less than half of them, such as a trial of the fix, only counts if none has more.
     """
+    frames_of = _frames_on_request if new.wanted.only_frames else _comparable_frames
     best: tuple[JobSource | None, set[int]] = None, set()
+    most = -1
     for old in earlier:
-        if not _has_same_settings(old, new) or await comparison.status(old.job_id) != "completed":
+        frames = await frames_of(comparison, old) if _has_same_settings(old, new) else None
+        if frames is None or await comparison.other_overrides(old):
             continue
-        if await comparison.other_overrides(old):
-            continue
-        usable = old.frames & wanted
-        if not new.wanted.only_frames:
-            kept = (await comparison.farm.call(routes.FETCH_JOB_DETAILS, old.job_id)).kept
-            usable -= {*listed_frames(kept.frames)} if kept and not kept.proved else set()
-        if 2 * len(usable) >= len(wanted):
-            return old, usable
-        if best[0] is None or len(usable) > len(best[1]):
-            best = old, usable
+        if (count := len(frames.covered & wanted)) > most:
+            best, most = (old, frames.finished & wanted), count
+        if 2 * count >= len(wanted):
+            break
     return best
+
+
+async def _frames_on_request(comparison: Comparison, old: JobSource) -> _Frames | None:
+    """An unfinished job counts: frames from before it would undo the fix that it renders."""
+    status = await comparison.status(old.job_id)
+    if status == "completed":
+        return _Frames(old.frames, old.frames)
+    if status in ("canceled", "deleted"):
+        return None
+    listed = await comparison.farm.call(routes.FETCH_FINISHED_FRAMES, old.job_id, fresh=True)
+    finished = {one.frame for one in listed.frames}
+    return None if status == "failed" and not finished else _Frames(old.frames, finished)
+
+
+async def _comparable_frames(comparison: Comparison, old: JobSource) -> _Frames | None:
+    """Frames that a job has kept on request were not made from its file."""
+    if await comparison.status(old.job_id) != "completed":
+        return None
+    kept = (await comparison.farm.call(routes.FETCH_JOB_DETAILS, old.job_id)).kept
+    own = old.frames - {*listed_frames(kept.frames if kept and not kept.proved else "")}
+    return _Frames(own, own)
 
 
 def _has_same_settings(old: JobSource, new: JobSource) -> bool:

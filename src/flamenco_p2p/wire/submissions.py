@@ -166,7 +166,7 @@ class SubmissionWanted(Struct, frozen=True, kw_only=True):
     not the one in the settings. `missing_ok`: submit the job even if files are missing. `profile`
     and `whole_folders`: as for a check. `blender_path`: the artist's Blender, which machines
     without a fitting one may copy. `recipe`: without one, all settings count as chosen.
-    `only_frames`: render these, and keep the others from the last completed version with the same
+    `only_frames`: render these, and keep the others from the last version with the same
     settings. `changed_frames`: render those that have changed since that version.
     """
 
@@ -186,7 +186,7 @@ class SubmissionWanted(Struct, frozen=True, kw_only=True):
 class ChangedFrames(Struct, frozen=True, kw_only=True):
     """Which frames a new version of a shot has to render.
 
-    `job_id`: the last completed version with the same settings; "" if there is none. `frames` and
+    `job_id`: the last version with the same settings; "" if there is none. `frames` and
     `count`: those to render. `kept`: the number of the others. `causes`: what has changed.
     `is_current`: that version is what the new one would be. `sentence`: the `notice`, for people.
     """
