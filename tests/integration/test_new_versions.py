@@ -15,6 +15,7 @@ from flamenco_p2p.files.images import pixel_digest
 from flamenco_p2p.system.node_search import read_token
 from tests.integration.studio import NO_VIDEO, P2P, patiently, run_command, save_scene
 from tests.integration.terminal import Farm
+from tests.integration.test_kept_frames import submit
 from tests.projects.blenders import NEW, make
 from tests.projects.shots import paint
 
@@ -135,6 +136,47 @@ def test_only_keeps_what_it_is_told_but_that_proves_nothing(shot: Shot) -> None:
     assert "32x32 pixels, but the scene has 64x64" in shot.refusal("--only", "10")
     shot.save("deeper")
     assert "another file format" in shot.refusal("--only", "10")
+
+
+@pytest.mark.parametrize("way", ["peer", "shared"])
+def test_a_second_fix_includes_an_unfinished_first_one(shot: Shot, way: str) -> None:
+    options = "--way", way, "--output", "scene", "--frames", "1-12"
+    before = pictures(shot.render(*options))
+    shot.save("fixed")
+    unfinished = shot.farm.answer(*SUBMIT, *options, "--only", "10-11", "--paused")
+    shot.save("fixed twice")
+    changes = shot.check(*options, "--only", "2-3")
+    assert (changes["job_id"], changes["frames"]) == (unfinished["id"], "2,3,10,11")
+    after = pictures(shot.render(*options, "--only", "2-3"))
+    assert [at + 1 for at in range(12) if before[at] != after[at]] == [2, 3, 10, 11]
+
+
+def test_only_keeps_nothing_older_than_a_waiting_version_unless_that_is_canceled(
+    shot: Shot,
+) -> None:
+    first = shot.render("--frames", "1-3")
+    shot.save("brighter")
+    waiting = shot.farm.answer(*SUBMIT, "--frames", "1-3", "--paused")
+    changes = shot.check("--frames", "1-3", "--only", "2")
+    assert changes["kept"] == 0
+    assert "is unfinished" in changes["sentence"]
+    shot.farm.run("cancel", waiting["id"])
+    changes = shot.check("--frames", "1-3", "--only", "2")
+    assert (changes["job_id"], changes["frames"]) == (first["id"], "2")
+
+
+def test_with_an_addon_any_saving_may_change_all_frames(shot: Shot) -> None:
+    first = shot.render("--frames", "1-2")
+    (record,) = (shot.farm.data_dir / "job-sources").glob(f"{first['id']}.*")
+    submission = json.loads(record.read_bytes())["wanted"]
+    (addon := shot.folder / "poses.py").write_text("def register(): pass")
+    submission["profile"] = {"addons": [{"module": "poses", "path": str(addon), "copy": True}]}
+    submission["job"]["initial_status"] = "paused"
+    with shot.farm.api() as api:
+        path = f"/jobs/{submit(api, shot.farm.data_dir, submission)}/changes"
+    assert shot.ask("GET", path).json()["causes"] == []
+    shot.save("selected")
+    assert shot.ask("GET", path).json()["causes"] == ["the .blend changed"]
 
 
 def test_the_page_and_the_panel_offer_the_changed_frames(shot: Shot) -> None:

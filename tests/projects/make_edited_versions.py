@@ -3,9 +3,11 @@
 A case is the code that prepares the old version, and the code that edits it.
 """
 
+import ctypes
 import json
 import sys
 import wave
+from itertools import count
 from pathlib import Path
 
 import bpy
@@ -31,6 +33,21 @@ def key(owner, path, *keys, index=-1):
 def curves(block):
     animation = block.animation_data
     return animation.action.layers[0].strips[0].channelbag(animation.action_slot).fcurves
+
+
+def set_flag(owner, bit, **neighbour):
+    """Set a bit that Python has no name for. `neighbour`: a named one of these flags."""
+    ((name, known_bit),) = neighbour.items()
+
+    def follows_neighbour(address):
+        values = []
+        for _ in range(2):
+            setattr(owner, name, not getattr(owner, name))
+            values.append(ctypes.c_ubyte.from_address(address).value)
+        return values[0] ^ values[1] == 1 << known_bit % 8
+
+    start = next(filter(follows_neighbour, count(owner.as_pointer()))) - known_bit // 8
+    ctypes.c_ubyte.from_address(start + bit // 8).value |= 1 << bit % 8
 
 
 def drive(owner, path, index, expression, target=None, read=""):

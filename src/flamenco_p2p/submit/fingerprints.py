@@ -71,9 +71,12 @@ async def compare(sources: JobSources, source: JobSource) -> SceneChanges | None
         order = structs.replace(
             _order(sources, source), new=new, frames=str(settings["frames"]),
             scene=settings.get("scene") or "", overrides=source.overrides | cameras,
+            addons=tuple(one.title or one.module for one in source.wanted.profile.addons),
         )  # fmt: skip
         contents = [{at: one.key for at, one in files.items()} for files in (order.old, new)]
-        name = _hash((__version__, contents, order.frames, order.scene, order.overrides))
+        name = _hash(
+            (__version__, contents, order.frames, order.scene, order.overrides, order.addons)
+        )
         answer = sources.folder / _FOLDER / name
         if not await asyncio.to_thread(read_json, answer, SceneChanges):
             await _run(structs.replace(order, answer=name), sources, source)

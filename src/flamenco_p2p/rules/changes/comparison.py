@@ -46,11 +46,17 @@ def compare(
     *,
     scene: str = "",
     overrides: Mapping[str, object] | None = None,
+    addons: Sequence[str] = (),
 ) -> Changes:
-    """`scene`: "" for the one that each version opens with. `overrides`: of both jobs."""
+    """`scene`: "" for the one that each version opens with.
+
+    `overrides`, and `addons` by their titles: those of both jobs.
+    """
     frames = sorted(frames)
     before, after = (_Shot(one, scene, overrides or {}) for one in (old, new))
     limits = {one.code: one for one in (*before.limits(), *after.limits())}
+    if addons:
+        limits[codes.READS_ALL] = Notice(codes.READS_ALL, {"what": f"the add-on “{addons[0]}”"})
     blind = next((limits[code] for code in codes.BLIND if code in limits), None)
     hears = bool(blind) or any(one.name[:2] == "SO" for one in after.blocks.values())
     differing = [key for key in {*old, *new} if _content(old, key) != _content(new, key)]

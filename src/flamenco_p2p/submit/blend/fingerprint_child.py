@@ -70,7 +70,9 @@ def carry_out(order: FingerprintOrder) -> None:
     )
     if order.answer:
         frames = parse_frames(order.frames)
-        found = compare(old, new, frames, scene=order.scene, overrides=order.overrides)
+        found = compare(
+            old, new, frames, scene=order.scene, overrides=order.overrides, addons=order.addons
+        )
         answer = SceneChanges(
             frames=format_frames(found.frames),
             named=tuple(words(one).line for one in found.named),

@@ -31,6 +31,7 @@ class FingerprintOrder(Struct, frozen=True, kw_only=True):
     frames: str = ""
     scene: str = ""
     overrides: dict[str, Any] = {}
+    addons: tuple[str, ...] = ()
     answer: str = ""
 
 

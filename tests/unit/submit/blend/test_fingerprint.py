@@ -31,6 +31,10 @@ name = tree.interface.new_socket('Size', socket_type='NodeSocketFloat').identifi
 if bpy.app.version < (5, 2): key(modifier, f'["{name}"]', 1, 0.0, 9, 1.0)
 else: key(getattr(modifier.properties.inputs, name), 'value', 1, 0.0, 9, 1.0)
 """
+GROUP = (
+    "bag = cube.animation_data.action.layers[0].strips[0].channelbags[0];"
+    "curves(cube)[0].group = group = bag.groups.new('A')"
+)
 EVERYTHING = f"""
 bone = rig().pose.bones[0]
 key(bone, 'location', 1, (0, 0, 0), 9, (1, 1, 1)); key(bone, '["ik"]', 1, 0.0, 9, 1.0)
@@ -64,6 +68,7 @@ ONLY_SAVED = {
     "a selected texture": (
         "one, _ = (nodes.new('ShaderNodeTexImage') for _ in 'AB')", "nodes.active = one",
     ),
+    "the Graph Editor's view": (GROUP, "group.show_expanded_graph = group.use_pin = True"),
     "tools": ("", "scene.cursor.location.x = 1; scene.tool_settings.use_snap = True"),
     "moved nodes": ("", "nodes[0].location.x += 9; nodes[0].select = False"),
     "unused data": ("", "bpy.data.materials.new('Unused').use_fake_user = True"),
@@ -116,9 +121,21 @@ ALL_FRAMES = {
         "curves(cube)[0].mute = True", "cube.location.x = 9", "the object “Cube”",
     ),
     "under a muted group": (
-        "(one := curves(cube)[0]).group = cube.animation_data.action.layers[0].strips[0]"
-        ".channelbags[0].groups.new('A'); one.group.mute = True",
-        "cube.location.x = 9", "the object “Cube”",
+        f"{GROUP}; group.mute = True", "cube.location.x = 9", "the object “Cube”",
+    ),
+    "the wrench of a channel": (
+        "curves(cube)[0].modifiers.new('NOISE')", "set_flag(curves(cube)[0], 6, mute=4)",
+        "the animation of “Cube” in frames 1\u201320",
+    ),
+    "an unknown flag of a curve": (
+        "", "set_flag(curves(cube)[0], 14, mute=4)", "the object “Cube”",
+    ),
+    "an unknown flag of a group": (GROUP, "set_flag(group, 14, mute=4)", "the object “Cube”"),
+    "an unknown flag of an action": (
+        "", "set_flag(cube.animation_data.action, 20, use_cyclic=13)", "the object “Cube”",
+    ),
+    "an unknown flag of animation data": (
+        "", "set_flag(cube.animation_data, 25, use_nla=1)", "the object “Cube”",
     ),
     "the texture of Workbench": (
         f"render.engine = 'BLENDER_WORKBENCH'; {ONLY_SAVED['a selected texture'][0]};"

@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p.rules.changes.fingerprints import KEY, Curve
 from flamenco_p2p.submit.blend.fingerprint.digests import digest_of
+from flamenco_p2p.submit.blend.fingerprint.ignored_fields import ignored_bits
 from flamenco_p2p.submit.blend.fingerprint.pieces import DataBlock, File, Piece
 
 # Properties that set one field and nothing else: name=field*items, or name=field&bit.
@@ -63,7 +64,15 @@ _CUSTOM: Final = re.compile(rf"\[{_NAME}\]|properties\.(inputs\.\w+\.value)")
 _NUMBER_SIZES: Final = {1: 4, 2: 4, 8: 8, 10: 1}  # by the type of a custom property
 _ARRAY, _CAMERA = 5, 11
 _MUTED, _MUTED_ACTION, _MUTED_STRIP, _MUTED_TRACK = 1 << 4, 1 << 9, 1 << 12, 1 << 2
+_WITHOUT_MODIFIERS: Final = 1 << 6
 _ROUNDING: Final = 3 << 11
+_JUDGED_FLAGS: Final = {
+    "FCurve": _MUTED | _WITHOUT_MODIFIERS | _ROUNDING,
+    "bActionGroup": _MUTED | 7 << 5 | 1 << 17,  # the others are the Graph Editor's
+    "bAction": _MUTED_ACTION | 3 << 12,  # its own range and cycle only guide editing
+    "AnimData": 7 << 3,  # these apply to editors and to tweak mode
+}
+"""With any other flag that is not ignored, animation is data of which each byte counts."""
 _LOCAL_MODIFIERS: Final = (1, 2, 3, 5)  # the generators, Envelope and Noise
 _KEY_IN_FILE: Final = struct.Struct("<2f4x2f4x2f4x12xB6xB3f4x")
 _PLAYERS: Final = ("AR", "CA", "CU", "KE", "LA", "MA", "ME", "NT", "OB", "SC", "SK", "TE", "WO")
@@ -76,12 +85,20 @@ class Channel(NamedTuple):
     is_on: bool  # Blender surely evaluates it
 
 
+def _flags(piece: Piece) -> int:
+    return int(piece["flag"]) & ~ignored_bits(piece.layout.name, "flag")
+
+
+def _is_judged(piece: Piece) -> bool:
+    return not _flags(piece) & ~_JUDGED_FLAGS[piece.layout.name]
+
+
 def channel(curve: Piece, *, is_on: bool = True) -> Channel:
     if driver := curve.follow("driver"):
         is_on &= not driver["flag"] & 1  # invalid
     else:
         is_on &= bool(curve["totvert"])
-    is_on &= not curve["flag"] & _MUTED
+    is_on &= _is_judged(curve) and not curve["flag"] & _MUTED
     return Channel(curve.text("rna_path"), curve["array_index"], curve, is_on)
 
 
@@ -91,6 +108,8 @@ def channels(file: File, address: int, slot: int) -> list[Channel] | None:
         return []
     action = file.blocks.get(address)
     if action is None or action.is_linked or not action.head["layer_array"]:
+        return None
+    if not all(_is_judged(one) for name in _JUDGED_FLAGS for one in action.of_type[name]):
         return None
     layers, strips = action.of_type["ActionLayer"], action.of_type["ActionStrip"]
     if len(layers) > 1 or [one["influence"] for one in layers] != [1] * len(strips):
@@ -118,9 +137,9 @@ def curve_of(one: Channel, keys: dict[int, str]) -> Curve:
     modifiers = [*piece.items("modifiers")]
     is_local = all(each["type"] in _LOCAL_MODIFIERS for each in modifiers) and not piece["fpt"]
     rest = b""
-    if modifiers or piece["fpt"] or piece["flag"] & _ROUNDING or not one.is_on:
+    if modifiers or piece["fpt"] or _flags(piece) or not one.is_on:
         rest = digest_of(piece.siblings, [piece["modifiers.first"], piece["fpt"]], keys)[0]
-        rest += b"%d %d" % (piece["flag"] & _ROUNDING, one.is_on)
+        rest += b"%d %d" % (_flags(piece), one.is_on)
     data = b"".join(
         KEY.pack(*key) for key in _KEY_IN_FILE.iter_unpack(points.data if points else b"")
     )
@@ -145,7 +164,7 @@ class Player:
             return
         tracks = [one for one in data.items("nla_tracks") if not one["flag"] & _MUTED_TRACK]
         strips = [one for track in tracks for one in track.items("strips")]
-        is_usual = not data["flag"] & 7 and block.name[:2] in _PLAYERS  # no solo, no tweak mode
+        is_usual = _is_judged(data) and block.name[:2] in _PLAYERS  # no solo, no tweak mode
         own = channels(file, data["action"], data["slot_handle"])
         is_whole = data["act_influence"] == 1 and not (
             data["act_blendmode"] or data["act_extendmode"]
