@@ -211,11 +211,13 @@ def _merged(
     """Return the passes of adjoining ranges: their rows together, or the mean of their samples."""
     passes = read_range(engine, layer, folder, ranges[0], names)
     for part in ranges[1:]:
-        for name, new in read_range(engine, layer, folder, part, names).items():
-            if part.kind == ROWS:
-                passes[name].extend(new)
-            elif name not in OF_FIRST_SAMPLE:
-                passes[name] = mixed(passes[name], new, (part.end - part.first) / part.end)
+        new = read_range(engine, layer, folder, part, names)
+        if part.kind == ROWS:
+            for name, pixels in new.items():
+                passes[name].extend(pixels)
+        else:
+            for name in new.keys() - OF_FIRST_SAMPLE:
+                passes[name] = mixed(passes[name], new[name], (part.end - part.first) / part.end)
     return passes
 
 
