@@ -15,13 +15,15 @@ from flamenco_p2p.in_blender.devices.device_choice import wants_card
 from flamenco_p2p.in_blender.scene import simulations
 from flamenco_p2p.in_blender.scene.compositor import composed_scenes
 from flamenco_p2p.in_blender.scene.sequencer import renders_sequencer
+from flamenco_p2p.in_blender.submission.addon_code import root_of
 from flamenco_p2p.in_blender.submission.frame_order import order_settings
+from flamenco_p2p.in_blender.submission.registrations import registered_classes
 from flamenco_p2p.rules.jobs.scene_warnings import SceneFacts, is_solved, scene_warnings
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 
 from ..core.formatting import join_names
 from ..core.growing_image import IMAGE_JOB_TYPE
-from .session import session
+from .session import copied_addons, session
 from .widgets import close_popups
 
 SLICE_S = 0.002
@@ -89,8 +91,17 @@ def check_camera(scene, overridden=()):
         yield from _findings(facts, is_own=one == scene, overridden=overridden)
 
 
+def _comes_with_job(base, identifier):
+    """Return whether the add-on of an engine or node tree is copied. Only a local node can."""
+    registered, node = registered_classes(base).get(identifier), session().watch.view.node
+    if registered is None or (node is not None and not node.is_here):
+        return False
+    return root_of(registered.__module__) in copied_addons()
+
+
 def _check_engine(scene):
-    yield from _findings(SceneFacts(scene.name, engine=scene.render.engine))
+    if not _comes_with_job(bpy.types.RenderEngine, scene.render.engine):
+        yield from _findings(SceneFacts(scene.name, engine=scene.render.engine))
     if wants_card(scene) and not scene.flamenco_p2p.allow_cpu and _has_other_workers():
         yield Finding("Only graphics cards render this scene, if there are any", hint=True)
 
@@ -102,7 +113,8 @@ def _has_other_workers():
 def _check_nodes(_scene):
     kinds = {tree.bl_idname for tree in bpy.data.node_groups[:CHUNK]} - NODE_TREES
     for kind in sorted(kinds):
-        yield Finding(f"Every machine needs the add-on for {kind}", hint=True)
+        if not _comes_with_job(bpy.types.NodeTree, kind):
+            yield Finding(f"Every machine needs the add-on for {kind}", hint=True)
 
 
 def _check_images(_scene):

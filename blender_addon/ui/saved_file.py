@@ -18,7 +18,7 @@ from ..core.formatting import counted
 from ..core.submission import NeedsConsent
 from .checks import Finding, checks
 from .scene_properties import awaited_job
-from .session import has_unsaved_changes, preferences, session
+from .session import copied_addons, has_unsaved_changes, preferences, session
 
 MAX_SHOWN = 4
 MAX_WATCHED = 50
@@ -180,16 +180,12 @@ def mark_changed(*_):
 
 def current_profile():
     """Return what the scene needs of this Blender, in the node's format: add-ons and colours."""
-    allowed = _allowed()
-    addons = [one | {"copy": one["module"] in allowed} for one in used_addons(bpy)]
+    allowed = copied_addons()
+    addons = [one | {"copy": one["module"] in allowed} for one in used_addons()]
     # Since 5.3, Blender also sets the variable for a project, whose files the node reads itself.
     source = getattr(getattr(bpy.data, "colorspace", None), "ocio_config_source", "OCIO")
     colours = chosen_colours(os.environ, bpy.app.version[:2]) if source.endswith("OCIO") else ""
     return {"colours": colours, "addons": addons}
-
-
-def _allowed():
-    return set(getattr(preferences(), "copied_addons", "").split())
 
 
 def whole_folders():
@@ -208,8 +204,8 @@ class FLAMENCO_P2P_OT_copy_addon(bpy.types.Operator):
     path: StringProperty()
 
     def execute(self, _context):
-        found = {one["module"] for one in used_addons(bpy) if one["path"] == self.path}
-        preferences().copied_addons = " ".join(sorted(_allowed() | found))
+        found = {one["module"] for one in used_addons() if one["path"] == self.path}
+        preferences().copied_addons = " ".join(sorted(copied_addons() | found))
         saved_file.changed = True
         return {"FINISHED"}
 

@@ -128,6 +128,11 @@ def preferences() -> Any:
     return None if addon is None else addon.preferences
 
 
+def copied_addons() -> set[str]:
+    """Return the modules of the add-ons that the artist lets the farm copy."""
+    return set(getattr(preferences(), "copied_addons", "").split())
+
+
 def has_unsaved_changes() -> bool:
     """Blender as a Python module always reports some."""
     return bool(bpy.data.is_dirty and bpy.app.binary_path)

@@ -86,6 +86,7 @@ ON_EACH_WHEEL = (
     "tests/unit/in_blender/test_render_devices.py::test_denoising_by_the_processor_is_timed_beside_a_card",
     "tests/unit/in_blender/test_render_devices.py::test_the_processor_denoises_a_file_once_the_cards_memory_was_too_small",
     "tests/unit/in_blender/test_script_reads.py",
+    "tests/unit/in_blender/test_used_addons.py",
     "tests/unit/in_blender/test_viewport.py",
     "tests/unit/worker/blender/test_held_frames.py::test_copies_are_the_files_of_a_render",
     "tests/unit/worker/blender/test_held_overrides.py::test_frames_look_as_if_the_artist_had_changed_the_file[embedded-noded]",
@@ -99,6 +100,7 @@ IN_THE_PROGRAM = (
     "tests/addon/blender/test_in_a_window.py",
     "tests/addon/blender/test_in_blender.py",
     "tests/addon/blender/test_studio_panels.py",
+    "tests/unit/in_blender/test_used_addons.py",
     "tests/unit/in_blender/test_viewport.py",
     # These need no drawing, at which this program sometimes aborts.
     "tests/unit/worker/blender/test_open_animation.py::test_frames_in_a_row_cost_what_they_cost_blender_alone[installed-cycles]",

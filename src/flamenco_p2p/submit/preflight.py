@@ -35,6 +35,7 @@ from flamenco_p2p.submit.job_scan import keep_for_set, lacks_unseen, unsolved_pr
 from flamenco_p2p.submit.job_settings import is_path_of_other_system
 from flamenco_p2p.submit.profile_files import (
     brings_addons,
+    is_solved_by_addons,
     profile_files,
     profile_problems,
     with_project_colours,
@@ -145,6 +146,7 @@ async def complete_scan(
     profile = await drives.run(blendfile, with_project_colours, profile, blendfile)
     found = await drives.run(blendfile, profile_files, profile, folder, step_s=math.inf)
     scan.files += found.files
+    scan.problems = [one for one in scan.problems if not is_solved_by_addons(one, profile)]
     scan.problems += found.problems
     scan.device = msgspec.structs.replace(scan.device, platform=found.platform)
 

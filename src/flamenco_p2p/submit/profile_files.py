@@ -41,6 +41,13 @@ def brings_addons(profile: wire.BlenderProfile) -> bool:
     return any(addon.copy for addon in profile.addons)
 
 
+def is_solved_by_addons(problem: wire.Problem, profile: wire.BlenderProfile) -> bool:
+    """Return whether a problem is about a render engine whose add-on is copied."""
+    engines = [engine for addon in profile.addons if addon.copy for engine in addon.engines]
+    notice = problem.notice
+    return notice.code == warnings.OTHER_ENGINE and notice.values["engine"] in engines
+
+
 def profile_problems(profile: wire.BlenderProfile, *, copies_files: bool) -> list[wire.Problem]:
     """Return which add-ons machines need to have already."""
     code = warnings.ADDON if copies_files else warnings.ADDON_TO_INSTALL

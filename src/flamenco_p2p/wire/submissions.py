@@ -27,7 +27,7 @@ class UsedAddon(Struct, frozen=True, kw_only=True, omit_defaults=True):
     `module`: its name in Blender. `path`: its folder or only file on the artist's machine.
     `reason`: for what the scene uses it. `preferences`: those that are not at their default and are
     numbers, choices or switches; texts are left out, as they may be private. `copy`: the artist
-    allows that the farm copies it.
+    allows that the farm copies it. `engines`: the render engines that it has registered.
     """
 
     module: str
@@ -36,6 +36,7 @@ class UsedAddon(Struct, frozen=True, kw_only=True, omit_defaults=True):
     reason: str = ""
     preferences: dict[str, PreferenceValue] = {}
     copy: bool = False
+    engines: tuple[str, ...] = ()
 
 
 class BlenderProfile(Struct, frozen=True, kw_only=True, omit_defaults=True):

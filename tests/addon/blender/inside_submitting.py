@@ -112,6 +112,44 @@ def test_an_addon_that_the_scene_uses_is_copied_if_the_artist_agrees():
     assert "warnings" not in job
 
 
+ENGINE_AND_NODES = """
+import bpy
+bl_info = {"name": "Toon", "blender": (3, 0, 0), "category": "Render"}
+class Engine(bpy.types.RenderEngine):
+    bl_idname = bl_label = "TOON"
+class Tree(bpy.types.NodeTree):
+    bl_idname = bl_label = "ToonTree"
+    bl_icon = "NODETREE"
+register, unregister = bpy.utils.register_classes_factory((Engine, Tree))
+"""
+
+
+def test_nobody_is_told_to_install_an_addon_that_is_copied():
+    addons = Path(bpy.utils.user_resource("SCRIPTS", path="toon_addons", create=True))
+    addons.joinpath("toon.py").write_text(ENGINE_AND_NODES)
+    sys.path.append(str(addons))
+    addon_utils.enable("toon")
+    scene, tree = bpy.context.scene, bpy.data.node_groups.new("Lines", "ToonTree")
+    scene.render.engine = "TOON"
+    path = saved_scene()
+    choose(EVERY)
+    client, checks = module("session").session().client, module("checks")
+
+    def advice():
+        report = client.preflight(str(path), module("saved_file").current_profile())
+        live = [*checks._check_engine(scene), *checks._check_nodes(scene)]
+        return sorted(one.kind for one in report.problems), len(live)
+
+    try:
+        assert advice() == (["addon", "engine"], 2)
+        bpy.ops.flamenco_p2p.copy_addon(path=str(addons / "toon.py"))
+        assert advice() == ([], 0)
+    finally:
+        scene.render.engine = "CYCLES"
+        bpy.data.node_groups.remove(tree)
+        addon_utils.disable("toon")
+
+
 def test_a_folder_that_a_remark_names_can_be_chosen_in_the_options():
     (folder := saved_scene().parent / "labels").mkdir()
     (folder / "de.txt").write_text("-")

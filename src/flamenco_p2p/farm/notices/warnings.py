@@ -149,7 +149,7 @@ REVERSED_RANGE = _informs("frames", "reversed-range", "The frame range runs back
     "Correct the frame range, or choose the frames to render.")
 OTHER_ENGINE = _lasts("engine", "other-engine", "Every machine needs the render engine {engine}",
     "The scene “{scene}” is rendered by “{engine}”, which does not come with Blender.",
-    "Install its add-on on every machine that renders, or choose another engine.")
+    "Submit the job with its add-on, install that on the machines, or choose another engine.")
 FORMER_ENGINE = _lasts("engine", "former-engine", "EEVEE replaces a former render engine",
     "The scene “{scene}” is set to “{engine}”, an add-on from before Blender 2.80. "
     "Without it, Blender renders it with EEVEE.",

@@ -90,3 +90,4 @@ class AddonFacts(TypedDict):
     path: str
     reason: str
     preferences: dict[str, Any]
+    engines: list[str]

@@ -197,5 +197,5 @@ def _evaluate(request: SettingsQuestion) -> SceneAnswer:
 def write_used_addons(answer_path: str) -> None:
     """List the add-ons that the scene uses, unless Blender could not open the file; then end."""
     if bpy.data.filepath:
-        Path(answer_path).write_text(json.dumps(used_addons(bpy)), encoding="utf-8")
+        Path(answer_path).write_text(json.dumps(used_addons()), encoding="utf-8")
     os._exit(0)  # Blender would first free its memory

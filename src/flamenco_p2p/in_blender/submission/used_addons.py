@@ -1,162 +1,192 @@
-"""Find the add-ons, extensions and start-up scripts that the open scene uses in a render."""
+"""Find the add-ons, extensions and start-up scripts that the open file may need in a render.
+
+An add-on counts if the file uses something that it has registered, and also if that is in doubt.
+"""
 
 from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterator
-from functools import lru_cache
-from pathlib import Path
+from collections.abc import Iterable, Iterator
+from functools import cache
 from types import ModuleType
 from typing import Any
 
+import bpy
+
 from ..protocol.scenes import AddonFacts
+from .addon_code import SUBMITTERS, Addon
+from .property_uses import data_blocks, data_kinds, properties_on_path, stored_names, used_paths
+from .registrations import Registrations, registered_classes, registered_handlers
 
-_OURS = "flamenco"  # begins the names of add-ons that submit the scene
-_WHILE_RENDERING = (
-    "frame_change_pre",
-    "frame_change_post",
-    "render_init",
-    "render_pre",
-    "render_post",
-    "render_write",
-    "render_complete",
+# The names of events begin like this. All other events count as part of a render, also new ones.
+_EVENTS_WITHOUT_EFFECT = (
+    "_extension_",
+    "animation_playback_",
+    "annotation_",
+    "blend_import_",
+    "composite_cancel",
+    "exit_pre",
+    "load_factory_",
+    "load_post_fail",
+    "load_pre",
+    "object_bake_",
+    "redo_",
+    "render_cancel",
+    "render_stats",
+    "save_",
+    "translation_update_",
+    "undo_",
+    "xr_session_",
 )
-_WHILE_OPENING = ("load_post", "depsgraph_update_pre", "depsgraph_update_post")
-_HANDLER_REASONS = {
-    _WHILE_RENDERING: "it changes frames while they are rendered",
-    _WHILE_OPENING: "it changes the scene when the file is opened",
-}
-_OWN_PROPERTY = re.compile(r"\btypes\.\w+\.\w+\s*=[^=]")
-_WITH_NODE_TREES = ("materials", "worlds", "lights", "linestyles", "textures", "scenes")
-_WITH_PROPERTIES = ("scenes", "objects", "worlds", "materials", "collections")
-_PROPERTIES_OF_BLENDER = ("_RNA_UI", "cycles", "cycles_visibility", "cycles_curves")
+_OPENING_EVENTS = ("load_post", "version_update")
+_EDITING_EVENTS = ("depsgraph_update_pre", "depsgraph_update_post")
+# The members of `bpy.context` that are not the file's data.
+_INTERFACE_CONTEXT = frozenset(
+    ("area", "mode", "preferences", "region", "screen", "window", "window_manager", "workspace")
+)
 _PREFERENCE_TYPES = ("BOOLEAN", "INT", "FLOAT", "ENUM")
+_GLOBAL_NAME = re.compile(r"(?<![.\w])\w+")
+_ATTRIBUTE_OR_STRING = re.compile(r"""[."'](\w+)""")
+
+_Uses = Iterator[tuple[Iterable[Addon], str]]  # add-ons, and the reason why they are needed
 
 
-def used_addons(bpy: Any) -> list[AddonFacts]:
-    """Return each used add-on once, with the first reason that was found."""
-    found: dict[str, AddonFacts] = {}
-    for name, reason in _uses(bpy):
-        module = _addon_of(name, also_bundled=reason == _HANDLER_REASONS[_WHILE_RENDERING])
-        if module is not None and module.__name__ not in found:
-            found[module.__name__] = {
-                "module": module.__name__,
-                "title": _title(module),
-                "path": str(_package_or_file(module)),
-                "reason": reason,
-                "preferences": _preferences(bpy, module.__name__),
-            }
-    return list(found.values())
-
-
-def _uses(bpy: Any) -> Iterator[tuple[str, str]]:
-    """Yield the names of modules whose code runs for the scene, and what it does."""
-    scene = bpy.context.scene
-    for engine in bpy.types.RenderEngine.__subclasses__():
-        if getattr(engine, "bl_idname", "") == scene.render.engine:
-            yield engine.__module__, "it renders the scene"
-    yield from _uses_by_nodes(bpy)
-    yield from _uses_by_drivers(bpy)
-    yield from _uses_by_handlers(bpy)
-
-
-def _uses_by_handlers(bpy: Any) -> Iterator[tuple[str, str]]:
-    """Yield the add-ons whose handlers act on this file, each with a reason."""
-    names = frozenset(_custom_property_names(bpy))
-    for kinds, reason in _HANDLER_REASONS.items():
-        functions = (function for kind in kinds for function in getattr(bpy.app.handlers, kind, ()))
-        is_in_frames = kinds is _WHILE_RENDERING
-        modules = {
-            _addon_of(_module_of(function), also_bundled=is_in_frames) for function in functions
+def used_addons() -> list[AddonFacts]:
+    """Return each used add-on with the first reason found, in the order that Blender loads them."""
+    registered = Registrations()
+    reasons = _reasons(registered)
+    engines = registered_classes(bpy.types.RenderEngine)
+    return [
+        {
+            "module": addon.name,
+            "title": _title(addon.module),
+            "path": str(addon.path),
+            "reason": reasons[addon],
+            "preferences": _preferences(addon.name),
+            "engines": [one for one in engines if addon in registered.owners_of(engines[one])],
         }
-        for module in modules:
-            if module and _acts_on(module, names, always=is_in_frames):
-                yield module.__name__, reason
+        for addon in dict.fromkeys(registered.loaded.values())
+        if addon in reasons
+    ]
 
 
-def _uses_by_nodes(bpy: Any) -> Iterator[tuple[str, str]]:
-    """Yield the modules that define the file's node trees and nodes, each with a reason."""
-    trees = [(group.name, group) for group in bpy.data.node_groups]
-    for kind in _WITH_NODE_TREES:
-        for block in getattr(bpy.data, kind):
-            tree = getattr(block, "node_tree", None)
-            if tree is not None:
-                trees.append((block.name, tree))
-    for name, tree in trees:
-        for cls in (type(tree), *{type(node) for node in tree.nodes}):
-            yield cls.__module__, f"it has nodes of “{name}”"
+def _reasons(registered: Registrations) -> dict[Addon, str]:
+    reasons: dict[Addon, str] = {}
+    for addons, reason in _uses(registered):
+        for addon in addons:
+            if addon.is_third_party:
+                reasons.setdefault(addon, reason)
+    for addon in _addons_with_render_handlers(registered):
+        reasons.setdefault(addon, "it may change frames while they are rendered")
+    users = list(reasons)
+    for user in users:  # the list grows
+        for addon in _needed_by(user, registered):
+            if addon.is_third_party and addon not in reasons:
+                reasons[addon] = f"the add-on “{_title(user.module)}” uses it"
+                users.append(addon)
+    return reasons
 
 
-def _uses_by_drivers(bpy: Any) -> Iterator[tuple[str, str]]:
-    """Yield the modules whose functions the file's drivers call, each with a reason."""
-    functions = {
-        name: function
-        for name, function in bpy.app.driver_namespace.items()
-        if callable(function) and not name.startswith("__")
-    }
-    if not functions:
-        return
-    for collection in bpy.data.bl_rna.properties:
-        if collection.type != "COLLECTION":
+def _uses(registered: Registrations) -> _Uses:
+    engines = registered_classes(bpy.types.RenderEngine)
+    for scene in (bpy.context.scene, *bpy.data.scenes):
+        if engine := engines.get(scene.render.engine):
+            which = "the scene" if scene == bpy.context.scene else f"the scene “{scene.name}”"
+            yield registered.owners_of(engine), f"it renders {which}"
+    for name, block in data_blocks():
+        if isinstance(block, bpy.types.NodeTree):
+            for node_type in {type(block), *map(type, block.nodes)}:
+                yield registered.owners_of(node_type), f"it has nodes of “{name}”"
+        if isinstance(block, bpy.types.Text) and block.use_module:
+            yield _used_by_script(block.as_string(), registered), f"the script “{name}” uses it"
+        yield _used_by_expressions(block, registered), f"drivers of “{name}” call it"
+        if registered.third_party:  # else save the time for reading all F-curves
+            yield _used_by_paths(block, registered), f"“{name}” uses its properties"
+    yield _addons_that_prepare_file(registered), "it may change the scene when the file is opened"
+
+
+def _used_by_paths(block: Any, registered: Registrations) -> Iterator[Addon]:
+    for start, path in set(used_paths(block)):
+        for name, holder in properties_on_path(start, path, registered.properties):
+            yield from registered.owners_of_property(name, holder)
+
+
+def _used_by_expressions(block: Any, registered: Registrations) -> Iterator[Addon]:
+    animation = getattr(block, "animation_data", None)
+    for curve in animation.drivers if animation else ():
+        driver = curve.driver
+        if driver.type == "SCRIPTED":
+            for name in _GLOBAL_NAME.findall(driver.expression):
+                if name not in driver.variables:
+                    yield from registered.owners_of_driver_name(name)
+            for name in _ATTRIBUTE_OR_STRING.findall(driver.expression):
+                yield from registered.owners_of_property(name)
+
+
+def _used_by_script(source: str, registered: Registrations) -> Iterator[Addon]:
+    """Yield the add-ons that a script imports, or whose properties or operators it names."""
+    for addon in registered.third_party:
+        name = re.escape(addon.name.rpartition(".")[2])
+        if re.search(rf"\b(?:import|from) .*\b{name}\b", source):
+            yield addon
+    for name in set(_ATTRIBUTE_OR_STRING.findall(source)):
+        yield from registered.owners_of_property(name)
+    operators = registered_classes(bpy.types.Operator)
+    for name in operators.keys() & re.findall(r"\bops\.(\w+\.\w+)", source):
+        yield from registered.owners_of(operators[name])
+
+
+def _needed_by(user: Addon, registered: Registrations) -> Iterator[Addon]:
+    """Yield the add-ons and script modules that an add-on imports, or whose properties it reads."""
+    for addon in registered.loaded.values():
+        # A worker calls `register` of each module that it gets.
+        is_library = addon.path.parent.name == "modules" and "register" not in vars(addon.module)
+        if (addon.is_installed or is_library) and addon.is_third_party and user.imports(addon):
+            yield addon
+    handlers = (handler for _, handler in registered_handlers())
+    reached: set[str] = set()
+    for function in (*handlers, *bpy.app.driver_namespace.values()):
+        if user in registered.owners_of(function):
+            reached |= user.names_reached_by(function)
+    for name in registered.properties.keys() & reached:
+        owners = list(registered.owners_of_property(name))
+        if user not in owners:
+            yield from owners
+
+
+def _addons_with_render_handlers(registered: Registrations) -> Iterator[Addon]:
+    """Yield them for every file: a handler can act on defaults, or on an object's name."""
+    for event, handler in registered_handlers():
+        if not event.startswith((*_EVENTS_WITHOUT_EFFECT, *_OPENING_EVENTS, *_EDITING_EVENTS)):
+            owners = registered.owners_of(handler)
+            yield from (one for one in owners if one.is_third_party or one.is_optional_part)
+
+
+def _addons_that_prepare_file(registered: Registrations) -> Iterator[Addon]:
+    """Yield the add-ons whose handlers for opening and editing may act on this file.
+
+    Many tools have such handlers for their interface, and the results of edits are saved.
+    """
+    context = set(bpy.types.Context.bl_rna.properties.keys()) - _INTERFACE_CONTEXT
+    ways_to_data = {"ops", "object", "active_object", *context, *data_kinds()}
+    stored = cache(stored_names)
+    for event, handler in registered_handlers():
+        if event not in (*_OPENING_EVENTS, *_EDITING_EVENTS):
             continue
-        for block in getattr(bpy.data, collection.identifier):
-            animation = getattr(block, "animation_data", None)
-            for curve in animation.drivers if animation else ():
-                for word in re.findall(r"[A-Za-z_]\w*", curve.driver.expression):
-                    if word in functions:
-                        yield _module_of(functions[word]), f"drivers of “{block.name}” call it"
+        for addon in registered.owners_of(handler):
+            if not addon.is_third_party:
+                continue
+            reached = addon.names_reached_by(handler) if event in _OPENING_EVENTS else set()
+            if reached & ways_to_data or any(_owns(addon, one, registered) for one in stored()):
+                yield addon
 
 
-def _custom_property_names(bpy: Any) -> Iterator[str]:
-    """Yield the names of custom properties, except those of Blender and of submitting add-ons."""
-    for kind in _WITH_PROPERTIES:
-        for block in getattr(bpy.data, kind):
-            stored = [block]
-            if hasattr(block, "bl_system_properties_get"):  # since 5.0, add-ons store theirs here
-                stored.append(block.bl_system_properties_get())
-            for group in stored:
-                keys = () if group is None else group.keys()
-                for key in keys:
-                    if key not in _PROPERTIES_OF_BLENDER and not key.startswith(_OURS):
-                        yield key
-
-
-@lru_cache
-def _acts_on(module: ModuleType, names: frozenset[str], *, always: bool) -> bool:
-    """Return whether an add-on's code mentions one of the properties in the file.
-
-    With `always`, an add-on without its own properties counts as acting on every file.
-    """
-    place = _package_or_file(module)
-    files = place.rglob("*.py") if place.is_dir() else [place]
-    code = "\n".join(file.read_text(encoding="utf-8", errors="replace") for file in files)
-    mentioned = rf"\b(?:{'|'.join(map(re.escape, sorted(names)))})\b"
-    if names and re.search(mentioned, code):
-        return True
-    return always and not _OWN_PROPERTY.search(code)
-
-
-def _module_of(function: Any) -> str:
-    return getattr(function, "__module__", None) or ""
-
-
-def _addon_of(name: str, *, also_bundled: bool) -> ModuleType | None:
-    """Return the add-on or script of a module, unless it comes with Blender or is in the file.
-
-    `also_bundled` includes the add-ons that Blender before 4.2 brings along, but does not enable.
-    """
-    parts = name.split(".")
-    root = ".".join(parts[:3] if parts[0] == "bl_ext" else parts[:1])
-    module = sys.modules.get(root)
-    file = getattr(module, "__file__", None)
-    if module is None or not file or root.rpartition(".")[2].startswith((_OURS, "bpy")):
-        return None
-    bundled_scripts = Path(str(sys.modules["addon_utils"].__file__)).parents[1]
-    if also_bundled and root != "cycles" and Path(file).is_relative_to(bundled_scripts / "addons"):
-        return module
-    standard = {Path(folder).resolve() for folder in (bundled_scripts, sys.prefix, sys.base_prefix)}
-    return None if standard.intersection(Path(file).resolve().parents) else module
+def _owns(addon: Addon, name: str, registered: Registrations) -> bool:
+    """Return whether a stored property is one that the add-on has added, or uses as a key."""
+    if name in registered.properties:
+        return addon in registered.owners_of_property(name)
+    return name in addon.strings and not name.startswith((SUBMITTERS, "_RNA_UI", "cycles"))
 
 
 def _title(module: ModuleType) -> str:
@@ -167,12 +197,7 @@ def _title(module: ModuleType) -> str:
     return f"{name} {version}".strip()
 
 
-def _package_or_file(module: ModuleType) -> Path:
-    file = Path(str(module.__file__)).absolute()
-    return file.parent if hasattr(module, "__path__") else file
-
-
-def _preferences(bpy: Any, module: str) -> dict[str, Any]:
+def _preferences(module: str) -> dict[str, Any]:
     """Return the add-on's preferences that differ from their default, if they are no texts."""
     addon = bpy.context.preferences.addons.get(module)
     preferences = getattr(addon, "preferences", None)
