@@ -1,17 +1,15 @@
 """Finds what a scene needs of the artist's Blender, for submissions from a terminal.
 
-A second Blender opens the scene with the artist's preferences. That takes time, so it only starts
-where somebody has installed add-ons.
+A second Blender opens the scene with the artist's preferences. That takes time, so it is left out
+where Blender has neither saved preferences nor added scripts.
 """
 
 from __future__ import annotations
 
 import asyncio
 import os
-import re
 import sys
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -31,10 +29,7 @@ _FOLDERS: Final = {
     "win32": "~/AppData/Roaming/Blender Foundation/Blender",
     "darwin": "~/Library/Application Support/Blender",
 }
-# Those that come with Blender before 4.2, and act while frames are rendered.
-_BUNDLED: Final = re.compile(
-    rb"sun_position|mesh_tissue|storypencil|power_sequencer|render_freestyle_svg"
-)
+_STUDIO_VARIABLES: Final = ("BLENDER_SYSTEM_SCRIPTS", "BLENDER_SYSTEM_EXTENSIONS")
 _USED_FOLDERS: Final = ("scripts/addons", "scripts/startup", "extensions/*")
 _IGNORED_PREFIXES: Final = (".", "__pycache__", "flamenco")
 
@@ -46,26 +41,25 @@ async def find_profile(
     colours = await asyncio.to_thread(chosen_colours, os.environ, saved_by)
     if colours and "://" not in colours:
         colours = str(await asyncio.to_thread(Path(colours).absolute))
-    if not blender or not await asyncio.to_thread(_has_other_addons):
+    if not blender or not await asyncio.to_thread(_may_have_addons, Path(blender[0])):
         return BlenderProfile(colours=colours)
     return BlenderProfile(colours=colours, addons=await _ask(blender, blendfile))
 
 
-def _has_other_addons() -> bool:
+def _may_have_addons(program: Path) -> bool:
+    is_portable = (program.resolve().parent / "portable").is_dir()
+    if is_portable or any(map(os.environ.get, _STUDIO_VARIABLES)):
+        return True
     own = os.environ.get("BLENDER_USER_CONFIG")
     configs = [Path(own)] if own else [one / "config" for one in _versioned_folders()]
-    return any(map(_enables_bundled_addons, configs)) or any(
+    if any(os.path.lexists(config / "userpref.blend") for config in configs):
+        return True  # preferences can enable add-ons in any folder
+    return any(
         not one.name.startswith(_IGNORED_PREFIXES)
         for folder in _addon_folders()
         if folder.is_dir() and not folder.name.startswith(".")
         for one in folder.iterdir()
     )
-
-
-def _enables_bundled_addons(config: Path) -> bool:
-    with suppress(OSError):
-        return bool(_BUNDLED.search((config / "userpref.blend").read_bytes()))
-    return False
 
 
 def _addon_folders() -> Iterator[Path]:

@@ -1,4 +1,4 @@
-"""A second Blender looks for used add-ons, but only if somebody has installed any."""
+"""A second Blender looks for used add-ons, but only if there may be any."""
 
 from __future__ import annotations
 
@@ -18,19 +18,42 @@ from flamenco_p2p.submit.artist_blender import find_profile
         ("scripts/addons/flamenco/__init__.py", False),  # submits scenes
         ("extensions/.cache/compat.dat", False),  # Blender 4.2 and later write it by themselves
         ("extensions/blender_org/.blender_ext/index.json", False),
-        ("config/userpref.blend", True),
+        ("config/userpref.blend", True),  # it may enable add-ons in any folder
     ],
 )
-async def test_blender_is_asked_only_where_somebody_has_installed_add_ons(
+async def test_blender_is_asked_only_where_it_may_have_add_ons(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, installed: str, asks: bool
 ) -> None:
     monkeypatch.setenv("BLENDER_USER_RESOURCES", str(tmp_path))
     file, asked = tmp_path / installed, tmp_path / "asked"
     file.parent.mkdir(parents=True)
-    file.write_bytes(b"sun_position")
+    file.touch()
     blender = [sys.executable, "-c", f"open({str(asked)!r}, 'w')"]
     await find_profile(blender, tmp_path / "scene.blend", (4, 2))
     assert asked.exists() == asks
+
+
+@pytest.mark.parametrize("variable", ["BLENDER_SYSTEM_SCRIPTS", "BLENDER_SYSTEM_EXTENSIONS"])
+async def test_blender_is_asked_where_a_studio_provides_scripts(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variable: str
+) -> None:
+    monkeypatch.setenv("BLENDER_USER_RESOURCES", str(tmp_path))
+    monkeypatch.setenv(variable, str(tmp_path))
+    asked = tmp_path / "asked"
+    blender = [sys.executable, "-c", f"open({str(asked)!r}, 'w')"]
+    await find_profile(blender, tmp_path / "scene.blend", (4, 2))
+    assert asked.exists()
+
+
+@pytest.mark.posix
+async def test_a_portable_blender_is_asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("BLENDER_USER_RESOURCES", str(tmp_path))
+    (tmp_path / "portable").mkdir()
+    program = tmp_path / "blender"
+    program.write_text('#!/bin/sh\ntouch "$0.asked"\n')
+    program.chmod(0o755)
+    await find_profile([str(program)], tmp_path / "scene.blend", (4, 2))
+    assert (tmp_path / "blender.asked").exists()
 
 
 @pytest.mark.parametrize(
