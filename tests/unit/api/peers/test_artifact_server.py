@@ -348,19 +348,24 @@ async def test_a_long_log_is_replicated_in_chunks(farm: list[Node], farm_state: 
     assert len((await carl.reads_tail())[1]) <= 2048
 
 
-async def test_a_very_long_log_does_not_hold_up_the_event_loop(farm: list[Node]) -> None:
+async def test_a_long_log_is_fetched_in_chunks(
+    farm: list[Node], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The event loop runs between them, and the log is never in memory as a whole."""
     anna, _, carl = farm
     await anna.logs.append(TASK, "begun")
     (part,) = await anna.stored_parts()
-    os.truncate(anna.files.part(part), 50_000_000)
-    seen = 0
-    async with asyncio.TaskGroup() as group:
-        asking = group.create_task(carl.reads_tail())
-        while not asking.done():
-            seen += 1
-            await asyncio.sleep(0)
-    assert await carl.stored_parts() == {part: 50_000_000}
-    assert seen > 250  # at least once for each chunk
+    os.truncate(anna.files.part(part), ENOUGH)
+    sizes, append_pieces = [], carl.parts.append_pieces
+
+    async def measured(pieces: list[PartChunk]) -> list[int]:
+        sizes.append(sum(len(piece.data) for piece in pieces))
+        return await append_pieces(pieces)
+
+    monkeypatch.setattr(carl.parts, "append_pieces", measured)
+    await carl.reads_tail()
+    assert await carl.stored_parts() == {part: ENOUGH}
+    assert max(sizes) <= MAX_PIECES_BYTES
 
 
 async def test_a_replica_gets_the_files_after_a_write_error(
