@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ctypes
 import re
 import shutil
 import tempfile
@@ -18,7 +17,7 @@ from ..pictures.same_pixels import differ_only_by_noise, pixels
 from ..protocol import lines
 from ..scene import compositor
 from ..scene.saved_files import extension_of, node_files, node_path, view_suffixes
-from ..scene.sequencer import top_strips
+from ..scene.stamps import frame_stamps
 
 # These formats have no frame number inside, or `formats/image_metadata` can edit their metadata.
 _COPIED_FORMATS = {
@@ -58,8 +57,8 @@ class KeptFrame:
 
     def copy_to(self, scene: Any, frame: int) -> list[str]:
         """Save the files for another frame; return the lines that a render would print."""
-        old_stamps = _stamps(scene, self.frame)
-        new_stamps = _stamps(scene, frame)
+        old_stamps = frame_stamps(scene, self.frame)
+        new_stamps = frame_stamps(scene, frame)
         paths = _paths(scene, frame)
 
         def change(key: bytes, text: bytes) -> list[tuple[bytes, bytes]]:
@@ -156,21 +155,3 @@ def _numbered(name: str, frame: int, extension: str) -> Path:
 def _views(scene: Any, path: Path, settings: Any) -> list[Path]:
     """Return the file of each view, such as the left and the right eye."""
     return [path.with_stem(path.stem + suffix) for suffix in view_suffixes(scene, settings)]
-
-
-def _stamps(scene: Any, frame: int) -> dict[bytes, bytes]:
-    """Return the metadata that depends on the frame, as Blender writes it."""
-    render = scene.render
-    strips = top_strips(scene)
-    if render.use_stamp_sequencer_strip and any(strip.type != "SOUND" for strip in strips):
-        raise ValueError("the metadata names strips")
-    fps = render.fps / render.fps_base
-    seconds = ctypes.c_float(render.fps_base * frame / render.fps).value  # Blender has 32 bits
-    timecode = seconds // 3600, seconds // 60 % 60, seconds % 60, seconds % 1 * fps + 0.5
-    markers = [marker for marker in scene.timeline_markers if marker.frame <= frame]
-    marker_name = max(markers, key=lambda marker: marker.frame).name if markers else "<none>"
-    return {
-        b"Frame": b"%0*d" % (len(str(scene.frame_end)), frame),
-        b"Time": b"%02d:%02d:%02d:%02d" % timecode,
-        b"Marker": marker_name.encode(),
-    }
