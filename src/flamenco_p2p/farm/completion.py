@@ -49,6 +49,25 @@ class KeptSource(Struct, frozen=True):
     proved: bool
 
 
+class RecordedKey(Struct, frozen=True, array_like=True):
+    """The key of a finished frame. Only keys of the same `maker` can be compared."""
+
+    frame: int
+    key: str
+    maker: str
+
+
+class OpenedFile(Struct, frozen=True, array_like=True):
+    """The state of a shared file when Blender opened it.
+
+    `name`: without its folder, which differs between machines.
+    """
+
+    name: str
+    size: int
+    mtime_ms: int
+
+
 class Completion(Struct, frozen=True, omit_defaults=True):
     """`peak_bytes`: 0 if unknown; `times`: None if unknown; `notices`: what the result lacks.
 
@@ -58,6 +77,8 @@ class Completion(Struct, frozen=True, omit_defaults=True):
     slices have made nothing, as their image cannot be divided; from `UNDIVIDED_IMAGES` on.
     `reads`: what its scripts have looked for besides the copied files; from `SCRIPT_READS` on.
     `kept`: its only frame is that of an earlier version; from `KEPT_FRAMES` on.
+    `keys`: those of its frames that are known. `opened`: in a shared folder, the .blend and then
+    its libraries. Both exist from `FRAME_KEYS` on.
     """
 
     peak_bytes: int = 0
@@ -69,6 +90,8 @@ class Completion(Struct, frozen=True, omit_defaults=True):
     reads: tuple[Read, ...] = ()
     notices: tuple[Notice, ...] = ()
     kept: KeptSource | None = None
+    keys: tuple[RecordedKey, ...] = ()
+    opened: tuple[OpenedFile, ...] = ()
 
     @property
     def reused(self) -> int:

@@ -59,3 +59,6 @@ VERDICTS = RESTARTED_HOLDS  # tasks record what second attempts have found out a
 LATEST_REQUESTS = RESTARTED_HOLDS  # they also hold for sets, and for jobs that were finished anyway
 VIDEO_INPUTS = RESTARTED_HOLDS  # an attempt at a video records which pictures it shows
 KEPT_FRAMES = RESTARTED_HOLDS  # a job can take frames from an earlier version
+
+FRAME_KEYS: Final = 16
+"""A completed attempt records the keys of its frames, and the state of its shared files."""

@@ -446,5 +446,6 @@ CREATE INDEX attempts_with_reads
     ON attempts (job_id, iif(json_valid(completion), json_extract(completion, '$.reads'), NULL))
     WHERE iif(json_valid(completion), json_extract(completion, '$.reads'), NULL) IS NOT NULL;
 """,
+    16: "",
 }
 """What a level adds besides columns. A level that only allows new decisions has an empty script."""

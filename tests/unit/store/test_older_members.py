@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.completion import Completion, Read, TaskTimes
+from flamenco_p2p.farm.completion import Completion, OpenedFile, Read, RecordedKey, TaskTimes
 from flamenco_p2p.farm.devices import CPU_ALLOWED, DeviceNeed, RenderDevices
 from flamenco_p2p.farm.ids import TagId, TaskKey
 from flamenco_p2p.farm.jobs import BlenderNeed
@@ -230,5 +230,23 @@ def test_reads_of_scripts_are_stored_once_all_members_know_them(level: int, tmp_
         farm.decide(farm.completion(job, 1, anna, attempt, completion=Completion(reads=(read,))))
         stored = run_query(farm, lambda reads: TaskHistory(reads).script_reads(job))
         assert stored == ({read} if level == 15 else set())
+    finally:
+        farm.close()
+
+
+@pytest.mark.parametrize("level", [15, 16])
+def test_keys_and_opened_files_are_stored_once_all_members_know_them(
+    level: int, tmp_path: Path
+) -> None:
+    farm = FarmOnPaper(tmp_path / "farm.db", level)
+    try:
+        job, anna = farm.job(), farm.worker()
+        attempt = farm.assign(job, 1, anna).attempt
+        reported = Completion(
+            5, keys=(RecordedKey(1, "c0ffee", "5.2"),), opened=(OpenedFile("shot.blend", 3, 9),)
+        )
+        farm.decide(farm.completion(job, 1, anna, attempt, completion=reported))
+        (read,) = run_query(farm, lambda reads: TaskHistory(reads).attempts(TaskKey(job, 1)))
+        assert read.completion == (reported if level == 16 else Completion(5))
     finally:
         farm.close()

@@ -21,6 +21,7 @@ from flamenco_p2p.farm.jobs import FIRST_EPOCH, Assignment
 from flamenco_p2p.farm.levels import (
     CAUSES,
     DEVICE_NEEDS,
+    FRAME_KEYS,
     LATEST_REQUESTS,
     MEASURED_ATTEMPTS,
     OUTDATED_BATCHES,
@@ -235,6 +236,8 @@ def _complete_attempt(
         completion = structs.replace(completion, reads=())
     if completion and completion.notices and work.level < CAUSES:
         completion = structs.replace(completion, notices=())
+    if completion and work.level < FRAME_KEYS:
+        completion = structs.replace(completion, keys=(), opened=())
     if completion and completion.undivided:
         _note_if_undivided(work, task.job)
         completion = structs.replace(completion, undivided=False)  # older members store none
