@@ -1,4 +1,4 @@
-"""The files in the folder through which the node asks Blender to convert an image."""
+"""The files in the folder through which the node asks Blender to convert or compare images."""
 
 from __future__ import annotations
 
@@ -23,3 +23,8 @@ class ConversionRequest(TypedDict):
 ConversionAnswer = TypedDict(
     "ConversionAnswer", {"passes": list[str], "pass": str, "view": str, "note": str}
 )
+
+
+class ComparisonRequest(TypedDict):
+    pairs: list[tuple[str, str]]  # of paths
+    across_devices: bool  # two devices may have rendered a pair

@@ -10,7 +10,7 @@ from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.rules.frames.kept import name_to_compare, place_to_compare
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import delete_file
-from flamenco_p2p.worker.blender.pictures import have_same_pixels
+from flamenco_p2p.worker.blender.pictures import look_the_same
 from flamenco_p2p.worker.programs import Programs
 
 
@@ -22,8 +22,7 @@ async def differs_from_earlier(
     if not pairs:
         return False
     try:
-        # Another machine may have rendered the earlier one, so processors get the tolerance, too.
-        is_same = await have_same_pixels(pairs, programs, on_card=True)
+        is_same = await look_the_same(pairs, programs)
         for _, earlier in pairs if folders is None else ():
             await drives.wait(earlier, delete_file, earlier)
     except OSError:

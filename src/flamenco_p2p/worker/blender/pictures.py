@@ -21,6 +21,7 @@ from flamenco_p2p.in_blender.protocol.pictures import (
     ANSWER_FILE,
     PICTURE_FILE,
     REQUEST_FILE,
+    ComparisonRequest,
     ConversionRequest,
 )
 from flamenco_p2p.rules.errors import error_line, quote_error
@@ -86,18 +87,30 @@ def _write_request(folder: Path, wanted: Conversion) -> None:
 async def have_same_pixels(
     pairs: Iterable[tuple[Path, Path]], programs: Programs, *, on_card: bool
 ) -> bool:
-    """Compare files; those of a graphics card with the tolerance of holds. Raises `OSError`."""
-    differing = await asyncio.to_thread(
-        lambda: [(str(a), str(b)) for a, b in pairs if pixel_digest(a) != pixel_digest(b)]
-    )
+    """Compare files of one device; a card's with the tolerance of holds. Raises `OSError`."""
+    differing = await asyncio.to_thread(_differing, pairs)
     if not (differing and on_card):
         return not differing
+    return await _compare({"pairs": differing, "across_devices": False}, programs)
+
+
+async def look_the_same(pairs: Iterable[tuple[Path, Path]], programs: Programs) -> bool:
+    """Compare files that different devices may have rendered. Raises `OSError`."""
+    differing = await asyncio.to_thread(_differing, pairs)
+    return not differing or await _compare({"pairs": differing, "across_devices": True}, programs)
+
+
+def _differing(pairs: Iterable[tuple[Path, Path]]) -> list[tuple[str, str]]:
+    return [(str(a), str(b)) for a, b in pairs if pixel_digest(a) != pixel_digest(b)]
+
+
+async def _compare(request: ComparisonRequest, programs: Programs) -> bool:
     if isinstance(blender := programs.choose_blender(None), NoBlender):
         raise OSError(blender.reason)
     lines: list[str] = []
     async with temporary_folder() as folder:
-        await asyncio.to_thread((folder / "pairs.json").write_bytes, json.encode(differing))
-        script = call_arguments(calls.compare_pictures, str(folder / "pairs.json"))
+        await asyncio.to_thread((folder / REQUEST_FILE).write_bytes, json.encode(request))
+        script = call_arguments(calls.compare_pictures, str(folder / REQUEST_FILE))
         try:
             await process.collect_output((*blender.argv, "-b", "--factory-startup", *script), lines)
         except process.CannotStart as error:
