@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import gc
+import itertools
 import os
 import subprocess
 import sys
@@ -27,6 +28,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog=COMMAND, description=__doc__)
     parser.add_argument("--seeds", type=int, default=50, help="number of seeds")
     parser.add_argument("--first", type=int, default=1, help="the first seed")
+    parser.add_argument("--step", type=int, default=1, help="5: only seeds with kept frames")
     parser.add_argument("--counts", action="store_true", help="print what the runs have reached")
     parser.add_argument("--seed", type=int, nargs="+", help="print the transcripts of these seeds")
     parser.add_argument("--shrink", action="store_true", help="reduce a failing one first")
@@ -68,7 +70,7 @@ def _one(seed, arguments):
 
 def _many(arguments):
     began_s, failed, total, runs = process_time(), defaultdict(list), Counter(), Counter()
-    for seed in range(arguments.first, arguments.first + arguments.seeds):
+    for seed in itertools.islice(itertools.count(arguments.first, arguments.step), arguments.seeds):
         outcome = simulate(derive(seed))
         total += outcome.counts
         runs.update((+outcome.counts).keys())

@@ -18,6 +18,7 @@ from flamenco_p2p.api.files import outputs
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.job_reports import JobState
+from flamenco_p2p.farm.notices.remarks import KEPT_DIFFERS
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.store.tables import state_hash
@@ -51,7 +52,9 @@ def check_replacement(machine, record, source, target):
     new, old = (record.pictures[Path(one).read_bytes()] for one in (source, target))
     record.say(machine.name, f"replaces {old} by {new} as {Path(target).name}")
     record.counts["files replaced"] += 1
-    if (since_s := machine.withdrawn_s.get(new.job.id)) and now_s() > since_s + IN_FLIGHT_S:
+    owners = (one for one in record.owners(new) if Path(target).is_relative_to(one.folder))
+    since_s = max(machine.withdrawn_s.get(one.id, now_s()) for one in owners)
+    if now_s() > since_s + IN_FLIGHT_S:
         details = f"{machine.name} knows it since {since_s:.3f}, and replaces {old} by {new}"
         record.fail(Broken("2, a canceled or deleted job replaces a file", details))
 
@@ -71,6 +74,8 @@ async def check_at_rest(nodes, record):
             shown = await _check_frames(node, job, stored, record)
             if stored.status is not JobStatus.CANCELED:
                 _check_pictures(job, shown, record)
+            if job.kept and stored.spec.keeps:
+                await _check_kept(node, job, shown, record)
 
 
 # --- law 1
@@ -144,7 +149,7 @@ def _check_pictures(job, shown, record):
         if picture.ended_s < (wanted_s := max(wishes, default=0)):
             details = f"{picture} is older than the request at {wanted_s:.3f}"
             raise Broken("1, a frame is not rendered again", details)
-        if picture.samples in _latest(overrides, None, _samples):
+        if picture.job is not job or picture.samples in _latest(overrides, None, _samples):
             continue
         finished_s = min(  # both parts may have made it
             one.ended_s
@@ -188,6 +193,27 @@ async def _check_frames(node, job, stored, record):
     return shown
 
 
+async def _check_kept(node, job, shown, record):
+    """Frames stay kept until a check fails or a person asks for them, and the job says which."""
+    details = await node.manager.job_reports.details(job.id)
+    kept = {frame for frame, picture in shown.items() if picture.job is not job}
+    told = {*parse_frames(details.kept.frames)} if details.kept else set()
+    if told != kept:
+        raise Broken("3, kept frames are miscounted", f"{job.name} keeps {kept}, and says {told}")
+    failed_checks = {one for one in record.pictures.values() if one.job is job and one.differs}
+    says_so = any(one.code == KEPT_DIFFERS for one in details.view.notices)
+    if kept and (says_so or failed_checks & {*shown.values()}):
+        raise Broken("3, frames are kept after a failed check", f"{job.name} keeps {kept}")
+    is_asked = any(one.kind in ("render", "requeue") for one in job.requests)
+    if kept != job.kept.keys() and not (failed_checks or is_asked):
+        raise Broken("3, a kept frame is rendered", f"{job.name} keeps only {kept}")
+    record.counts["jobs whose check has discarded their kept frames"] += says_so
+    record.counts["jobs that end with kept frames"] += bool(kept)
+    earlier = await node.reads.job(record.jobs[job.plan.fix.earlier].id)
+    if kept and (earlier is None or earlier.is_deleted):
+        record.counts["jobs that keep frames of a deleted one"] += 1
+
+
 async def _on_page(node, job, record):
     """Return a job's frames, and the pictures of finished ones, as the node tells the page."""
     cells = await node.manager.state_sync.task_summaries(job.id, 0, 1000)
@@ -216,12 +242,12 @@ def _check_folder(job, path, picture, record):
     """A later version in the same folder may have the name; else the file is the job's picture."""
     jobs, file = [*record.jobs.values()], job.folder / path
     found = record.pictures[file.read_bytes()] if file.exists() else None
-    if found and jobs.index(found.job) > jobs.index(job):
+    if found and jobs.index(record.owners(found)[-1]) > jobs.index(job):
         return
     if found is not picture:
         raise Broken("3, page and folder differ", f"{picture}, but {path} is {found}")
     for other in sorted(file.parent.glob(f"{file.stem} (*")):
-        if (twin := record.pictures[other.read_bytes()]).job is job:
+        if record.owners(twin := record.pictures[other.read_bytes()]) == [job]:
             raise Broken("3, a frame is in the folder twice", f"{other.name} is {twin}")
 
 

@@ -15,7 +15,7 @@ from flamenco_p2p.rules.frames.frame_state import IfTaken
 from flamenco_p2p.rules.jobs import job_views
 from flamenco_p2p.rules.jobs.status import job_status
 from flamenco_p2p.store import farm_state, frame_count, rows
-from flamenco_p2p.store.apply import tasks
+from flamenco_p2p.store.apply import kept, tasks
 from flamenco_p2p.store.reads import files
 from flamenco_p2p.transfers.stalls import StallDetector
 
@@ -66,6 +66,9 @@ MUTANTS = {
     ),
     "a video keeps the pictures that have lost": Mutant(
         lambda: patch.object(tasks, "input_pictures", lambda *_: b""), "3, page and video", 25
+    ),
+    "a failed check discards no frame": Mutant(
+        lambda: patch.object(kept, "disproved", lambda *_: ()), "3, frames are kept after", 11
     ),
     "a merge leaves attempts open": Mutant(_without_closing_strays, "4, an attempt", 10),
     "a job is done before its frames have arrived": Mutant(

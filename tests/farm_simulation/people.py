@@ -19,6 +19,7 @@ from flamenco_p2p.files.blobs.workspaces import put_manifest
 from flamenco_p2p.manager.jobs.submission import Submission
 from flamenco_p2p.wire import jobs as wire
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
+from tests.farm_simulation.keeping import frames_to_keep
 from tests.farm_simulation.record import DELETED, Request, SubmittedJob
 from tests.farm_simulation.scenario import jobs_of
 from tests.farm_simulation.stand_ins import store_blob
@@ -72,7 +73,8 @@ async def _submit(name, plan, node, record):
         metadata={}, submitter_platform="linux", submitter="anna", checkout=checkout,
         in_set=member if plan.jobs > 1 else UNSET,
     )  # fmt: skip
-    await node.call(lambda to: to.manager.job_submission.submit(Submission(job=job.id, spec=spec)))
+    submission = Submission(job=job.id, spec=spec, keep=await frames_to_keep(job, node, record))
+    await node.call(lambda to: to.manager.job_submission.submit(submission))
     job.is_sure = True
 
 

@@ -53,6 +53,7 @@ class SubmittedJob:
     is_sure: bool = False
     has_failed: bool = False  # a task of it
     requests: list[Request] = field(default_factory=list)
+    kept: dict[int, Picture] = field(default_factory=dict)  # what it was submitted with
 
 
 @dataclass(eq=False)
@@ -64,6 +65,7 @@ class Picture:
     frame: int | None
     samples: int | None
     ended_s: float = 0.0
+    differs: bool = False  # from the earlier version's, with which its worker has compared it
     shows: dict[str, Picture] = field(default_factory=dict)  # by the paths of the frames
 
     def __str__(self):
@@ -83,6 +85,10 @@ class Record:
 
     def job(self, job_id):
         return next(one for one in self.jobs.values() if one.id == job_id)
+
+    def owners(self, picture):
+        """Return the job that has rendered a picture, and then those that keep it."""
+        return [picture.job, *(one for one in self.jobs.values() if picture in one.kept.values())]
 
     def say(self, who, text, *, is_detail=False):
         self.changed_s = now_s()

@@ -24,6 +24,15 @@ class Hardware(NamedTuple):
     download_s: float = 0.05
 
 
+class Fix(NamedTuple):
+    """Frames to keep of an earlier job. On some machines, the `checked` frame may differ."""
+
+    earlier: str
+    kept: tuple[int, ...]
+    checked: int
+    differs_on: tuple[str, ...]
+
+
 class Plan(NamedTuple):
     """What is submitted. `jobs`: more than 1 for a set. Jobs of a machine may share a `folder`."""
 
@@ -32,6 +41,7 @@ class Plan(NamedTuple):
     video: bool = False
     jobs: int = 1
     folder: str = "out"
+    fix: Fix | None = None
 
 
 class Wall(NamedTuple):
@@ -79,7 +89,8 @@ def derive(seed: int) -> Scenario:
     if rng.random() < 0.3:
         machines[0] = machines[0]._replace(frame_s=0)
     names = [one.name for one in machines]
-    steps = _Author(rng, names).write()
+    author = _Author(rng, names)
+    steps = author.write_fixes() if seed % 5 == 1 else author.write()
     if seed % 4 == 3:
         at = rng.choice((0, 0, rng.randrange(len(steps))))
         steps = (*steps[:at], *_walls(rng, names), *steps[at:])
@@ -126,6 +137,32 @@ class _Author:
             self._last_word()
         self._heal()
         return tuple(self._steps)
+
+    def write_fixes(self):
+        """Return steps in which each version of a shot keeps frames of the one before."""
+        rng, home = self._rng, self._machine()
+        self._plans["a"] = plan = Plan(rng.randint(3, 5), rng.choice((1, 2)), rng.random() < 0.5)
+        self._add("submit", home, "a", plan, wait_s=0)
+        for earlier, name in rng.choice((["ax"], ["ax"], ["ax", "xy"])):
+            if rng.random() < 0.2:
+                self._fault()
+            self._submit_fix(home, earlier, name)
+            if rng.random() < 0.5:  # while the job is stored, or before its check has ended
+                self._fault(rng.uniform(0, rng.choice((0.05, 2))))
+            if rng.random() < 0.4:
+                self._add(rng.choice(("cancel", "delete", "purge")), self._machine(), earlier)
+            if rng.random() < 0.7:
+                self._time_apart()
+            self._heal()
+        return tuple(self._steps)
+
+    def _submit_fix(self, machine, earlier, name):
+        rng, plan = self._rng, self._plans[earlier]
+        checked, *kept = rng.sample(range(1, plan.frames + 1), rng.randint(2, plan.frames))
+        differs_on = rng.choice(((), tuple(self._names), (self._machine(),)))
+        fix = Fix(earlier, tuple(sorted(kept)), checked, differs_on)
+        self._plans[name] = plan._replace(chunk=1, folder=rng.choice(("out", "new")), fix=fix)
+        self._add("submit", machine, name, self._plans[name], rng.uniform(6, 20))
 
     def _last_word(self):
         """One part stops the newest job, while the other one has the time to finish it."""

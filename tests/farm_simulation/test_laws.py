@@ -21,6 +21,7 @@ RARE_STATES = (
     "merges with frames of a job that the other part has canceled or deleted",
     "merges with requests for one job in both parts",
     "files replaced",
+    "jobs that end with kept frames",
     "requests by a call back",
 )
 

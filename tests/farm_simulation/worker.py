@@ -16,10 +16,13 @@ from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, OutputFile, Replic
 from flamenco_p2p.farm.files import TaskFilesRequest as FilesRequest
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.notices import Notice
+from flamenco_p2p.farm.notices.remarks import KEPT_DIFFERS
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.wire.files.transferred_files import ResultFile
 from flamenco_p2p.wire.tasks import BatchResult, TaskUpdate
+from tests.farm_simulation.keeping import finds_difference
 from tests.farm_simulation.stand_ins import store_blob
 from tests.farm_simulation.virtual_time import now_s
 
@@ -45,6 +48,7 @@ class Run:
     task: Assignment
     work: asyncio.Task | None = None
     finished: list[tuple[ResultFile, ...]] = field(default_factory=list)
+    notices: dict[int, tuple[Notice, ...]] = field(default_factory=dict)  # by index of `finished`
     end: dict | None = None  # its last report, if it has finished nothing
 
 
@@ -158,12 +162,13 @@ class Worker:
         batch = tuple(
             BatchResult(
                 task=one.task, attempt=format_id(one.attempt), epoch=one.epoch, activity="",
-                files=files,
+                files=run.finished[at], notices=run.notices.get(at, ()),
             )
-            for one, files in zip(run.task.batch, run.finished[1:], strict=False)
+            for at, one in enumerate(run.task.batch[: len(run.finished) - 1], start=1)
         )  # fmt: skip
         self._record.counts["batches"] += bool(batch)
         fields = {"task_status": TaskStatus.COMPLETED, "files": run.finished[0], "batch": batch}
+        fields["notices"] = run.notices.get(0, ())
         self._machine.outbox.append((run.task, fields))
         await self._flush_outbox()
 
@@ -199,9 +204,13 @@ class Worker:
         for frames in (parse_frames(task.frames), *([one.frame] for one in task.batch)):
             await asyncio.sleep(len(frames) * self._hardware.frame_s)
             samples = task.overrides.get("samples")
-            run.finished.append(
-                tuple(self._make(job, one, samples, frame_path(job, one))[1] for one in frames)
-            )
+            made = [self._make(job, one, samples, frame_path(job, one)) for one in frames]
+            for picture, _ in made:
+                if finds_difference(job, task, picture.frame, self._node.name):
+                    self._record.say(self._node.name, f"finds that {picture} differs")
+                    picture.differs = True
+                    run.notices[len(run.finished)] = (Notice(KEPT_DIFFERS),)
+            run.finished.append(tuple(file for _, file in made))
 
     async def _fetch(self, task):
         """Download what `LocalTaskFiles.open` does; return the results that the task uses."""
