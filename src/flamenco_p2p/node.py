@@ -67,6 +67,8 @@ from flamenco_p2p.system.firewall.watch import FirewallWatch
 from flamenco_p2p.system.networks import Networks, host_names, url_for_others
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.transfer_service import TransferService, TransferSettings
+from flamenco_p2p.worker.own_blenders import blender_for_keys
+from flamenco_p2p.worker.service import runs_scripts
 
 if TYPE_CHECKING:
     from flamenco_p2p.worker.service import WorkerService
@@ -265,6 +267,9 @@ class _Node:
                 sources=folder / job_sources.FOLDER,
                 outlasts=True,
                 blob_path=self.blobs.path,
+                workspaces=self.transfers.workspaces,
+                blender_for_keys=partial(blender_for_keys, folder),
+                runs_scripts=lambda: bool(self.worker) and runs_scripts(self.settings.variables),
                 folder=await asyncio.to_thread(_emptied_folder, folder / "submitting"),
                 start_blender=self._start_blender,
                 waiting_blender=lambda argv: (

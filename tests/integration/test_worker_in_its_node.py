@@ -19,6 +19,7 @@ from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.submit.blend.paths import files_below
 from flamenco_p2p.submit.job_settings import SceneAnswer
 from flamenco_p2p.wire.job_types import AvailableJobType
+from flamenco_p2p.worker.own_blenders import own_blenders
 from tests.bench.many_workers import farm_of
 from tests.integration.api.requests import Farm as Doors
 from tests.integration.api.requests import eventually
@@ -182,7 +183,7 @@ def test_the_waiting_blender_reads_the_scene_if_it_is_the_wanted_one(
     frames = {"key": "last", "type": "int32", "eval": "C.scene.frame_end"}
 
     async def read() -> SceneAnswer:
-        programs = await job_builder.own_blenders(target)
+        programs = await own_blenders(target.data_dir)
         while True:  # the worker may not know yet that it is awake
             async with job_builder.scene_in_blender(request, scene, programs, target) as opened:
                 if opened.process is None:

@@ -76,6 +76,7 @@ from flamenco_p2p.submit.problems import MISSING_FILES, for_job_type
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.submissions import PreflightWanted, Problem, Submission
+from flamenco_p2p.worker.own_blenders import own_blenders
 
 _SHOW_READING_AFTER_S: Final = 3.0
 MAX_PROBLEMS_SHOWN: Final = 10
@@ -421,7 +422,7 @@ class Terminal(Submitter):
         requests = [one.request for one in planned] or [request]
         is_refused = False
         after = await self.awaited_jobs(request)
-        programs = await job_builder.own_blenders(self.target)
+        programs = await own_blenders(self.target.data_dir)
         try:
             blender = job_builder.require_blender(request, scene, programs).argv
         except Refused as refusal:  # its files can be checked without Blender
@@ -549,6 +550,8 @@ class _StatusLine:
 
 
 def _progress_line(submission: Submission) -> str:
+    if submission.notice is not UNSET:
+        return submission.notice
     match submission.state:
         case "looking":
             return "Searching for the scene's files …"
@@ -562,7 +565,7 @@ def _progress_line(submission: Submission) -> str:
                 f"{speed}{remaining}"
             )
         case "submitting":
-            return "Submitting the job …" if submission.notice is UNSET else submission.notice
+            return "Submitting the job …"
         case "done":
             return "Submitted."
         case "failed" | "aborted":

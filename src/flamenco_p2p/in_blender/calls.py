@@ -132,6 +132,13 @@ def write_used_addons(answer_path: str) -> None:
     scene_questions.write_used_addons(answer_path)
 
 
+def write_shot_keys(request_path: str) -> None:
+    """Make keys of the open file's frames, and end; see `protocol/shot_keys`."""
+    from .submission import shot_keys
+
+    shot_keys.answer_and_end(request_path)
+
+
 def save_packed_copy(path: str) -> None:
     """Save a copy of the open file that contains its textures and libraries."""
     from .submission import packed_copy

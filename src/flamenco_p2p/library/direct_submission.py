@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, closing
+from functools import partial
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.farm_client import FarmClient
@@ -36,6 +37,7 @@ from flamenco_p2p.wire.submissions import (
     Submission,
     SubmissionWanted,
 )
+from flamenco_p2p.worker.own_blenders import blender_for_keys
 
 
 async def run_preflight(target: TargetNode, request: PreflightWanted) -> Preflight:
@@ -94,6 +96,7 @@ async def _local_context(target: TargetNode) -> AsyncIterator[SubmissionContext]
                     digests=digests,
                     sources=cache_folder() / job_sources.FOLDER,
                     folder=folder,
+                    blender_for_keys=partial(blender_for_keys, target.data_dir),
                 )
             finally:
                 await asyncio.to_thread(digests.close)

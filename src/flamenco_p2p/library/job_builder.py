@@ -17,11 +17,9 @@ from msgspec import UNSET
 
 from flamenco_p2p import routes
 from flamenco_p2p.bundled_files import bundled_file
-from flamenco_p2p.config import load_config
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.files.blend_file import as_on_disk, check_blend_file, require_utf8_path
-from flamenco_p2p.files.copy_folder import CopyFolder
 from flamenco_p2p.library.lookup import TypedConditions
 from flamenco_p2p.library.target import TargetNode, local_node_token
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames, parse_frames
@@ -36,7 +34,7 @@ from flamenco_p2p.submit.new_job import (
 )
 from flamenco_p2p.submit.variants import ONE_FOLDER, Each
 from flamenco_p2p.system import drives
-from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES, start_script
+from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES
 from flamenco_p2p.system.tools import user_and_host
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.submissions import ExpectedSubmission, Recipe, SceneQuestion, WantedWay
@@ -45,7 +43,6 @@ from flamenco_p2p.worker.programs import (
     BlenderRequirement,
     NoBlender,
     Programs,
-    find_blenders,
 )
 
 LAST_FRAME: Final = 1_048_574  # for a later one, Blender renders this one
@@ -280,14 +277,6 @@ def _absolute(text: str, file: Path | None) -> str:
     if file is not None and text.startswith("//"):
         text = str(file.parent / text.lstrip("/\\"))
     return os.path.abspath(text)  # noqa: PTH100 -- symlinks stay as the artist knows them
-
-
-async def own_blenders(target: TargetNode, named: str = "") -> Programs:
-    settings = await asyncio.to_thread(load_config, target.data_dir, {}, {})
-    copies = await asyncio.to_thread(CopyFolder(target.data_dir).blenders)
-    script = start_script(target.data_dir, named)  # the add-on saves one if `named` may need it
-    artists = [str(script), named] if await asyncio.to_thread(script.exists) else [named]
-    return await find_blenders([*filter(None, artists), *settings.config.blenders], copies)
 
 
 def output_folder(settings: Mapping[str, Any]) -> str | None:

@@ -33,6 +33,7 @@ from flamenco_p2p.submit.job_scan import overridden_paths, refuse_missing_overri
 from flamenco_p2p.submit.job_settings import OpenScene
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 from flamenco_p2p.wire.submissions import Preflight, PreflightWanted
+from flamenco_p2p.worker.own_blenders import own_blenders
 
 
 class SubmittedSet(NamedTuple):
@@ -68,7 +69,7 @@ async def submit_set(
     if any(one.request.only_frames or one.request.changed_frames for one in planned):
         from flamenco_p2p.library.versions import compare_with_earlier
 
-        versions = await compare_with_earlier(submitter, planned)
+        versions = await compare_with_earlier(submitter, planned, says_estimates=False)
         done, planned = SubmittedSet(name, [], versions.failed, versions.current), versions.due
         is_part |= bool(done.current)
     shared = {"id": str(uuid4()), "name": name, "size": len(planned)}
@@ -104,7 +105,7 @@ async def plan(submitter: Submitter, request: JobRequest) -> list[Planned]:
         return await _plan_one(submitter, request, None)
     _refuse_fixed_axes(request)
     plan_jobs = _plan_combinations if is_combined else _plan_one
-    programs = await job_builder.own_blenders(submitter.target, request.blender_path)
+    programs = await own_blenders(submitter.target.data_dir, request.blender_path)
     async with job_builder.scene_in_blender(request, scene, programs, submitter.target) as opened:
         planned, profile = await asyncio.gather(
             plan_jobs(submitter, request, opened),

@@ -157,7 +157,7 @@ class Submitter:
             if note:
                 self.inform(note)
             if done.changes and done.changes != planned.changes:
-                self.show_changes(done.changes, job["name"])
+                self.show_changes(done.changes, job["name"] if job.get("set") else "")
             data = await self.call(lambda farm: farm.job_now(done.job_id or ""))
             why = "" if done.is_usual_way else done.why
             submitted = Submitted(data, done.output or "", why, len(others))
@@ -334,9 +334,8 @@ class Submitter:
 
     def show_changes(self, changes: ChangedFrames, name: str = "") -> None:
         """Say which frames a new version renders. `name`: of its job, if there are several."""
-        say = (
-            self.show_count if changes.notice.concerns(versions.SOME, versions.NONE) else self.warn
-        )
+        is_usual = changes.notice.concerns(versions.SOME, versions.NONE, versions.BY_KEYS)
+        say = self.show_count if is_usual else self.warn
         say(f"{name}: {changes.sentence}" if name else changes.sentence)
 
     def show_step(self, text: str) -> None:

@@ -23,7 +23,9 @@ class NewVersions:
     changes: dict[str, ChangedFrames] = field(default_factory=dict)  # by the name of the job
 
 
-async def compare_with_earlier(submitter: Submitter, planned: Sequence[Planned]) -> NewVersions:
+async def compare_with_earlier(
+    submitter: Submitter, planned: Sequence[Planned], *, says_estimates: bool = True
+) -> NewVersions:
     """Say what each job would render. Raises `FarmError`."""
     found = NewVersions()
     for one in planned:
@@ -45,7 +47,8 @@ async def compare_with_earlier(submitter: Submitter, planned: Sequence[Planned])
             found.failed.append((name, error))
             continue
         found.changes[name] = changes
-        submitter.show_changes(changes, name if len(planned) > 1 else "")
+        if says_estimates or not changes.is_estimate:
+            submitter.show_changes(changes, name if len(planned) > 1 else "")
         if changes.is_current:
             data = await submitter.call(methodcaller("job_now", changes.job_id))
             found.current.append(Submitted(data, one.output_folder))

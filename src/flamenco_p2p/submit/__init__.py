@@ -9,4 +9,7 @@ types.
 
 For the shipped job types, the Blender that waits on this machine to render the job may read its
 scene instead (`submissions`). It loads this machine's add-ons, but runs no scripts of the .blend.
+
+Only `keys` needs those scripts. It runs them if this machine's worker would, or if the artist's
+preferences allow it.
 """

@@ -1,19 +1,25 @@
 """Decide which frames a new version of a shot renders, and which it keeps from an earlier one.
 
-`rules/changes` compares the .blend files; all else that makes a picture is compared here. The farm
-looks at the old frames themselves, and renders those that are missing or retouched.
+Comparing files needs no Blender, so it names the changes and gives the estimate. At the
+submission, `keys` decide wherever both versions have them. `kept_frames` then looks at the old
+frames themselves, and leaves out those that are missing or retouched.
 """
 
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Collection, Sequence
 from typing import Any, Final, NamedTuple
+
+import msgspec
+from msgspec import structs
 
 from flamenco_p2p import routes
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import short_id
+from flamenco_p2p.farm.kept import Keep, Origin
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices import versions as codes
 from flamenco_p2p.farm.text import join_names
@@ -22,27 +28,30 @@ from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.submit.blend.scan import scan_blend
 from flamenco_p2p.submit.blend.scan_messages import Picture, ScanResult
 from flamenco_p2p.submit.context import SubmissionContext, awaited_ids
+from flamenco_p2p.submit.earlier_versions import (
+    BESIDES_PICTURES,
+    frames_of_submitted_files,
+    has_same_settings,
+    other_surroundings,
+)
 from flamenco_p2p.submit.job_scan import is_unchanged
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
+from flamenco_p2p.submit.keys.key_blender import KeyBlender
+from flamenco_p2p.submit.keys.search import KeySearch
+from flamenco_p2p.submit.keys.stored_keys import StoredKeys
+from flamenco_p2p.submit.keys.versions import files_of_new, versions_for_keys
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE
-from flamenco_p2p.submit.out_of_date import Comparison, differing_keys, differing_settings
+from flamenco_p2p.submit.out_of_date import Comparison, differing_settings
 from flamenco_p2p.submit.preflight import checked_blend
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.jobs import parse_submitted_job
-from flamenco_p2p.wire.submissions import BlenderProfile, ChangedFrames, SubmissionWanted
+from flamenco_p2p.wire.submissions import ChangedFrames, SubmissionWanted
 
-_BESIDES_PICTURES: Final = frozenset(
-    {
-        "frames", "skipped_frames", "skipped_folder", "fps", "sound", "video_folder", "overwrite",
-        "render_output_root", "render_output_path", "add_path_components", "no_extension",
-        "frame_files", "other_files", "node_folders", "output_rules", "image_file_extension",
-        "view_settings", "scene_samples",
-    }
-)  # fmt: skip
-"""Settings that choose the frames, their files and the video, or only describe the scene."""
 _FORMAT: Final = frozenset({"format", "has_previews"})
 _MAX_CAUSES: Final = 100
+_MOST_VERSIONS: Final = 20
 _RENDER_ALL: Final = "Render all frames this time."
+_SAVED_MEANWHILE: Final = "A file was saved during the submission."
 _NO_VERSION: Final = (
     "No job with these settings was completed from this file on this machine, so there are no "
     "frames to keep."
@@ -53,6 +62,17 @@ class NewVersion(NamedTuple):
     changes: ChangedFrames
     keep: dict[str, Any] | None = None  # see `farm.kept.Keep`
     stale_frames: str = ""  # see `JobSource`
+    keys: StoredKeys | None = None
+    obstacle: str = ""  # a sentence on why the scene has no keys
+
+
+class Submitted(NamedTuple):
+    """A submission whose files are stored. `job`: as the farm will get it."""
+
+    wanted: SubmissionWanted
+    job: dict[str, Any]
+    scan: ScanResult
+    saved_by: tuple[int, int]
 
 
 class _Frames(NamedTuple):
@@ -84,11 +104,75 @@ async def ask(
 async def new_version(
     comparison: Comparison, wanted: SubmissionWanted, scan: ScanResult | None = None
 ) -> NewVersion:
-    """Return what a submission keeps. Raises `Refused` if its `only_frames` are impossible.
+    """Return what a submission keeps by its files. Raises `Refused` for wrong `only_frames`.
 
     `scan`: of the files that it submits; else they are taken as they are now.
     """
     new = JobSource.of_request(wanted)
+    found = await _by_files(comparison, new, scan)
+    changes = found.changes
+    if wanted.only_frames or changes.is_current or not (changes.count or changes.causes):
+        return found
+    if not (last := await versions_for_keys(comparison, new, 1)):
+        return found
+    changes = structs.replace(changes, is_estimate=True)
+    if not changes.kept:
+        job_id = last[0].source.job_id
+        because = _because(changes.causes)
+        notice = Notice(codes.BY_KEYS, {"job": short_id(job_id), "because": because})
+        changes = structs.replace(changes, job_id=job_id, notice=notice, sentence=str(notice))
+    return found._replace(changes=changes)
+
+
+async def by_keys(
+    context: SubmissionContext, estimate: NewVersion, submitted: Submitted
+) -> NewVersion:
+    """Return what a submission keeps, once its files are stored. Raises `FarmError`."""
+    wanted, find_blender = submitted.wanted, context.blender_for_keys
+    program = await find_blender(wanted.blender_path, submitted.saved_by) if find_blender else ()
+    blender = KeyBlender(program, context)
+    files = files_of_new(wanted, submitted.job, has_store=blender.opens_stored_files)
+    async with FarmClient(context.url()) as farm:
+        sources = JobSources(context.sources or context.folder, context.digests)
+        comparison = Comparison(farm, sources)
+        versions = await versions_for_keys(comparison, files.source, _MOST_VERSIONS)
+        search = KeySearch(blender, comparison, files, versions)
+        await search.run()
+    if files.manifest is None and await _was_saved(wanted, submitted.scan):
+        proof = _Proof(set(), [], _SAVED_MEANWHILE)
+        return NewVersion(_described(estimate.changes.job_id, files.source.frames, set(), proof))
+    return _decided(search, estimate, files.source.frames)
+
+
+async def _was_saved(wanted: SubmissionWanted, scan: ScanResult) -> bool:
+    return not await drives.run(wanted.blendfile, all, map(is_unchanged, scan.files))
+
+
+def _decided(search: KeySearch, estimate: NewVersion, frames: set[int]) -> NewVersion:
+    """Keep the frames whose keys are known. The estimate stands for those that lack a key."""
+    origins = {one.frame: one for one in search.origins()}
+    if same := estimate.keep:
+        for frame in {*listed_frames(same["frames"])} - search.decided_frames(same["job_id"]):
+            origins.setdefault(frame, Origin(frame, same["job_id"], frame))
+    counts = Counter(one.job_id for one in origins.values())
+    job_id = max(counts, key=counts.__getitem__, default=estimate.changes.job_id)
+    causes = [*estimate.changes.causes] if job_id == estimate.changes.job_id else []
+    obstacle = search.obstacle and f"Frames cannot be compared because of {search.obstacle}."
+    kept = {*origins}
+    changes = _described(job_id, frames - kept, kept, _Proof(kept, causes, obstacle))
+    keep = Keep(
+        job_id=job_id, frames=format_frames(kept), proved=True, origins=(*origins.values(),)
+    )
+    return NewVersion(
+        changes,
+        keep=msgspec.to_builtins(keep) if kept else None,
+        keys=StoredKeys(search.maker, search.keys) if search.keys else None,
+        obstacle=obstacle,
+    )
+
+
+async def _by_files(comparison: Comparison, new: JobSource, scan: ScanResult | None) -> NewVersion:
+    wanted = new.wanted
     frames, only = new.frames, {*listed_frames(wanted.only_frames)}
     if only:
         _check_request(new, only)
@@ -101,8 +185,8 @@ async def new_version(
     if only:
         _check_picture(old, new, scan.picture if scan else None)
     proof = await _prove(comparison, earlier, old, new)
-    if scan and not await drives.run(wanted.blendfile, all, map(is_unchanged, scan.files)):
-        proof = _Proof(set(), proof.causes, "A file was saved during the submission.")
+    if scan and await _was_saved(wanted, scan):
+        proof = _Proof(set(), proof.causes, _SAVED_MEANWHILE)
     kept = usable if only else usable & proof.same
     keep = {"job_id": old.job_id, "frames": format_frames(kept), "proved": not only}
     # Without a comparison, the artist's word stands.
@@ -127,7 +211,7 @@ def _described(
         code = codes.SOME_OF_CHANGED
     notice = Notice(code, {
         "job": short_id(job_id), "frames": _some(due), "others": _some(stale),
-        "because": f", as {join_names(proof.causes, 3)}" if proof.causes else "",
+        "because": _because(proof.causes),
         "obstacle": proof.obstacle,
     })  # fmt: skip
     return ChangedFrames(
@@ -135,6 +219,10 @@ def _described(
         causes=tuple(proof.causes[:_MAX_CAUSES]), is_current=code == codes.CURRENT, notice=notice,
         sentence=str(notice).strip(),
     )  # fmt: skip
+
+
+def _because(causes: Sequence[str]) -> str:
+    return f", as {join_names(causes, 3)}" if causes else ""
 
 
 def _some(frames: Collection[int]) -> str:
@@ -181,7 +269,7 @@ async def _last_version(
     best: tuple[JobSource | None, set[int]] = None, set()
     most = -1
     for old in earlier:
-        frames = await frames_of(comparison, old) if _has_same_settings(old, new) else None
+        frames = await frames_of(comparison, old) if has_same_settings(old, new) else None
         if frames is None or await comparison.other_overrides(old):
             continue
         if (count := len(frames.covered & wanted)) > most:
@@ -198,7 +286,7 @@ async def _frames_on_request(comparison: Comparison, old: JobSource) -> _Frames 
         return _Frames(old.frames, old.frames)
     if status in ("canceled", "deleted"):
         return None
-    listed = await comparison.farm.call(routes.FETCH_FINISHED_FRAMES, old.job_id, fresh=True)
+    listed = await comparison.finished_frames(old.job_id)
     finished = {one.frame for one in listed.frames}
     return None if status == "failed" and not finished else _Frames(old.frames, finished)
 
@@ -209,18 +297,10 @@ async def _comparable_frames(comparison: Comparison, old: JobSource) -> _Frames 
         return None
     kept = (await comparison.farm.call(routes.FETCH_JOB_DETAILS, old.job_id)).kept
     own = old.frames - {*listed_frames(kept.frames if kept and not kept.proved else "")}
-    return _Frames(own, own)
-
-
-def _has_same_settings(old: JobSource, new: JobSource) -> bool:
-    """What follows the scene may differ: that is a change of the file."""
-    chosen = {"scene", *old.recipe.settings, *new.recipe.settings} - _BESIDES_PICTURES
-    return (
-        old.job.get("type") == new.job.get("type")
-        and old.recipe.labels == new.recipe.labels
-        and not differing_keys(old.job.get("overrides", {}), new.overrides)
-        and not chosen & differing_settings(old, new)
-    )
+    if old.output:
+        return _Frames(own, own)
+    frames = (await comparison.finished_frames(old.job_id)).frames
+    return _Frames(own, own & await frames_of_submitted_files(comparison, old, frames))
 
 
 async def _prove(
@@ -229,37 +309,18 @@ async def _prove(
     if new.job.get("type") != DEFAULT_JOB_TYPE:
         return _Proof(set(), [], "Frames of this job type cannot be compared.")
     found, settings = await comparison.changes(old), differing_settings(old, new)
-    others = [*found.others, *_other_surroundings(old, new)]
-    if not (others or found.scene.named) and (keys := sorted(settings - _BESIDES_PICTURES)):
+    others = [*found.others, *other_surroundings(old, new)]
+    if old.job.get("blender") != new.job.get("blender"):
+        others.append("the version of Blender changed")
+    if not (others or found.scene.named) and (keys := sorted(settings - BESIDES_PICTURES)):
         others.append(f"settings differ ({join_names(keys, 3)})")
     causes = [*dict.fromkeys((*others, *found.causes))]
     if obstacle := await _obstacle(comparison, earlier, old, new) or found.scene.obstacle:
         return _Proof(set(), causes, obstacle)
-    if others or settings - _BESIDES_PICTURES:
+    if others or settings - BESIDES_PICTURES:
         return _Proof(set(), causes)
     is_current = not (settings or found.besides or await comparison.other_frames(old, earlier))
     return _Proof(old.frames - {*listed_frames(found.scene.frames)}, causes, "", is_current)
-
-
-def _other_surroundings(old: JobSource, new: JobSource) -> list[str]:
-    """Name what makes the same file render differently."""
-
-    def facts(source: JobSource) -> dict[str, object]:
-        job, wanted = source.job, source.wanted
-        return {
-            "the job type": job.get("type_etag"),
-            "the version of Blender": job.get("blender"),
-            "the choice of devices": job.get("device", {}).get("cpu_allowed"),
-            "the colour configuration": wanted.profile.colours,
-            "the add-ons": _addons(wanted.profile),
-            "the copied folders": sorted(wanted.whole_folders),
-        }
-
-    return [f"{name} changed" for name in differing_keys(facts(old), facts(new))]
-
-
-def _addons(profile: BlenderProfile) -> dict[str, object]:
-    return {one.module: (one.path, one.preferences, one.copy) for one in profile.addons}
 
 
 async def _obstacle(
@@ -271,7 +332,5 @@ async def _obstacle(
             return "The job may read results that another one has yet to make."
     if old.output:  # its files were copied, and the farm knows its frames
         return ""
-    if await comparison.was_saved_meanwhile(old):
-        return f"A file was saved in the shared folder before job {short_id(old.job_id)} ended."
     cause = await comparison.replaced(old, earlier)
     return cause and f"In the shared folder, {cause}."

@@ -18,6 +18,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import parse_id
+from flamenco_p2p.files.blobs.workspaces import Workspaces
 from flamenco_p2p.in_blender.protocol.scenes import AskBlender
 from flamenco_p2p.rules.files.awaited_results import (
     LIST_PLACE,
@@ -56,6 +57,8 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     `find_output_folder`: returns the folder of a `home_id`, if it is on this machine; it blocks.
     `sources`: the folder for `job_sources`. `outlasts`: it may work on once the job exists.
     `blob_path`: if files are stored on this machine. `fingerprinting`: see `fingerprints.keep`.
+    `workspaces`: lays out such stored files. `blender_for_keys`: takes the artist's Blender and a
+    file's version. `runs_scripts`: a worker on this machine runs the scripts of submitted files.
     """
 
     url: Callable[[], str]
@@ -72,6 +75,9 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     sources: Path | None = None
     outlasts: bool = False
     blob_path: Callable[[Blob], str] | None = None
+    workspaces: Workspaces | None = None
+    blender_for_keys: Callable[[str, tuple[int, int]], Awaitable[Sequence[str]]] | None = None
+    runs_scripts: Callable[[], bool] = lambda: False
     fingerprinting: asyncio.Lock = msgspec.field(default_factory=asyncio.Lock)
 
     async def awaited_jobs(self, ids: Sequence[str]) -> list[AwaitedJob]:

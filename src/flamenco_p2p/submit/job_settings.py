@@ -264,7 +264,7 @@ class OpenScene:
 
 @asynccontextmanager
 async def running_blender(
-    argv: Sequence[str], log: Path
+    argv: Sequence[str], log: Path, variables: Mapping[str, str] | None = None
 ) -> AsyncIterator[asyncio.subprocess.Process]:
     """Run Blender; it never outlives this context. Raises `Refused` if it cannot be started.
 
@@ -278,7 +278,7 @@ async def running_blender(
                 stdin=asyncio.subprocess.PIPE,
                 stdout=output,
                 stderr=output,
-                env={**os.environ, **temporary},
+                env={**os.environ, **(variables or {}), **temporary},
                 start_new_session=sys.platform != "win32",
             )
         except OSError as error:

@@ -19,6 +19,7 @@ import msgspec
 from msgspec import Struct, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.completion import OpenedFile
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.staging import sha256_of
 from flamenco_p2p.rules.files.awaited_results import saved_folders
@@ -77,6 +78,14 @@ class JobSource(Struct, frozen=True, kw_only=True, dict=True):
         keys[path_key(self.wanted.blendfile)] = ""
         found = ((path_key(os.fsdecode(one[0].path)), one) for one in self.files)
         return {keys[path]: one for path, one in found if path in keys}
+
+    def is_its_blend(self, path: str) -> bool:
+        return path_key(path) == path_key(self.wanted.blendfile)
+
+    def was_submitted(self, opened: Iterable[OpenedFile]) -> bool:
+        """Return whether a worker has found the .blend files as they were at the submission."""
+        states = {(file.size, file.mtime_ns // 10**6) for file, _ in self.blends.values()}
+        return all((one.size, one.mtime_ms) in states for one in opened)
 
     @property
     def has_fingerprints(self) -> bool:

@@ -12,6 +12,7 @@ import os
 import re
 import shutil
 from collections.abc import Container, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
 from itertools import count
@@ -25,8 +26,9 @@ from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob, OutputFile
-from flamenco_p2p.farm.kept import MAX_LIST_BYTES, FinishedFrame, FrameFiles, Keep
+from flamenco_p2p.farm.kept import MAX_LIST_BYTES, FinishedFrame, FrameFiles, Keep, Origin
 from flamenco_p2p.files.output_mark import has_output_mark, set_output_mark
+from flamenco_p2p.in_blender.formats.image_metadata import edited_header
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUTS_REFERENCE,
@@ -66,6 +68,7 @@ class KeptFrameFiles:
     _output: str
     _stored: Mapping[str, Blob]
     _context: SubmissionContext
+    _temporary: Path  # a folder that lasts as long as the submission
 
     async def add_to_job(self) -> list[int]:
         """Complete the job's `keep`; return its frames that cannot be kept.
@@ -77,7 +80,10 @@ class KeptFrameFiles:
         frames = listed_frames(str(job["settings"].get("frames", "")))
         wanted = {*listed_frames(keep.frames)} & {*frames}
         settings = await drives.run(output, self._with_own_folder, job["settings"])
-        found = await self._find(wanted, _absolute(settings, output))
+        found: dict[int, list[_OldFile]] = {}
+        for job_id, origins in keep.origins_of(wanted).items():
+            of_job = await self._find(job_id, origins, _absolute(settings, output))
+            found |= await self._restamped(of_job, origins)
         is_checked = keep.proved and os.environ.get("FLAMENCO_P2P_CHECK_KEPT") != "0"
         checked = rules.checked_frames(frames, wanted, found.keys()) if is_checked else set()
         kept = {frame: files for frame, files in found.items() if frame not in checked}
@@ -107,22 +113,31 @@ class KeptFrameFiles:
                 break
         return settings | {OUTPUT_PATH_SETTING: path}
 
-    async def _find(self, wanted: set[int], new: AnyJson) -> dict[int, list[_OldFile]]:
-        """Return the files of those frames that have all of them."""
+    async def _find(
+        self, job_id: str, origins: Mapping[int, Origin], new: AnyJson
+    ) -> dict[int, list[_OldFile]]:
+        """Return the files of those frames for which an earlier job has all of them."""
         keep, context = self._keep, self._context
         async with FarmClient(context.url()) as farm:
-            earlier = await farm.call(routes.FETCH_FINISHED_FRAMES, keep.job_id, fresh=True)
-            made = {one["path"]: one async for one in farm.job_outputs(keep.job_id)}
-        folder = await asyncio.to_thread(self._earlier_folder)
+            earlier = await farm.call(routes.FETCH_FINISHED_FRAMES, job_id, fresh=True)
+            made = {one["path"]: one async for one in farm.job_outputs(job_id)}
+        folder = await asyncio.to_thread(self._earlier_folder, job_id)
         old = _absolute(earlier.settings, folder or OUTPUTS_REFERENCE)
         if not earlier.frames or not rules.has_same_files(old, new):
             raise Refused("The earlier job has saved its frames or passes in another way.")
         if keep.proved and earlier.lacks_blender:
             raise Refused("No machine has the Blender that has rendered the earlier job.")
 
-        def look(frame: FinishedFrame) -> list[_OldFile | None]:
+        finished = {one.frame: one for one in earlier.frames if one.is_proved or not keep.proved}
+
+        def look(origin: Origin) -> list[_OldFile | None]:
+            if (frame := finished.get(origin.earlier_frame)) is None:
+                return []
             paths = [f"{folder or OUTPUTS_REFERENCE}/{one.path}" for one in frame.results]
-            targets = rules.new_paths([*paths, *frame.paths], frame.frame, old, new)
+            try:
+                targets = rules.new_paths([*paths, *frame.paths], origin, old, new)
+            except ValueError:
+                return []
             if not all(is_inside(one, self._output) for one in targets if self._stored):
                 return []
             if frame.paths:
@@ -131,8 +146,7 @@ class KeptFrameFiles:
             return [_delivered_file(folder, made.get(one.path, {}), one, at) for one, at in pairs]
 
         def look_at_all() -> dict[int, list[_OldFile]]:
-            usable = (one for one in earlier.frames if one.is_proved or not keep.proved)
-            seen = {one.frame: look(one) for one in drives.each(usable) if one.frame in wanted}
+            seen = {frame: look(one) for frame, one in drives.each(origins.items())}
             return {at: [*filter(None, some)] for at, some in seen.items() if some and all(some)}
 
         found = await self._compared(await drives.run(folder or self._output, look_at_all))
@@ -140,19 +154,19 @@ class KeptFrameFiles:
         await drives.run(self._output, _back_up_retouches, found, usable)
         return usable
 
-    def _earlier_folder(self) -> str:
+    def _earlier_folder(self, job_id: str) -> str:
         """Return where the earlier job has delivered its results; "" if not here. Blocks."""
         if (records := self._context.sources) is None:
             return ""
-        sources = JobSources(records, self._context.digests).find(jobs=[self._keep.job_id])
+        sources = JobSources(records, self._context.digests).find(jobs=[job_id])
         return with_forward_slashes(sources[0].output).rstrip("/") if sources else ""
 
     async def _compared(self, found: dict[int, list[_OldFile]]) -> dict[int, list[_OldFile]]:
         """Store the files that the farm copies; their digests tell which ones are retouched."""
         upload = self._context.file_upload(Progress())
         files = (one for some in found.values() for one in some if self._stored or one.blob)
-        if sources := [one.source for one in files if one.source]:
-            await upload.upload(sources)
+        if sources := {one.source.place: one.source for one in files if one.source}:
+            await upload.upload([*sources.values()])
 
         def as_stored(file: _OldFile) -> _OldFile:
             if not file.source or (blob := upload.stored.get(file.source.place)) is None:
@@ -161,6 +175,38 @@ class KeptFrameFiles:
             return file._replace(blob=blob, is_retouched=file.is_retouched or differs)
 
         return {frame: [*map(as_stored, files)] for frame, files in found.items()}
+
+    async def _restamped(
+        self, found: dict[int, list[_OldFile]], origins: Mapping[int, Origin]
+    ) -> dict[int, list[_OldFile]]:
+        """Give pictures that had another number the metadata of their new frames."""
+
+        def copy_all() -> dict[int, list[_OldFile]]:
+            copies = {}
+            for frame, files in drives.each(found.items()):
+                if stamps := origins[frame].stamps:
+                    with suppress(ValueError):
+                        copies[frame] = [self._with_stamps(one, stamps) for one in files]
+            return copies
+
+        unchanged = {frame: files for frame, files in found.items() if not origins[frame].stamps}
+        return unchanged | await self._compared(await drives.run(self._output, copy_all))
+
+    def _with_stamps(self, file: _OldFile, stamps: Mapping[str, str]) -> _OldFile:
+        """Return a temporary copy. Raises `ValueError` if the file cannot be read here. Blocks."""
+        if file.source is not None:
+            original = Path(os.fsdecode(file.source.path))
+        elif file.blob and self._context.blob_path:
+            original = Path(self._context.blob_path(file.blob))
+        else:
+            raise ValueError("only another machine has the file")
+        texts = {name.encode(): text.encode() for name, text in stamps.items()}
+        copy = self._temporary / rules.place_to_compare(file.target)
+        copy.parent.mkdir(exist_ok=True)
+        with original.open("rb") as source, copy.open("wb") as target:
+            target.write(edited_header(source, lambda name, old: [(name, texts.get(name, old))]))
+            shutil.copyfileobj(source, target)
+        return _OldFile(_present(str(copy)), None, file.target)
 
     def _usable(self, found: dict[int, list[_OldFile]]) -> dict[int, list[_OldFile]]:
         """Blocks."""

@@ -27,6 +27,7 @@ from flamenco_p2p.client.errors import suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.completion import Read
 from flamenco_p2p.farm.ids import short_id
+from flamenco_p2p.farm.kept import FinishedFrames
 from flamenco_p2p.farm.text import is_or_has, join_names
 from flamenco_p2p.in_blender.protocol.scenes import Contents
 from flamenco_p2p.in_blender.submission.stored_variants import BadChoice
@@ -121,6 +122,7 @@ class Comparison:
     farm: FarmClient
     sources: JobSources
     _jobs: dict[str, Job | None] = field(default_factory=dict)
+    _finished: dict[str, FinishedFrames] = field(default_factory=dict)
     _changes: dict[tuple[str, str], FileChanges] = field(default_factory=dict)
 
     async def of_file(self, path: Path, wanted: Recipe, job_type: AvailableJobType) -> Verdict:
@@ -241,6 +243,19 @@ class Comparison:
                     files = {path: one for path, one in files.items() if path not in blends}
             self._changes[key] = FileChanges([*causes, *files.values()], scene, sounds)
         return self._changes[key]
+
+    async def changed_files(self, source: JobSource) -> Collection[str]:
+        """Return the paths of a job's files that are changed, gone or new at this moment."""
+        _, files = await self._changed_inputs(source, None)
+        return files.keys()
+
+    async def finished_frames(self, job_id: str) -> FinishedFrames:
+        if job_id not in self._finished:
+            found = FinishedFrames(frames=[], settings={}, lacks_blender=False)
+            with suppress_status(400, 404):  # the farm has machines with an older program
+                found = await self.farm.call(routes.FETCH_FINISHED_FRAMES, job_id, fresh=True)
+            self._finished[job_id] = found
+        return self._finished[job_id]
 
     async def _changed_inputs(
         self, source: JobSource, later: JobSource | None

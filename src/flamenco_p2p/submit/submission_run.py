@@ -55,10 +55,12 @@ from flamenco_p2p.submit.job_scan import (
     scan_for_job,
 )
 from flamenco_p2p.submit.kept_frames import KeptFrameFiles
+from flamenco_p2p.submit.keys.stored_keys import StoredKeys, save_keys
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 from flamenco_p2p.submit.origins_file import origins_file
 from flamenco_p2p.submit.retries import retry_while_unavailable
 from flamenco_p2p.submit.scene_output import add_scene_output
+from flamenco_p2p.submit.shared_files import shared_files
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire import submissions as wire
 from flamenco_p2p.wire.jobs import MAX_WARNINGS, parse_submitted_job
@@ -67,6 +69,7 @@ from flamenco_p2p.wire.json import BadBody
 log = logging.getLogger(__name__)
 
 SCAN_TRIES: Final = 5
+_COMPARING: Final = "Finding the changed frames …"
 
 T = TypeVar("T")
 
@@ -93,6 +96,7 @@ class SubmissionRun:
         self._job: AnyJson = {}
         self._output = self._stale_frames = ""
         self._stored: Mapping[str, Blob] = {}
+        self._keys: StoredKeys | None = None
         self._began_ms = clock.now_ms()
         self._source: job_sources.JobSource | None = None
 
@@ -145,6 +149,9 @@ class SubmissionRun:
             self._source = await drives.run(
                 sources.folder, sources.save, self._source, hashed_bytes
             )
+            if self._keys is not None:
+                await asyncio.to_thread(save_keys, sources, self._source.job_id, self._keys)
+                self._keys = None
             if self.is_over:
                 source = self._source
                 self._source, self._stored = None, {}  # the node remembers many submissions
@@ -187,16 +194,24 @@ class SubmissionRun:
                 if self._view.way == "peer":
                     await self._upload_files(path, job)
                 if self._request.only_frames or self._request.changed_frames:
-                    await self._choose_kept_frames(job)
+                    await self._choose_kept_frames(job, saved_by)
                 return await self._submit_job(job)
 
-    async def _choose_kept_frames(self, job: AnyJson) -> None:
-        from flamenco_p2p.submit.changed_frames import ask
+    async def _choose_kept_frames(self, job: AnyJson, saved_by: tuple[int, int]) -> None:
+        from flamenco_p2p.submit import changed_frames
 
-        found = await self._retry(lambda: ask(self._context, self._request, self._scan_result))
+        context, scan = self._context, self._scan_result
+        found = await self._retry(lambda: changed_frames.ask(context, self._request, scan))
+        if found.changes.is_estimate:
+            self._set_state(self.state, _COMPARING)
+            submitted = changed_frames.Submitted(self._request, job, scan, saved_by)
+            found = await self._retry(partial(changed_frames.by_keys, context, found, submitted))
         job.pop("keep", None)
         if found.keep:
             job["keep"], self._stale_frames = found.keep, found.stale_frames
+        elif found.obstacle:
+            scan.problems.append(problems.problem(warnings.NOT_KEPT, why=found.obstacle))
+        self._keys = found.keys
         self._set_state(self.state, changes=found.changes)
 
     async def _separate_passes(self, settings: AnyJson) -> None:
@@ -217,7 +232,7 @@ class SubmissionRun:
 
     async def _keep_frames(self, job: AnyJson) -> None:
         """Add the files of kept frames to the job. It renders the others, and says why."""
-        files = KeptFrameFiles(job, self._output, self._stored, self._context)
+        files = KeptFrameFiles(job, self._output, self._stored, self._context, self._folder)
         found = self._scan_result.problems
         try:
             if rendered := await self._retry(files.add_to_job):
@@ -241,6 +256,8 @@ class SubmissionRun:
         lasting = [one.notice for one in scan.problems if problems.is_lasting(one)][:MAX_WARNINGS]
         job["warnings"] = [*map(warning_sentence, lasting)]
         job["notices"] = msgspec.to_builtins([one.worded() for one in lasting])
+        if self._view.way == "shared":
+            job["shared_files"] = msgspec.to_builtins(shared_files(self._request.blendfile, scan))
         self._job = job
         self._set_state("submitting")
         async with FarmClient(self._context.url()) as farm:

@@ -86,7 +86,7 @@ class TransferService:
         self.downloader = Downloader(node, blobs, self.peers, members)
         self.uploads = Uploads(blobs, self.downloader, self._transfer_threads)
         self.location_reporter = LocationReporter(node, settings.url)
-        workspaces = Workspaces(settings.folder, blobs, settings.platform)
+        self.workspaces = workspaces = Workspaces(settings.folder, blobs, settings.platform)
         retention = RetentionFinder(node, files, blobs, lambda: up() - temporary())
         self.disk_cache = DiskCache(
             blobs, workspaces, retention, self.location_reporter, self.downloader,

@@ -190,6 +190,7 @@ class ChangedFrames(Struct, frozen=True, kw_only=True):
     `job_id`: the last version with the same settings; "" if there is none. `frames` and
     `count`: those to render. `kept`: the number of the others. `causes`: what has changed.
     `is_current`: that version is what the new one would be. `sentence`: the `notice`, for people.
+    `is_estimate`: only files were compared; at the submission, the keys of the frames decide.
     """
 
     job_id: str = ""
@@ -198,6 +199,7 @@ class ChangedFrames(Struct, frozen=True, kw_only=True):
     kept: int = 0
     causes: tuple[str, ...] = ()
     is_current: bool = False
+    is_estimate: bool = False
     notice: Notice = Notice()
     sentence: str = ""
 

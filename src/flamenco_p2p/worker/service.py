@@ -254,3 +254,9 @@ async def _ask_for_devices(programs: Programs, worker: WorkerLoop) -> None:
     answered = await devices.ask_for_devices(programs)
     if answered != programs and worker.programs is programs:  # else more have arrived meanwhile
         worker.update_programs(answered)
+
+
+def runs_scripts(variables: VariableTable) -> bool:
+    """Return whether workers on this system let Blender run the scripts of .blend files."""
+    command = variables.expand_parameters(BLENDER_COMMAND, platform=os_name())
+    return not {"-y", "--enable-autoexec"}.isdisjoint(str(command["exeArgs"]).split())

@@ -53,8 +53,11 @@ async def get_job_type(request: web.Request, farm: Farm) -> Raw:
 
 async def submit_job(request: web.Request, farm: Farm) -> wire.Job:
     submission = await _read_submission(request)
-    if submission.keep and (earlier := parse_id(submission.keep.job_id)):
-        await farm.artifact_replication.fetch_thumbnails(JobId(earlier))
+    if keep := submission.keep:
+        for earlier in filter(
+            None, map(parse_id, keep.origins_of(one.frame for one in keep.files))
+        ):
+            await farm.artifact_replication.fetch_thumbnails(JobId(earlier))
     try:
         job = await farm.manager.job_submission.submit(submission)
     except UnknownJobType as error:
@@ -119,6 +122,7 @@ async def _read_submission(request: web.Request) -> Submission:
         notices=submitted.notices or UNSET,
         in_set=submitted.set,
         holds=(submitted.holds and submitted.type in holds.JOB_TYPES) or UNSET,
+        shared_files=submitted.shared_files or UNSET,
     )
     job = JobId(request_id(request)[:13] + b"\0\0\0")  # a retried request gets the same id
     return Submission(

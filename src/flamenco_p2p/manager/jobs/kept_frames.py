@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 import msgspec
@@ -15,15 +17,15 @@ from flamenco_p2p.farm.completion import KeptSource
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import parse_blob
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id, parse_id
-from flamenco_p2p.farm.jobs import FIRST_EPOCH, Job, JobSpec
-from flamenco_p2p.farm.kept import FinishedFrames, Keep, KeptFrames, KeptFrom
+from flamenco_p2p.farm.jobs import Job, JobSpec
+from flamenco_p2p.farm.kept import FinishedFrames, Keep, KeptFrames, KeptFrom, Origin
 from flamenco_p2p.farm.levels import KEPT_FRAMES
 from flamenco_p2p.files.artifacts.previews import Thumbnails
 from flamenco_p2p.manager.context import ManagerPart, find_job
 from flamenco_p2p.manager.jobs.control import require_level
 from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
-from flamenco_p2p.rules.frames.kept import same_blender
+from flamenco_p2p.rules.frames.kept import like_earlier, same_blender
 from flamenco_p2p.store.reads.kept import KeptReads
 
 log = logging.getLogger(__name__)
@@ -49,7 +51,7 @@ class Keeping(ManagerPart):
             return self._settings.variables.translate_path(os_name(), path)
 
         settings = msgspec.json.decode(job.spec.settings)
-        has_chosen = job.spec.blender is not None and job.spec.blender.chosen is not None
+        chosen = job.spec.blender.chosen if job.spec.blender else None
         return FinishedFrames(
             frames=[
                 structs.replace(one, paths=tuple(map(here, one.paths)))
@@ -58,7 +60,8 @@ class Keeping(ManagerPart):
             settings={
                 key: here(one) if isinstance(one, str) else one for key, one in settings.items()
             },
-            lacks_blender=has_chosen and same_blender(job, workers) is None,
+            lacks_blender=chosen is not None and same_blender(job, workers) is None,
+            blender=f"{chosen.major}.{chosen.minor}" if chosen else "",
         )
 
     async def prepare(self, spec: JobSpec, keep: Keep) -> JobSpec:
@@ -70,43 +73,49 @@ class Keeping(ManagerPart):
             if parse_blob(file.sha, file.size) != file.blob or spec.checkout is None:
                 raise Refused(f"“{validate_file_path(file.path)}” is no stored file.")
             validate_file_path(file.path)
-        earlier, need = await self._earlier(keep), spec.blender
-        chosen = same_blender(earlier, self._live_state.workers.values())
-        if need and chosen and earlier.with_choice(None).spec.blender == need:
-            need = structs.replace(need, chosen=structs.replace(chosen, epoch=FIRST_EPOCH))
-        return structs.replace(spec, keeps=True, blender=need)
+        for job_id in {one.job_id for one in keep.origins}:
+            await self._earlier(job_id)
+        earlier, workers = await self._earlier(keep.job_id), self._live_state.workers.values()
+        return structs.replace(
+            spec, keeps=True, blender=like_earlier(spec.blender, earlier, workers)
+        )
 
-    async def _earlier(self, keep: Keep) -> Job:
-        return await find_job(self._reads, JobId(parse_id(keep.job_id) or b""))
+    async def _earlier(self, job_id: str) -> Job:
+        return await find_job(self._reads, JobId(parse_id(job_id) or b""))
 
     async def complete_tasks(self, job: JobId, keep: Keep) -> None:
         """Call this when all tasks of a job are stored, before it becomes visible."""
-        earlier, tasks = await self._earlier(keep), await self._kept.frame_tasks(job)
-        own = KeptSource(earlier.id, earlier.spec.name, keep.proved)
-        sources = {
-            frame: structs.replace(source, proved=source.proved and keep.proved)
-            for source, frames in (await self._kept.sources(earlier.id)).items()
-            for frame in parse_frames(frames)
-        }
-        kept = [
-            jd.KeptTask(tasks[str(one.frame)], sources.get(one.frame, own), one)
-            for one in keep.files
-            if str(one.frame) in tasks
-        ]
+        tasks = await self._kept.frame_tasks(job)
+        files = {one.frame: one for one in keep.files if str(one.frame) in tasks}
         node = parse_id(keep.node) if keep.files[0].results else None
         most = max(1, *(len(one.results) + len(one.paths) for one in keep.files))
-        for at in range(0, len(kept), size := max(1, FILES_AT_ONCE // most)):
-            page = tuple(kept[at : at + size])
-            decision = jd.KeepFrames(job=job, node=NodeId(node) if node else None, tasks=page)
-            await self._proposer.propose(decision)
-            await self._copy_thumbnails(earlier.id, decision)
+        for job_id, origins in keep.origins_of(files).items():
+            earlier = await self._earlier(job_id)
+            own = KeptSource(earlier.id, earlier.spec.name, keep.proved)
+            sources = {
+                frame: structs.replace(source, proved=source.proved and keep.proved)
+                for source, frames in (await self._kept.sources(earlier.id)).items()
+                for frame in parse_frames(frames)
+            }
+            kept = [
+                jd.KeptTask(tasks[str(frame)], sources.get(one.earlier_frame, own), files[frame])
+                for frame, one in origins.items()
+            ]
+            for at in range(0, len(kept), size := max(1, FILES_AT_ONCE // most)):
+                page = tuple(kept[at : at + size])
+                decision = jd.KeepFrames(job=job, node=NodeId(node) if node else None, tasks=page)
+                await self._proposer.propose(decision)
+                await self._copy_thumbnails(earlier.id, origins, decision)
 
-    async def _copy_thumbnails(self, earlier: JobId, decision: jd.KeepFrames) -> None:
+    async def _copy_thumbnails(
+        self, earlier: JobId, origins: Mapping[int, Origin], decision: jd.KeepFrames
+    ) -> None:
+        read = partial(self._thumbnails.read, earlier)
         try:
             await self._thumbnails.add_each([
                 (TaskKey(decision.job, no), files.frame, picture)
                 for no, _, files in decision.tasks
-                if (picture := await self._thumbnails.read(earlier, files.frame))
+                if (picture := await read(origins[files.frame].earlier_frame))
             ])  # fmt: skip
         except OSError as error:
             log.warning("cannot copy the thumbnails of kept frames: %s", error)

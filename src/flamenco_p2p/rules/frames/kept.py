@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import hashlib
 import posixpath
+import re
 from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from itertools import pairwise
 from typing import Any, Final
 
-from flamenco_p2p.farm.jobs import ChosenBlender, Job
-from flamenco_p2p.farm.kept import KeptFrames
+from msgspec import structs
+
+from flamenco_p2p.farm.jobs import FIRST_EPOCH, BlenderNeed, ChosenBlender, Job
+from flamenco_p2p.farm.kept import KeptFrames, Origin
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices import jobs as codes
 from flamenco_p2p.farm.text import count_noun, join_names, truncate
@@ -68,23 +71,39 @@ def has_same_files(old: Settings, new: Settings) -> bool:
     return OUTPUT_PATH_SETTING in old.keys() & new.keys() and files(old) == files(new)
 
 
-def new_paths(paths: Iterable[str], frame: int, old: Settings, new: Settings) -> list[str]:
+def new_paths(paths: Iterable[str], origin: Origin, old: Settings, new: Settings) -> list[str]:
     """Return where a job saves the files that an earlier one has saved for a frame.
 
     All paths are absolute. Passes follow the frames' folder, unless the job names their places.
-    In a shared folder, those outside of it have the same path in every job.
+    In a shared folder, those outside of it have the same path in every job. Raises `ValueError` if
+    a path is uncertain.
     """
-    stems = ([_stem(one) for some in _expected(job, frame) for one in some] for job in (old, new))
-    starts = dict[str, str](zip(*stems, strict=True))
+    stems = dict(zip(_stems(old, origin.earlier_frame), _stems(new, origin.frame), strict=True))
     has_places = old.get("node_folders") and old["node_folders"] == new.get("node_folders")
     before, after = (_folder(job, is_root=bool(has_places)) for job in (old, new))
-    starts[before] = after
+    starts = stems | {before: after}
 
     def moved(path: str) -> str:
         start = max(filter(path.startswith, starts), key=len, default="")
-        return starts.get(start, "") + path.removeprefix(start)
+        rest = path.removeprefix(start)
+        return starts.get(start, "") + (rest if start in stems else _renumbered(rest, origin))
 
     return [moved(with_forward_slashes(path)) for path in paths]
+
+
+def _stems(settings: Settings, frame: int) -> list[str]:
+    return [_stem(one) for some in _expected(settings, frame) for one in some]
+
+
+def _renumbered(path: str, origin: Origin) -> str:
+    """Return a path with another frame's number in its name. Raises `ValueError` if uncertain."""
+    if origin.frame == origin.earlier_frame:
+        return path
+    (number,) = re.finditer(rf"(?<!\d)0*{origin.earlier_frame}(?!\d)(?=[^/]*$)", path)
+    width = len(number[0])
+    if len(str(origin.frame)) < width and not number[0].startswith("0"):
+        raise ValueError("the name does not show whether numbers are padded")
+    return f"{path[: number.start()]}{origin.frame:0{width}}{path[number.end() :]}"
 
 
 def _expected(settings: Settings, frame: int) -> tuple[list[str], list[str]]:
@@ -108,6 +127,18 @@ def same_blender(earlier: Job, workers: Collection[Worker]) -> ChosenBlender | N
     need, blenders = earlier.spec.blender, (one for worker in workers for one in worker.blenders)
     is_there = any(version_fits(earlier.spec.blender_of_frames, one) for one in blenders)
     return need.chosen if need and is_there else None
+
+
+def like_earlier(
+    need: BlenderNeed | None, earlier: Job, workers: Collection[Worker]
+) -> BlenderNeed | None:
+    """Return a job's need with the series that has rendered its kept frames, if that fits it."""
+    if need is None or (chosen := same_blender(earlier, workers)) is None:
+        return need
+    is_own_series = (chosen.major, chosen.minor) == (need.major, need.minor)
+    if is_own_series or earlier.with_choice(None).spec.blender == need:
+        return structs.replace(need, chosen=structs.replace(chosen, epoch=FIRST_EPOCH))
+    return need
 
 
 def kept_notice(kept: KeptFrames) -> Notice:

@@ -47,7 +47,16 @@ class KeptReads(Reads):
                 names = FrameNames.of_task(*db.execute(TASKS["commands"], task).fetchone())
                 results = [one for one in results if names.frame_in_path(one.path) == frame]
                 paths = [one for one in paths if names.frame_in_path(one) == frame]
-            source = state.completion.kept
-            is_proved = source.proved if source else bool(state.worker)
-            found.append(FinishedFrame(frame, (*results,), (*paths,), state.ended_ms, is_proved))
+            completion = state.completion
+            finished = FinishedFrame(
+                frame,
+                tuple(results),
+                tuple(paths),
+                ended_ms=state.ended_ms,
+                is_proved=completion.kept.proved if completion.kept else bool(state.worker),
+                took_ms=state.took_ms // max(1, state.steps),
+                key=next((one for one in completion.keys if one.frame == frame), None),
+                opened=completion.opened,
+            )
+            found.append(finished)
         return found

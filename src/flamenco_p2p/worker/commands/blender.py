@@ -9,13 +9,14 @@ import os
 from collections.abc import Mapping, Sequence
 from functools import partial
 from itertools import pairwise
-from pathlib import Path, PurePosixPath, PureWindowsPath
+from pathlib import PurePosixPath, PureWindowsPath
 from typing import Any, Final, NamedTuple
 
 from flamenco_p2p.farm.devices import CUDA, FEATURES, NO_DEVICE_NEED, OPTIX, DeviceNeed
 from flamenco_p2p.farm.files import RANGES_FOLDER, TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder
 from flamenco_p2p.farm.notices import Notice, errors, remarks
+from flamenco_p2p.files.artist_profile import profile_of_checkout
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.in_blender.protocol.frames import HoldRequest, ImageRequest
@@ -27,8 +28,6 @@ from flamenco_p2p.rules.frames.overrides import is_override_script
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
 from flamenco_p2p.system import drives, resources
 from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES
-from flamenco_p2p.system.disk import read_json
-from flamenco_p2p.wire.submissions import DESCRIPTION, FOLDER, BlenderProfile
 from flamenco_p2p.worker.blender import devices, frame_files
 from flamenco_p2p.worker.commands.blender_run import (
     REPORT_OPEN_FILE,
@@ -326,16 +325,7 @@ def _command_line(program: Sequence[str], arguments: Sequence[str]) -> list[str]
 
 def artist_profile(folders: TaskFolders | None) -> tuple[Sequence[str], Mapping[str, str]]:
     """Return arguments and environment variables for the artist's add-ons and colours. Blocks."""
-    if folders is None:
-        return (), {}
-    description = Path(folders.checkout, FOLDER, DESCRIPTION)
-    if (profile := read_json(description, BlenderProfile)) is None:
-        return (), {}
-    colours = profile.colours
-    if colours and "://" not in colours:
-        colours = str(description.parent / colours)
-    call = call_arguments(calls.use_profile, str(description))
-    return ("--factory-startup", *call), dict.fromkeys(COLOUR_VARIABLES, colours) if colours else {}
+    return ((), {}) if folders is None else profile_of_checkout(folders.checkout)
 
 
 def _without_file(program: Sequence[str], before: Sequence[str]) -> list[str]:

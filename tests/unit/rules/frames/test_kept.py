@@ -6,6 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from flamenco_p2p.farm.kept import Origin
 from flamenco_p2p.rules.frames import kept
 
 
@@ -52,7 +53,7 @@ def test_some_kept_frames_are_checked_but_never_many(proved: set[int]) -> None:
 )  # fmt: skip
 def test_files_follow_the_new_output_path(old: dict, new: dict, paths: dict[str, str]) -> None:
     assert kept.has_same_files(old, new)
-    assert kept.new_paths(paths, 7, old, new) == [*paths.values()]
+    assert kept.new_paths(paths, Origin(7, "", 7), old, new) == [*paths.values()]
 
 
 @pytest.mark.parametrize("other", [{"format": "JPEG"}, {"other_files": "z/d#.exr"}])

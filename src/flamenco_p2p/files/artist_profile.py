@@ -1,0 +1,24 @@
+"""Reads which add-ons and colours a job has brought along from the artist's Blender."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from flamenco_p2p.in_blender import calls
+from flamenco_p2p.in_blender.loader import call_arguments
+from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES
+from flamenco_p2p.system.disk import read_json
+from flamenco_p2p.wire.submissions import DESCRIPTION, FOLDER, BlenderProfile
+
+
+def profile_of_checkout(checkout: str) -> tuple[Sequence[str], Mapping[str, str]]:
+    """Return the arguments and environment variables with which Blender uses them. Blocks."""
+    description = Path(checkout, FOLDER, DESCRIPTION)
+    if (profile := read_json(description, BlenderProfile)) is None:
+        return (), {}
+    colours = profile.colours
+    if colours and "://" not in colours:
+        colours = str(description.parent / colours)
+    call = call_arguments(calls.use_profile, str(description))
+    return ("--factory-startup", *call), dict.fromkeys(COLOUR_VARIABLES, colours) if colours else {}

@@ -1,0 +1,28 @@
+"""A submission's request for the keys of a shot, to a Blender of its own. Both are JSON files."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TypedDict
+
+
+class KeyRequest(TypedDict):
+    """The frames, and the settings with which a job renders the open file."""
+
+    frames: Sequence[int]
+    limit_s: float  # later frames get no key
+    scene: str
+    scene_library: str
+    overrides: str  # their script
+    format: str
+    addons: dict[str, str]  # the titles of those that machines must have themselves, by module
+    answer_path: str
+
+
+class KeyAnswer(TypedDict):
+    """The keys of some frames, or what prevents them."""
+
+    maker: str
+    keys: dict[int, str]
+    stamps: dict[int, dict[str, str]]  # the metadata that depends on the frame, if it is known
+    obstacle: str

@@ -1,0 +1,75 @@
+"""Make the keys of a shot for a submission, with the settings that workers render it with."""
+
+from __future__ import annotations
+
+import json
+import os
+import threading
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import bpy
+
+from ..keys.key_pass import key_maker, make_keys
+from ..overrides import enforcement
+from ..protocol.keys import NoKeys
+from ..protocol.shot_keys import KeyAnswer, KeyRequest
+from ..rendering.scene_settings import set_format
+from ..scene.stamps import frame_stamps
+
+
+def answer_and_end(request_path: str) -> None:
+    """Write the answer to a request, and end Blender without the time for freeing the scene."""
+    request: KeyRequest = json.loads(Path(request_path).read_bytes())
+    _end_with_submission()
+    answer = KeyAnswer(maker=key_maker(), keys={}, stamps={}, obstacle="")
+    try:
+        _require_code_of_workers(request)
+        scene = _set_up(request)
+        for frame, found in make_keys(scene, request["frames"], request["limit_s"]).items():
+            answer["keys"][frame] = found.key
+            with suppress(ValueError):
+                stamps = frame_stamps(scene, frame).items()
+                answer["stamps"][frame] = {name.decode(): text.decode() for name, text in stamps}
+    except NoKeys as obstacle:
+        answer["obstacle"] = str(obstacle)
+    Path(request["answer_path"]).write_text(json.dumps(answer), encoding="ascii")
+    os._exit(0)
+
+
+def _end_with_submission() -> None:
+    """End Blender when stdin ends. On Windows, a read from stdin itself would block imports."""
+    source = os.dup(0)
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+
+    def wait() -> None:
+        if os.read(source, 1):  # else a program that starts Blender keeps stdin for itself
+            os.read(source, 1)
+            os._exit(1)
+
+    threading.Thread(target=wait, daemon=True).start()
+
+
+def _require_code_of_workers(request: KeyRequest) -> None:
+    """Raise `NoKeys` if workers may run Python code that does not run here."""
+    if bpy.app.autoexec_fail:
+        raise NoKeys("scripts that do not run here without “Auto Run Python Scripts”")
+    for module, title in request["addons"].items():
+        if module not in bpy.context.preferences.addons:
+            raise NoKeys(f"the add-on “{title}”")
+
+
+def _set_up(request: KeyRequest) -> Any:
+    """Choose the job's scene, and give it the job's overrides and format."""
+    for scene in bpy.data.scenes:
+        library = scene.library.name if scene.library else ""
+        is_named = (scene.name, library) == (request["scene"], request["scene_library"])
+        if is_named and scene != bpy.context.scene:
+            bpy.context.window.scene = scene
+    if request["scene"] not in ("", bpy.context.scene.name):
+        raise NoKeys(f"the missing scene “{request['scene']}”")
+    if request["overrides"]:
+        enforcement.hold(request["overrides"])
+    set_format(request["format"])
+    return bpy.context.scene

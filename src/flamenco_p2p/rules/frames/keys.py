@@ -1,0 +1,78 @@
+"""Decide which earlier pictures a new version takes by their keys, and what keys may cost."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Container, Iterable, Mapping
+from typing import Final, NamedTuple
+
+KEYS_SINCE: Final = (4, 5)  # the version of Blender
+
+_SHARE_FOR_NOTHING: Final = 0.03  # of the render time
+_SHARE_OF_SAVINGS: Final = 0.5
+_LEAST_S: Final = 20.0  # Blender must open two files, however short their frames are
+_LEAST_FOR_OLDER_S: Final = 3.0
+
+_VERSION_NUMBER: Final = re.compile(r"(?:[\W_]v)?[\W_]*\d+$")
+
+
+class Picture(NamedTuple):
+    """A frame of an earlier job."""
+
+    job_id: str
+    frame: int
+
+
+def shot_name(stem: str) -> str:
+    """Return what the names of a shot's files share: `shot` for `shot1` and for `Shot_v02`."""
+    return _VERSION_NUMBER.sub("", stem.casefold())
+
+
+def is_same_shot(stem: str, other: str) -> bool:
+    """Return whether two files may be versions of a shot, such as `sh010` and `sh010_v2`."""
+    names = {stem.casefold(), shot_name(stem)}
+    return not names.isdisjoint({other.casefold(), shot_name(other)})
+
+
+def spread_order(frames: Iterable[int]) -> list[int]:
+    """Sort frames so that each beginning samples the whole shot, alike in all its versions."""
+    return sorted(frames, key=lambda frame: f"{frame % 2**21:021b}"[::-1])
+
+
+def known_pictures(
+    keys: Mapping[int, str], earlier: Mapping[str, Mapping[int, str]], may_move: Container[int]
+) -> dict[int, Picture]:
+    """Return a picture for each frame whose key an earlier job has.
+
+    `earlier`: the keys of jobs, the preferred job first. Within a job, the frame with the same
+    number is preferred. Only the frames of `may_move` take a picture that has another number.
+    """
+    found: dict[int, Picture] = {}
+    for job_id, old_keys in earlier.items():
+        frame_of = {key: frame for frame, key in old_keys.items()}
+        for frame, key in keys.items():
+            if old_keys.get(frame) == key:
+                found.setdefault(frame, Picture(job_id, frame))
+            elif key in frame_of and frame in may_move:
+                found.setdefault(frame, Picture(job_id, frame_of[key]))
+    return found
+
+
+def comparable_keys(recorded: Mapping[int, str], keys: Collection[str]) -> Mapping[int, str]:
+    """Return the keys that workers have recorded, if they evaluate the scene as this machine does.
+
+    Another processor may round differently. Only an equal key shows that it does not.
+    """
+    return {} if {*keys}.isdisjoint(recorded.values()) else recorded
+
+
+def time_for_keys_s(frames: int, found: int, frame_s: float) -> float:
+    """Return how long the keys of a new version and its last one may take in all."""
+    for_nothing_s = max(_LEAST_S, _SHARE_FOR_NOTHING * frames * frame_s)
+    return for_nothing_s + _SHARE_OF_SAVINGS * found * frame_s
+
+
+def time_for_older_keys_s(due: int, found: int, frame_s: float) -> float:
+    """Return the same for all older versions, which can only save the frames that are still due."""
+    for_nothing_s = max(_LEAST_FOR_OLDER_S, _SHARE_FOR_NOTHING * due * frame_s)
+    return for_nothing_s + _SHARE_OF_SAVINGS * found * frame_s

@@ -1,0 +1,89 @@
+"""Finds the earlier jobs of a shot that have rendered it with the same settings."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from flamenco_p2p.farm.kept import FinishedFrame
+from flamenco_p2p.rules.frames.keys import is_same_shot
+from flamenco_p2p.submit.job_sources import JobSource
+from flamenco_p2p.submit.out_of_date import Comparison, differing_keys, differing_settings
+from flamenco_p2p.system import drives
+from flamenco_p2p.wire.submissions import BlenderProfile
+
+BESIDES_PICTURES: Final = frozenset(
+    {
+        "frames", "skipped_frames", "skipped_folder", "fps", "sound", "video_folder", "overwrite",
+        "render_output_root", "render_output_path", "add_path_components", "no_extension",
+        "frame_files", "other_files", "node_folders", "output_rules", "image_file_extension",
+        "view_settings", "scene_samples",
+    }
+)  # fmt: skip
+"""Settings that choose the frames, their files and the video, or only describe the scene."""
+_FILE_NAME: Final = frozenset({"blendfile", "shown_file"})
+
+
+async def jobs_of_shot(comparison: Comparison, blendfile: str) -> list[JobSource]:
+    """Return the jobs of a file and of those beside it with another number, the newest first."""
+    paths = await drives.run(blendfile, _numbered_files, Path(blendfile))
+    return await asyncio.to_thread(comparison.sources.find, paths=[blendfile, *paths])
+
+
+def _numbered_files(path: Path) -> list[Path]:
+    with suppress(OSError):
+        return [one for one in path.parent.glob("*.blend") if is_same_shot(one.stem, path.stem)]
+    return []
+
+
+def has_same_settings(old: JobSource, new: JobSource) -> bool:
+    """What follows the scene may differ: that is a change of the file."""
+    chosen = {"scene", *old.recipe.settings, *new.recipe.settings} - BESIDES_PICTURES - _FILE_NAME
+    return (
+        old.job.get("type") == new.job.get("type")
+        and old.recipe.labels == new.recipe.labels
+        and not differing_keys(old.job.get("overrides", {}), new.overrides)
+        and not chosen & differing_settings(old, new)
+    )
+
+
+def other_surroundings(old: JobSource, new: JobSource) -> list[str]:
+    """Name what makes the same file render differently in the same Blender."""
+
+    def facts(source: JobSource) -> dict[str, object]:
+        job, wanted = source.job, source.wanted
+        return {
+            "the job type": job.get("type_etag"),
+            "the choice of devices": job.get("device", {}).get("cpu_allowed"),
+            "the colour configuration": wanted.profile.colours,
+            "the add-ons": _addons(wanted.profile),
+            "the copied folders": sorted(wanted.whole_folders),
+        }
+
+    return [f"{name} changed" for name in differing_keys(facts(old), facts(new))]
+
+
+def _addons(profile: BlenderProfile) -> dict[str, object]:
+    return {one.module: (one.path, one.preferences, one.copy) for one in profile.addons}
+
+
+async def frames_of_submitted_files(
+    comparison: Comparison, old: JobSource, frames: Sequence[FinishedFrame]
+) -> set[int]:
+    """Return those of a job's frames that show its files as they were submitted.
+
+    Others were kept on request, or rendered after a file in a shared folder was saved.
+    """
+    proved = [one for one in frames if one.is_proved]
+    if old.output:  # its files were copied
+        return {one.frame for one in proved}
+    # Flamenco's worker and older versions do not tell what they have opened.
+    is_doubtful = await comparison.was_saved_meanwhile(old)
+    return {
+        one.frame
+        for one in proved
+        if (old.was_submitted(one.opened) if one.opened else not is_doubtful)
+    }

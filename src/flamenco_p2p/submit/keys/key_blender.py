@@ -1,0 +1,154 @@
+"""Runs a Blender that opens one version of a shot as workers do, and makes keys of its frames.
+
+Keys that one Blender has made can be compared, whichever machines have rendered the frames.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.files.artist_profile import profile_of_checkout
+from flamenco_p2p.files.folders import temporary_folder
+from flamenco_p2p.in_blender import calls
+from flamenco_p2p.in_blender.loader import call_arguments
+from flamenco_p2p.in_blender.protocol.shot_keys import KeyAnswer, KeyRequest
+from flamenco_p2p.rules.files.transfer_mode import CHECKOUT_REFERENCE
+from flamenco_p2p.rules.frames.output_files import saves_only_passes
+from flamenco_p2p.rules.frames.overrides import override_script
+from flamenco_p2p.submit.context import SubmissionContext
+from flamenco_p2p.submit.job_settings import IDLE_S, running_blender
+from flamenco_p2p.submit.job_sources import JobSource
+from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES
+from flamenco_p2p.system.disk import read_json
+from flamenco_p2p.system.process_activity import idle_timeout
+
+log = logging.getLogger(__name__)
+
+_VIDEO_FORMATS: Final = ("FFMPEG", "AVI_RAW", "AVI_JPEG")  # their frames are PNG files
+_LOGGED_BYTES: Final = 2000
+
+
+class ShotFiles(NamedTuple):
+    """The files of a version: stored ones with a `manifest`, else those in the artist's folder."""
+
+    source: JobSource
+    blendfile: str
+    overrides: Mapping[str, Any]  # their paths fit `blendfile`
+    manifest: Blob | None = None
+
+
+class _Setup(NamedTuple):
+    checkout: str = ""
+    prefix: Sequence[str] = ()  # of the command line
+    profile: Sequence[str] = ()  # the arguments for the job's copied add-ons
+    variables: Mapping[str, str] = {}
+
+
+@dataclass(eq=False)
+class KeyBlender:
+    _program: Sequence[str]
+    _context: SubmissionContext
+
+    @property
+    def opens_stored_files(self) -> bool:
+        return self._context.workspaces is not None
+
+    async def ask(
+        self, files: ShotFiles, frames: Sequence[int], limit_s: float
+    ) -> KeyAnswer | None:
+        """Return the keys of the first frames; None if the files are gone, or Blender fails."""
+        if not self._program:
+            return None
+        try:
+            async with (
+                temporary_folder(self._context.folder) as folder,
+                self._laid_out(files, folder.name) as setup,
+            ):
+                request = _request(files, setup, frames, limit_s, folder / "answer.json")
+                return await self._run(files, setup, request, folder)
+        except (FarmError, OSError) as error:
+            log.info("no keys of “%s”: %r", files.source.wanted.blendfile, error)
+            return None
+
+    @asynccontextmanager
+    async def _laid_out(self, files: ShotFiles, name: str) -> AsyncIterator[_Setup]:
+        workspaces, manifest = self._context.workspaces, files.manifest
+        if workspaces is None or manifest is None:
+            colours = files.source.wanted.profile.colours
+            yield _Setup(variables=dict.fromkeys(COLOUR_VARIABLES, colours) if colours else {})
+            return
+
+        def enter() -> _Setup:
+            checkout = workspaces.enter(name, manifest, keep=False, alone=True)
+            return _Setup(checkout, workspaces.command_prefix, *profile_of_checkout(checkout))
+
+        try:
+            yield await asyncio.to_thread(enter)
+        finally:
+            await asyncio.to_thread(workspaces.leave, name)
+
+    async def _run(
+        self, files: ShotFiles, setup: _Setup, request: KeyRequest, folder: Path
+    ) -> KeyAnswer | None:
+        request_path, output = folder / "request.json", folder / "log.txt"
+        await asyncio.to_thread(request_path.write_bytes, msgspec.json.encode(request))
+        argv = [*setup.prefix, *self._program, *self._opening_arguments(files, setup)]
+        argv += call_arguments(calls.write_shot_keys, str(request_path))
+        async with (
+            running_blender(argv, output, setup.variables) as process,
+            idle_timeout(IDLE_S) as watch,
+        ):
+            if process.stdin is not None:
+                process.stdin.write(b"\n")  # Blender ends with a pipe that it has read from
+            watch(process.pid)
+            await process.wait()
+        answer = await asyncio.to_thread(read_json, Path(request["answer_path"]), KeyAnswer)
+        if answer is None:
+            end = (await asyncio.to_thread(output.read_bytes))[-_LOGGED_BYTES:]
+            log.warning("Blender has made no keys: %s", end.decode(errors="replace"))
+        return answer
+
+    def _opening_arguments(self, files: ShotFiles, setup: _Setup) -> list[str]:
+        """Where no worker would run the file's scripts, the artist's preferences decide."""
+        arguments = ["-b", "--python-exit-code", "1"]
+        if self._context.runs_scripts():
+            arguments.append("-y")
+            if not (setup.profile or files.source.wanted.profile.addons):
+                arguments.append("--factory-startup")
+        settings = files.source.job["settings"]
+        shown_file = str(settings.get("shown_file") or "")
+        saves = not saves_only_passes(str(settings.get("output_rules") or ""))
+        return [
+            *arguments,
+            *setup.profile,
+            *call_arguments(calls.prepare_blender, setup.checkout),
+            files.blendfile.replace(CHECKOUT_REFERENCE, setup.checkout or CHECKOUT_REFERENCE, 1),
+            *call_arguments(calls.prepare_scenes, shown_file, setup.checkout, has_output=saves),
+        ]
+
+
+def _request(
+    files: ShotFiles, setup: _Setup, frames: Sequence[int], limit_s: float, answer: Path
+) -> KeyRequest:
+    settings = files.source.job["settings"]
+    addons = () if setup.profile else files.source.wanted.profile.addons
+    return KeyRequest(
+        frames=frames,
+        limit_s=limit_s,
+        scene=settings.get("scene") or "",
+        scene_library=settings.get("scene_library") or "",
+        overrides=override_script(files.overrides) if files.overrides else "",
+        format="PNG" if settings.get("format") in _VIDEO_FORMATS else settings.get("format", ""),
+        addons={one.module: one.title or one.module for one in addons},
+        answer_path=str(answer),
+    )

@@ -1,0 +1,130 @@
+"""Makes the keys of a new version and the missing ones of earlier versions, while that pays."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from statistics import fmean
+from typing import Final
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.kept import Origin
+from flamenco_p2p.rules.frames import keys as rules
+from flamenco_p2p.submit.keys.key_blender import KeyBlender, ShotFiles
+from flamenco_p2p.submit.keys.stored_keys import StoredKeys, read_keys, save_keys
+from flamenco_p2p.submit.keys.versions import Version, files_of
+from flamenco_p2p.submit.out_of_date import Comparison
+
+_FAILED: Final = "a missing or failing Blender on the submitting machine"
+
+
+@dataclass(eq=False)
+class KeySearch:
+    """One search. `keys`: those of the new version. `obstacle`: what prevents them, or ""."""
+
+    _blender: KeyBlender
+    _comparison: Comparison
+    _new: ShotFiles
+    _versions: Sequence[Version]
+    keys: dict[int, str] = field(default_factory=dict)
+    maker: str = ""
+    obstacle: str = ""
+    _stamps: dict[int, dict[str, str]] = field(default_factory=dict)
+    _made: dict[str, dict[int, str]] = field(default_factory=dict)  # on this machine, by job
+    _given_up: set[str] = field(default_factory=set)  # jobs that get no more keys
+
+    async def run(self) -> None:
+        """Raises `FarmError`."""
+        if not self._versions:
+            return
+        last, *older = self._versions
+        count, frame_s = len(self._new.source.frames), self._frame_s()
+        left_s = _countdown(lambda: rules.time_for_keys_s(count, len(self._found()), frame_s))
+        while not self.obstacle and (limit_s := left_s() / 2) > 0:
+            has_new = await self._add_new_keys(limit_s)
+            if not (await self._add_keys_of(last, limit_s) or has_new):
+                break
+        found = len(self._found())
+        left_s = _countdown(
+            lambda: rules.time_for_older_keys_s(count - found, len(self._found()) - found, frame_s)
+        )
+        for version in older:
+            while (limit_s := left_s()) > 0:
+                if not await self._add_keys_of(version, limit_s):
+                    break
+
+    def origins(self) -> list[Origin]:
+        """Return where the frames can come from whose keys are known."""
+        return [
+            Origin(frame, *picture, {} if picture.frame == frame else self._stamps[frame])
+            for frame, picture in sorted(self._found().items())
+        ]
+
+    def decided_frames(self, job_id: str) -> set[int]:
+        """Return the frames that have a key both now and in an earlier job."""
+        versions = (one for one in self._versions if one.source.job_id == job_id)
+        return {frame for one in versions for frame in self.keys.keys() & self._keys_of(one)}
+
+    def _frame_s(self) -> float:
+        """Return the mean render time of the last version that has rendered anything."""
+        for version in self._versions:
+            if times := [one.took_ms for one in version.finished.frames if one.took_ms]:
+                return fmean(times) / 1000
+        return 0.0
+
+    def _found(self) -> dict[int, rules.Picture]:
+        earlier = {one.source.job_id: self._keys_of(one) for one in self._versions}
+        return rules.known_pictures(self.keys, earlier, self._stamps)
+
+    def _keys_of(self, version: Version) -> dict[int, str]:
+        """The key that a worker has recorded is that of the file which it has really opened."""
+        own = (one.key for one in version.finished.frames if one.key)
+        recorded = {one.frame: one.key for one in own if one.maker == self.maker}
+        made = self._made.get(version.source.job_id, {})
+        usable = {frame: key for frame, key in made.items() if frame in version.as_submitted}
+        return {**usable, **rules.comparable_keys(recorded, self.keys.values())}
+
+    async def _add_new_keys(self, limit_s: float) -> bool:
+        """Make keys of the new version; return whether it has lacked any."""
+        if not (frames := self._new.source.frames - self.keys.keys()):
+            return False
+        answer = await self._blender.ask(self._new, rules.spread_order(frames), limit_s)
+        if answer is None or answer["obstacle"]:
+            self.keys, self.obstacle = {}, answer["obstacle"] if answer else _FAILED
+            return True
+        self.maker = answer["maker"]
+        self.keys |= answer["keys"]
+        self._stamps |= answer["stamps"]
+        for job_id in {one.source.job_id for one in self._versions} - self._made.keys():
+            sources = self._comparison.sources
+            self._made[job_id] = await asyncio.to_thread(read_keys, sources, job_id, self.maker)
+        return True
+
+    async def _add_keys_of(self, version: Version, limit_s: float) -> bool:
+        """Make keys that an earlier version lacks, if they can help; return whether any came."""
+        job_id, frames = version.source.job_id, version.as_submitted - self._keys_of(version).keys()
+        if not frames or job_id in self._given_up or len(self._found()) == len(self.keys):
+            return False
+        has_store = self._blender.opens_stored_files
+        for files in await files_of(self._comparison, version.source, has_store=has_store):
+            answer = await self._blender.ask(files, rules.spread_order(frames), limit_s)
+            if answer and answer["keys"] and await self._is_unchanged(files):
+                self._made[job_id] |= answer["keys"]
+                stored = StoredKeys(self.maker, self._made[job_id])
+                await asyncio.to_thread(save_keys, self._comparison.sources, job_id, stored)
+                return True
+        self._given_up.add(job_id)
+        return False
+
+    async def _is_unchanged(self, files: ShotFiles) -> bool:
+        """The artist may save while Blender reads from their folder."""
+        if files.manifest is not None:
+            return True
+        return files in await files_of(self._comparison, files.source, has_store=False)
+
+
+def _countdown(allowed_s: Callable[[], float]) -> Callable[[], float]:
+    """Return a function for the time that is left from now on, of an allowance that may grow."""
+    began_s = clock.steady_s()
+    return lambda: allowed_s() - (clock.steady_s() - began_s)

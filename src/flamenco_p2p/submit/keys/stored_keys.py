@@ -1,0 +1,34 @@
+"""The keys that this machine has made for its jobs. They lie beside the `job_sources`.
+
+They are a cache: lost ones are made again from the job's files. All functions block.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+
+from flamenco_p2p.submit.job_sources import JobSources
+from flamenco_p2p.system.disk import read_json, write_quickly
+
+_FOLDER: Final = "keys"
+
+
+class StoredKeys(Struct, frozen=True):
+    maker: str
+    keys: dict[int, str]
+
+
+def read_keys(sources: JobSources, job_id: str, maker: str) -> dict[int, str]:
+    stored = read_json(sources.folder / _FOLDER / f"{job_id}.json", StoredKeys)
+    return stored.keys if stored and stored.maker == maker else {}
+
+
+def save_keys(sources: JobSources, job_id: str, stored: StoredKeys) -> None:
+    with suppress(OSError):
+        (sources.folder / _FOLDER).mkdir(parents=True, exist_ok=True)
+        write_quickly(sources.folder / _FOLDER / f"{job_id}.json", msgspec.json.encode(stored))
+        sources.forget_oldest(f"{_FOLDER}/*")

@@ -1,0 +1,118 @@
+"""The earlier versions whose pictures a submission may take, and where their files are."""
+
+from __future__ import annotations
+
+import math
+import os
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from flamenco_p2p import routes
+from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.farm.kept import FinishedFrames
+from flamenco_p2p.rules.frames.kept import has_same_files
+from flamenco_p2p.rules.frames.keys import KEYS_SINCE
+from flamenco_p2p.submit import earlier_versions
+from flamenco_p2p.submit.context import awaited_ids
+from flamenco_p2p.submit.file_upload import present_version
+from flamenco_p2p.submit.job_sources import JobSource
+from flamenco_p2p.submit.keys.key_blender import ShotFiles
+from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
+from flamenco_p2p.submit.out_of_date import Comparison
+from flamenco_p2p.system import drives
+from flamenco_p2p.wire.submissions import SubmissionWanted
+
+
+class Version(NamedTuple):
+    source: JobSource
+    finished: FinishedFrames
+    as_submitted: set[int]  # the frames for which keys can be made from its files
+
+
+async def versions_for_keys(comparison: Comparison, new: JobSource, most: int) -> list[Version]:
+    """Return them, the newest first. One series of Blender has rendered all. Raises `FarmError`."""
+    if not _can_have_keys(new):
+        return []
+    jobs = await earlier_versions.jobs_of_shot(comparison, new.wanted.blendfile)
+    found: list[Version] = []
+    # Other numbers may be other shots, so the file's own jobs come first.
+    for old in sorted(jobs, key=lambda one: not one.is_its_blend(new.wanted.blendfile)):
+        if not (_renders_alike(old, new) and await _has_its_frames(comparison, old, jobs)):
+            continue
+        finished = await comparison.finished_frames(old.job_id)
+        is_same_series = all(one.finished.blender == finished.blender for one in found)
+        if is_same_series and _has_usable_pictures(old, finished, new):
+            own = await earlier_versions.frames_of_submitted_files(comparison, old, finished.frames)
+            found.append(Version(old, finished, own))
+        if len(found) == most:
+            break
+    return found
+
+
+async def _has_its_frames(comparison: Comparison, old: JobSource, jobs: list[JobSource]) -> bool:
+    """The farm does not notice if another job replaces the frames in a shared folder."""
+    if await comparison.status(old.job_id) == "deleted" or await comparison.other_overrides(old):
+        return False
+    return bool(old.output) or not await comparison.replaced(old, jobs)
+
+
+def _can_have_keys(source: JobSource) -> bool:
+    """Other job types may do more than render, and awaited results are not among the files."""
+    return source.job.get("type") == DEFAULT_JOB_TYPE and not awaited_ids(source.job)
+
+
+def _renders_alike(old: JobSource, new: JobSource) -> bool:
+    return (
+        _can_have_keys(old)
+        and earlier_versions.has_same_settings(old, new)
+        and not earlier_versions.other_surroundings(old, new)
+        and has_same_files(old.job["settings"], new.job["settings"])
+    )
+
+
+def _has_usable_pictures(old: JobSource, finished: FinishedFrames, new: JobSource) -> bool:
+    """A file may have been saved since by the newer Blender that has rendered it."""
+    need = new.job.get("blender", {})
+    if finished.blender and tuple(map(int, finished.blender.split("."))) < KEYS_SINCE:
+        return False
+    is_same = old.job.get("blender", {}) == need or finished.blender == need.get("version")
+    return is_same and not finished.lacks_blender and any(one.is_proved for one in finished.frames)
+
+
+def files_of_new(wanted: SubmissionWanted, job: dict[str, Any], *, has_store: bool) -> ShotFiles:
+    """Return the files of a job that is about to be submitted. `has_store`: this is a node."""
+    source, stored = JobSource.of_request(wanted), job.get("storage", {}).get("files")
+    if not (has_store and stored):
+        return ShotFiles(source, wanted.blendfile, source.overrides)
+    manifest = Blob(stored["sha"], stored["size"])
+    return ShotFiles(source, job["settings"]["blendfile"], job.get("overrides", {}), manifest)
+
+
+async def files_of(comparison: Comparison, old: JobSource, *, has_store: bool) -> list[ShotFiles]:
+    """Return where a job's files may still be as it has rendered them. Raises `FarmError`."""
+    changed = await comparison.changed_files(old)
+    main = old.blends.get("")
+    others_changed = any(not old.is_its_blend(path) for path in changed)
+    found = []
+    job = await comparison.farm.call(routes.FETCH_JOB, old.job_id)
+    if has_store and job.storage and (stored := job.storage.files):
+        reads = (await comparison.farm.call(routes.FETCH_JOB_READS, old.job_id)).reads
+        looks_elsewhere = old.wanted.missing_ok or reads
+        if not (looks_elsewhere and others_changed):
+            blendfile = as_record(job.settings, dict[str, Any])["blendfile"]
+            found.append(ShotFiles(old, blendfile, old.overrides, Blob(stored.sha, stored.size)))
+    if main and main[1] and not others_changed:
+        path = old.wanted.blendfile
+        same = await drives.run(path, _file_with, comparison, path, main[1], step_s=math.inf)
+        found += [ShotFiles(old, same, old.job.get("overrides", {}))] if same else []
+    return found
+
+
+def _file_with(comparison: Comparison, blendfile: str, sha: str) -> str:
+    """Return the .blend if it has some content, or Blender's backup of it, or "". Blocks."""
+    for path in (blendfile, f"{blendfile}1"):
+        with suppress(OSError):
+            if comparison.sources.digest(present_version(os.fsencode(path))) == sha:
+                return path
+    return ""

@@ -1,0 +1,29 @@
+"""Finds the Blenders with which this machine opens scenes for submissions."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from pathlib import Path
+
+from flamenco_p2p.config import load_config
+from flamenco_p2p.files.copy_folder import CopyFolder
+from flamenco_p2p.rules.frames.keys import KEYS_SINCE
+from flamenco_p2p.system.blender_variables import start_script
+from flamenco_p2p.worker.programs import BlenderRequirement, NoBlender, Programs, find_blenders
+
+
+async def own_blenders(data_dir: Path, named: str = "") -> Programs:
+    """`named`: the artist's Blender, if it may be in no usual place."""
+    settings = await asyncio.to_thread(load_config, data_dir, {}, {})
+    copies = await asyncio.to_thread(CopyFolder(data_dir).blenders)
+    script = start_script(data_dir, named)  # the add-on saves one if `named` may need it
+    artists = [str(script), named] if await asyncio.to_thread(script.exists) else [named]
+    return await find_blenders([*filter(None, artists), *settings.config.blenders], copies)
+
+
+async def blender_for_keys(data_dir: Path, named: str, saved_by: tuple[int, int]) -> Sequence[str]:
+    """Return the command of the Blender for a file; nothing if that cannot make keys."""
+    programs = await own_blenders(data_dir, named)
+    blender = programs.choose_blender(BlenderRequirement(saved_by, newer_allowed=True))
+    return () if isinstance(blender, NoBlender) or blender.version < KEYS_SINCE else blender.argv
