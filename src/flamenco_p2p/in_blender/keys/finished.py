@@ -1,0 +1,62 @@
+"""The digest of how a rendered picture is finished: compositor, colours, burnt-in text, format."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import bpy
+
+from ..scene import compositor
+from ..scene.sequencer import top_strips
+from .digests import Digests
+from .left_out import FINISH
+from .plans import listed_properties
+from .reading import Reading
+
+# A compositor only counts if it runs.
+_OF_COMPOSITOR = ("compositor_effects", "compositing_node_group", "node_tree", "use_nodes")
+# These texts show settings, or what `_add_burnt_in_text` adds. Any other may differ in each frame.
+_STEADY_STAMPS = ("camera", "filename", "frame_range", "labels", "lens", "marker", "note", "scene")
+
+
+def finished_digest(digests: Digests) -> bytes:
+    """Return the digest for the frame that is evaluated now."""
+    reading = Reading(digests.walk)
+    original = digests.walk.graph.scene
+    scene = digests.walk.graph.scene_eval
+    reading.add(digests.walk.survey.colours)
+    for owner in (scene, scene.render):
+        for name in listed_properties(owner, [FINISH]):
+            if name not in _OF_COMPOSITOR:
+                reading.add_value(getattr(owner, name))
+    if compositor.trees(original):
+        reading.add_value(getattr(scene, "compositor_effects", None) or compositor.trees(scene))
+        reading.add_pointer(scene.camera)
+    # With strips that are all muted, old Blenders save an empty picture.
+    reading.add(any(strip.type != "SOUND" for strip in top_strips(original)))
+    if scene.render.use_stamp:
+        _add_burnt_in_text(reading, original, scene.render)
+    return digests.of_reading(reading)
+
+
+def _add_burnt_in_text(reading: Reading, scene: Any, render: Any) -> None:
+    markers = [marker for marker in scene.timeline_markers if marker.frame <= scene.frame_current]
+    texts = {
+        "camera": scene.camera and scene.camera.name,
+        "filename": bpy.data.filepath,
+        "frame": len(str(scene.frame_end)),  # the number is padded to this length
+        "frame_range": (scene.frame_start, scene.frame_end),
+        "marker": markers and max(markers, key=lambda marker: marker.frame).name,
+        "scene": scene.name,
+        "sequencer_strip": [
+            (strip.name, strip.channel, strip.mute, strip.frame_final_start, strip.frame_final_end)
+            for strip in top_strips(scene)
+            if strip.type != "SOUND"
+        ],
+    }
+    for name in dir(render):
+        if name.startswith("use_stamp_") and getattr(render, name):
+            stamp = name.removeprefix("use_stamp_")
+            reading.add(texts.get(stamp))
+            if stamp not in _STEADY_STAMPS:
+                reading.add_frame_number("the burnt-in metadata")

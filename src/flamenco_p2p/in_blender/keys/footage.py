@@ -1,0 +1,85 @@
+"""Read images and movie clips by the content of the files that they show."""
+
+from __future__ import annotations
+
+from array import array
+from pathlib import Path
+from typing import Any
+
+from ..protocol.keys import NoKeys
+from .files import file_digest, number_in, path_of, with_number
+from .reading import Reading
+
+_FIRST_TILE = 1001
+_SOURCES = ("FILE", "GENERATED", "TILED", "SEQUENCE", "MOVIE")  # a Viewer shows the frame before
+
+
+def add_image(reading: Reading, image: Any) -> None:
+    """Add an image's pixels. Those of a sequence depend on its user; see `add_shown_frame`."""
+    if image.source not in _SOURCES or image.use_multiview:
+        raise NoKeys(f"the image “{image.name}”")
+    if image.is_dirty:  # a script has painted it
+        pixels = array("f", [0]) * len(image.pixels)
+        image.pixels.foreach_get(pixels)
+        reading.add(image.size[:])
+        reading.add_bytes(pixels)
+    path = path_of(image, image.filepath)
+    if image.source == "TILED":
+        reading.add([file_digest(_tile_path(path, tile.number)) for tile in image.tiles])
+    elif image.source == "MOVIE" or (image.source == "FILE" and not image.packed_file):
+        reading.add(file_digest(path))
+
+
+def _tile_path(path: Path, number: int) -> Path:
+    row, column = divmod(number - _FIRST_TILE, 10)
+    name = path.name.replace("<UDIM>", str(number))
+    return path.parent / name.replace("<UVTILE>", f"u{column + 1}_v{row + 1}")
+
+
+def add_packed_file(reading: Reading, packed: Any) -> None:
+    reading.add_bytes(packed.data)
+
+
+def add_shown_frame(reading: Reading, owner: Any) -> None:
+    """Add the picture of a sequence or movie that a node or texture shows now."""
+    image = getattr(owner, "image", None)
+    if image is None or image.source not in ("SEQUENCE", "MOVIE"):
+        return
+    user = getattr(owner, "image_user", owner)
+    for frame in reading.present_frames():
+        number = _shown_number(user, frame)
+        if image.source == "MOVIE":
+            reading.add(number)
+        else:
+            reading.add(file_digest(with_number(path_of(image, image.filepath), number)))
+
+
+def _shown_number(user: Any, frame: int) -> int:
+    length = user.frame_duration
+    if not length:
+        return 0
+    position = frame - user.frame_start + 1
+    if user.use_cyclic:
+        position = position % length or length
+    return int(min(max(position, 0), length) + user.frame_offset)
+
+
+def check_still_images(_: Reading, owner: Any) -> None:
+    """Refuse moving images where Python cannot see which of their pictures is shown."""
+    for name in ("stroke_image", "fill_image", "default_value"):
+        image = getattr(owner, name, None)
+        if image and image.source in ("SEQUENCE", "MOVIE"):
+            raise NoKeys(f"the image “{image.name}”")
+
+
+def add_clip(reading: Reading, clip: Any) -> None:
+    title = f"the movie clip “{clip.name}”"
+    if clip.animation_data:  # stabilizing reads its curves at other times
+        raise NoKeys(title)
+    reading.add_frame_number(title)
+    path = path_of(clip, clip.filepath)
+    reading.add(file_digest(path))
+    if clip.source == "SEQUENCE":
+        shift = (number_in(path) or 0) - clip.frame_start + clip.frame_offset
+        for frame in reading.present_frames():
+            reading.add(file_digest(with_number(path, frame + shift)))

@@ -1,0 +1,114 @@
+"""Read an object's own settings, and the data that it shows."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import bpy
+
+from ..protocol.keys import NoKeys
+from ..tables import timeless_types
+from .files import file_digest, path_of
+from .geometry import add_attributes, add_grids, add_weights
+from .particles import add_particles, add_smoke
+from .reading import Reading
+from .stored_data import stored_arrays
+
+_SHOWN_AS_MESHES = ("CURVE", "FONT", "SURFACE", "META")  # Blender adds an instance with the mesh
+
+
+def add_object(reading: Reading, obj: Any) -> None:
+    """Add all of an evaluated object but its place, its data and its materials."""
+    reading.add_struct(obj)
+    root = obj
+    while root.parent:
+        root = root.parent
+    reading.add(obj.name, root.name)  # for random numbers in shaders, and for Cryptomatte
+    _add_layer_flags(reading, obj.original)
+    for modifier in obj.modifiers:
+        if modifier.show_render:
+            _add_modifier(reading, obj, modifier)
+    for effect in obj.shader_effects:
+        if effect.type not in timeless_types.MODIFIERS:
+            reading.add_frame_number(f"the effect “{effect.name}” of “{obj.name}”")
+    add_particles(reading, obj)
+    if obj.type == "LIGHT_PROBE" and reading.walk.survey.engine.startswith("BLENDER_EEVEE"):
+        _add_baked_light(reading, obj.original)
+
+
+def _add_layer_flags(reading: Reading, obj: Any) -> None:
+    """Add whether an object's collections make it a holdout, or only indirectly visible."""
+    layers = [reading.walk.graph.view_layer]
+    scene = reading.walk.graph.scene
+    while scene := scene.background_set:
+        layers += scene.view_layers
+    for layer in layers:
+        reading.add(obj.holdout_get(view_layer=layer), obj.indirect_only_get(view_layer=layer))
+
+
+def _add_modifier(reading: Reading, obj: Any, modifier: Any) -> None:
+    """Add what engines read of a modifier. By its type, Cycles decides whether to blur a shape."""
+    reading.add(modifier.type)
+    if modifier.type == "SUBSURF":
+        owners = modifier, getattr(obj, "cycles", None)  # the switch has moved in 5.0
+        if any(getattr(owner, "use_adaptive_subdivision", False) for owner in owners):
+            reading.add_struct(modifier)
+    elif modifier.type == "FLUID":
+        domain = modifier.domain_settings
+        if domain and domain.domain_type == "GAS":
+            add_smoke(reading, domain)
+
+
+def _add_baked_light(reading: Reading, probe: Any) -> None:
+    if bpy.app.version < (4, 2):  # the scene has the bake
+        reading.add(file_digest(Path(bpy.data.filepath)))
+    elif probe.data.type != "VOLUME":
+        return
+    elif library := probe.library:
+        reading.add(file_digest(path_of(library, library.filepath)))
+    else:
+        for values in stored_arrays(probe):
+            reading.add_bytes(values)
+
+
+def add_data(reading: Reading, obj: Any) -> None:
+    """Add the geometry, light or camera that an object or an instance shows."""
+    data = obj.data
+    if obj.type in _SHOWN_AS_MESHES:
+        reading.add(data.use_auto_texspace or (data.texspace_location, data.texspace_size))
+    elif obj.type != "MESH":
+        reading.add_struct(data)
+        if obj.type == "VOLUME":
+            add_grids(reading, obj)
+    elif data.is_editmode:  # its arrays are empty
+        _add_mesh(reading, obj, obj.to_mesh())
+        obj.to_mesh_clear()
+    else:
+        _add_mesh(reading, obj, data)
+
+
+def _add_mesh(reading: Reading, obj: Any, mesh: Any) -> None:
+    reading.add_struct(mesh)
+    if names := reading.walk.survey.geometry_names:
+        add_weights(reading, obj, mesh, names)
+
+
+def add_instance_attributes(reading: Reading, source: Any) -> None:
+    """Add the attributes that shaders ask of the instances in an object, collection or geometry."""
+    inner = []
+    if isinstance(source, bpy.types.Collection):
+        inner = [obj.evaluated_get(reading.walk.graph) for obj in source.all_objects]
+    elif not isinstance(source, bpy.types.Object):
+        if points := source.instances_pointcloud():
+            names = reading.walk.survey.instancer_names
+            add_attributes(reading, filter(None, map(points.attributes.get, names)))
+            inner = source.instance_references()
+    elif source.is_evaluated and any(modifier.type == "NODES" for modifier in source.modifiers):
+        if not hasattr(source, "evaluated_geometry"):
+            raise NoKeys(f"the attributes of the instances of “{source.name}”")
+        inner = [source.evaluated_geometry()]
+    elif source.instance_type == "COLLECTION":
+        inner = [source.instance_collection]
+    for part in filter(None, inner):
+        add_instance_attributes(reading, part)

@@ -1,0 +1,56 @@
+"""What is known of a scene before a key pass changes its engine and evaluates it."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import Any
+
+import bpy
+
+from .files import colour_configuration
+
+
+class Survey:
+    """The data-blocks that a scene uses, and what its shaders ask for by name."""
+
+    def __init__(self, scene: Any) -> None:
+        self.engine: str = scene.render.engine
+        self.colours = colour_configuration()
+        self.layers_with_drawings = [
+            layer for layer in scene.view_layers if getattr(layer, "use_grease_pencil", False)
+        ]
+        self.blocks = _used_blocks(scene)
+        self.objects = [block for block in self.blocks if isinstance(block, bpy.types.Object)]
+        trees = (block for block in self.blocks if isinstance(block, bpy.types.ShaderNodeTree))
+        nodes = [node for tree in trees for node in tree.nodes if is_in_use(node)]
+        self.reads_particles = any(node.bl_idname == "ShaderNodeParticleInfo" for node in nodes)
+        asked = {
+            (node.attribute_name, node.attribute_type)
+            for node in nodes
+            if node.bl_idname == "ShaderNodeAttribute" and node.attribute_name
+        }
+        self.geometry_names = {name for name, source in asked if source == "GEOMETRY"}
+        self.instancer_names = sorted(name for name, source in asked if source == "INSTANCER")
+        self.property_names = sorted({name for name, source in asked if source != "GEOMETRY"})
+
+
+def is_in_use(node: Any) -> bool:
+    """Return whether a node may have an effect."""
+    return not node.mute and (not node.outputs or any(one.is_linked for one in node.outputs))
+
+
+def _used_blocks(scene: Any) -> list[Any]:
+    """Return a scene and all that it leads to, including the node trees that are parts of these."""
+    uses = defaultdict(list)
+    for block, users in bpy.data.user_map().items():
+        if not isinstance(block, bpy.types.Brush):
+            for user in users:
+                uses[user].append(block)
+    found = [scene]
+    seen = {scene, None}
+    for block in found:  # the list grows by the data-blocks that are found
+        for used in (*uses[block], getattr(block, "node_tree", None)):
+            if used not in seen:
+                seen.add(used)
+                found.append(used)
+    return found
