@@ -1,6 +1,6 @@
 """An edit changes 12 of 120 frames of 2 s: `--changed-frames` takes at most 0.16 of `blender -a`.
 
-python -m tests.bench.changed_frames [--frames 120] [--seconds 2] [--blender PROGRAM]
+python -m tests.bench.changed_frames [--frames 120] [--seconds 2] [--blender PROGRAM] [--rigify]
 
 Its frames must equal those of `blender -a`, and its video that of a full render on the farm.
 """
@@ -22,6 +22,7 @@ from tests.integration import terminal
 from tests.projects.blenders import HERE
 
 GOAL = 0.16
+GOAL_OF_RIGIFY = 0.2
 
 
 def output_of(*argv: object) -> bytes:
@@ -44,13 +45,15 @@ def main() -> None:
     parser.add_argument("--frames", type=int, default=120)
     parser.add_argument("--seconds", type=float, default=2)
     parser.add_argument("--blender", help="5.0 or newer; default: the module bpy")
+    parser.add_argument("--rigify", action="store_true", help="a character with motion blur")
     size = parser.parse_args()
+    goal, character = (GOAL_OF_RIGIFY, ["rigify"]) if size.rigify else (GOAL, [])
     blender = [size.blender] if size.blender else [sys.executable, EMBEDDED_SCRIPT]
     terminal.LIMIT_S = WAIT_S
     with tempfile.TemporaryDirectory() as temporary:
         farm, folder = terminal.Farm(Path(temporary)), Path(temporary)
         script = "--python-exit-code", 1, "--python", HERE / "make_versions.py"
-        output_of(*blender, "-b", *script, "--", folder, size.frames, size.seconds)
+        output_of(*blender, "-b", *script, "--", folder, size.frames, size.seconds, *character)
         if size.blender:
             farm.data_dir.mkdir()
             (farm.data_dir / "flamenco-p2p.toml").write_text(f"blenders = {json.dumps(blender)}")
@@ -67,10 +70,10 @@ def main() -> None:
             farm.stop()
         is_equal = pictures(new) == pictures(folder / "alone") and video(new) == video(full)
     sys.stdout.write(
-        f"{new_s:.1f} s / {alone_s:.1f} s = {new_s / alone_s:.3f} (goal: {GOAL}); "
+        f"{new_s:.1f} s / {alone_s:.1f} s = {new_s / alone_s:.3f} (goal: {goal}); "
         f"frames and video {'are equal' if is_equal else 'DIFFER'}\n"
     )
-    sys.exit(not is_equal or new_s > GOAL * alone_s)
+    sys.exit(not is_equal or new_s > goal * alone_s)
 
 
 if __name__ == "__main__":

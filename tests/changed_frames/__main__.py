@@ -1,4 +1,4 @@
-"""`python -m tests.changed_frames`: compare the proof of unchanged frames with real renders."""
+"""`python -m tests.changed_frames`: judge the keys and the comparison of files by real renders."""
 
 import argparse
 import json
@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from flamenco_p2p.rules.changes.comparison import MAIN, Changes, compare
+from flamenco_p2p.rules.frames.keys import known_pictures
 from flamenco_p2p.submit.blend.dependencies import DependencyTracer
 from flamenco_p2p.submit.blend.fingerprint import fingerprint
 from tests.changed_frames import EDITS, in_place
@@ -34,12 +35,16 @@ class Result:
     kept: set[int]
     equal: set[int]
     different: set[int]
+    kept_by_keys: set[int]
+    wrong_by_keys: set[int]
 
     @property
     def fault(self):
         if wrong := self.kept & self.different:
             return f"frames {sorted(wrong)} are wrongly kept"
-        if self.kind == "harmless" and self.kept != {*FRAMES}:
+        if self.wrong_by_keys:
+            return f"frames {sorted(self.wrong_by_keys)} have the key of another picture"
+        if self.kind == "harmless" and self.kept & self.kept_by_keys != {*FRAMES}:
             return "a harmless edit has cost frames"
         if self.kind in ("traps", "files", "drawn") and self.equal and not self.different:
             return "the edit does not show, so this pair cannot fail"
@@ -79,6 +84,12 @@ def ask(pair):
     return changes, {*FRAMES} - {*changes.frames} if has_same_files else set()
 
 
+def by_keys(pair):
+    """Return the old frame that each new one would take. Both are texts, as in the JSON files."""
+    old, new = json.loads((pair / "keys.json").read_text()).values()
+    return {frame: one.frame for frame, one in known_pictures(new, {"": old}, new).items()}
+
+
 def result(pair, changes, kept):
     old, new = {}, {}
     if (path := pair / "pictures.json").exists():
@@ -86,7 +97,11 @@ def result(pair, changes, kept):
         assert old.keys() & new.keys(), f"{pair} has no pictures"
     both = {int(frame) for frame in old.keys() & new.keys()}
     equal = {frame for frame in both if old[str(frame)] == new[str(frame)]}
-    return Result(pair.name, kind_of(pair), changes, kept, equal, both - equal)
+    taken = by_keys(pair)
+    wrong = {int(frame) for frame, earlier in taken.items() if new.get(frame) != old.get(earlier)}
+    return Result(
+        pair.name, kind_of(pair), changes, kept, equal, both - equal, {*map(int, taken)}, wrong
+    )
 
 
 def kind_of(pair):
@@ -103,15 +118,21 @@ def try_pairs(folder, edits, *, window=None, render_all=False):
         make_footage(pair)
     run((*ON_A_SCREEN, window) if window else WHEEL, "make", new)
     answers = {pair: ask(pair) for pair in pairs}
-    deciding = [pair for pair in pairs if render_all or answers[pair][1] or kind_of(pair) == "keys"]
+    run(WHEEL, "keys", pairs)
+    deciding = [
+        pair
+        for pair in pairs
+        if render_all or answers[pair][1] or by_keys(pair) or kind_of(pair) == "keys"
+    ]
     run((*WHEEL, "-t", "1"), "render", [one for one in deciding if not any(one.glob("pictures.*"))])
     return [result(pair, *answers[pair]) for pair in pairs]
 
 
 def recall(results):
-    """Return how many unchanged frames were found after edits of keys, and how many there are."""
+    """Return how many unchanged frames both ways find after edits of keyframes, and of how many."""
     plain = [one for one in results if one.kind == "keys"]
-    return sum(len(one.kept & one.equal) for one in plain), sum(len(one.equal) for one in plain)
+    found = sum(len(one.kept & one.kept_by_keys & one.equal) for one in plain)
+    return found, sum(len(one.equal) for one in plain)
 
 
 def main():
@@ -136,7 +157,10 @@ def main():
     for one in faulty:
         print(f"{one.pair}: {one.fault}. {one.changes}")  # noqa: T201
     print(f"{len(results)} pairs, {kept} frames kept, {wrong} of them wrongly.")  # noqa: T201
-    print(f"After edits of keys, {found} of {true} unchanged frames were found.")  # noqa: T201
+    kept = sum(len(one.kept_by_keys) for one in results)
+    wrong = sum(len(one.wrong_by_keys) for one in results)
+    print(f"By their keys, {kept} frames are kept, {wrong} of them wrongly.")  # noqa: T201
+    print(f"After edits of keyframes, {found} of {true} unchanged frames were found.")  # noqa: T201
     return bool(faulty) or found < 0.9 * true
 
 

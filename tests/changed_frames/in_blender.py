@@ -1,4 +1,4 @@
-"""Runs inside Blender: `make` both versions of some pairs, or `render` them."""
+"""Runs inside Blender: `make` both versions of some pairs, find their `keys`, or `render` them."""
 
 import hashlib
 import json
@@ -7,6 +7,7 @@ import runpy
 import shutil
 import sys
 import traceback
+from contextlib import suppress
 from pathlib import Path
 from random import Random
 
@@ -19,6 +20,8 @@ from tests.changed_frames.scenes import Shot
 runpy.run_path(str(Path(__file__).parents[2] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
 
 from flamenco_p2p_in_blender.formats.image_metadata import edited_header  # noqa: E402
+from flamenco_p2p_in_blender.keys.key_pass import make_keys  # noqa: E402
+from flamenco_p2p_in_blender.protocol.keys import NoKeys  # noqa: E402
 
 
 def save(path, random):
@@ -91,11 +94,23 @@ def render(pair):
     yield
 
 
+def keys(pair):
+    found = {"old": {}, "new": {}}
+    for version in found:
+        with in_place(pair, version) as path, suppress(NoKeys):
+            load(path)
+            scene = bpy.context.scene
+            made = make_keys(scene, range(scene.frame_start, scene.frame_end + 1, scene.frame_step))
+            found[version] = {frame: one.key for frame, one in made.items()}
+    (pair / "keys.json").write_text(json.dumps(found))
+    yield
+
+
 def steps(action, *pairs):
     for pair in map(Path, pairs):
         print(pair.name, file=sys.stderr, flush=True)  # in case Blender crashes  # noqa: T201
         try:
-            yield from {"make": make, "render": render}[action](pair)
+            yield from {"make": make, "keys": keys, "render": render}[action](pair)
         except Exception:
             (pair / "error.txt").write_text(traceback.format_exc(), "utf-8")
 

@@ -1,6 +1,7 @@
 """Runs inside Blender 5: save a shot as first.blend, and a file for each edit of it.
 
-Arguments after `--`: the folder, and optionally the number of frames and the seconds of each.
+Arguments after `--`: the folder, and optionally the number of frames, the seconds of each, and
+"rigify" for a character with motion blur.
 `fixed` changes a tenth of the frames, but at least two, from the middle on.
 """
 
@@ -10,11 +11,16 @@ import time
 import wave
 from pathlib import Path
 
+import addon_utils
 import bpy
 
 EDITS = {
     "fixed": "move(middle, 1.0)",
     "fixed twice": "move(middle, 1.0); move(2, -1.0)",
+    "fixed in the NLA": "move(middle, 1.0); push_down()",
+    "retimed": "push_down(4)",
+    "with a panel": "move(middle, 1.0); add_script('import bpy')",
+    "with a handler": "add_script('import bpy; bpy.app.handlers.frame_change_pre.append(print)')",
     "selected": "bpy.ops.object.select_all(action='SELECT'); scene.frame_set(3)",
     "brighter": "bpy.data.lights['Light'].energy *= 2",
     "longer": "scene.frame_end += 2",
@@ -43,6 +49,39 @@ def add_sound(scene, folder):
     strip.sound.filepath = "//music.wav"
 
 
+def add_script(code):
+    text = bpy.data.texts.new("script.py")
+    text.write(code)
+    text.use_module = True
+
+
+def push_down(start=1):
+    """Play the cube's action in the NLA, where comparing files tells nothing about frames."""
+    data = bpy.data.objects["Cube"].animation_data
+    data.nla_tracks.new().strips.new("turn", start, data.action)
+    data.action = None
+
+
+def add_character(scene):
+    """Let a Rigify human with a subdivided body follow the cube with its torso."""
+    addon_utils.enable("rigify", default_set=True)
+    bpy.ops.object.armature_human_metarig_add()
+    bpy.ops.pose.rigify_generate()
+    bpy.ops.object.mode_set(mode="OBJECT")
+    rig, cube = bpy.data.objects["rig"], bpy.data.objects["Cube"]
+    bpy.ops.mesh.primitive_uv_sphere_add(location=(0, 0, 1), scale=(0.7, 0.3, 1))
+    body = bpy.context.object
+    bones = [bone for bone in rig.data.bones if bone.use_deform]
+    groups = {bone: body.vertex_groups.new(name=bone.name) for bone in bones}
+    for vertex in body.data.vertices:
+        distances = {bone: (bone.head_local - body.location - vertex.co).length for bone in bones}
+        groups[min(distances, key=distances.get)].add([vertex.index], 1, "REPLACE")
+    body.modifiers.new("Armature", "ARMATURE").object = rig
+    body.modifiers.new("Subdivision", "SUBSURF")
+    rig.pose.bones["torso"].constraints.new("COPY_TRANSFORMS").target = cube
+    cube.hide_render = scene.render.use_motion_blur = True
+
+
 def choose_samples(scene, frame_s):
     scene.render.resolution_x, scene.render.resolution_y, scene.cycles.samples = 480, 270, 16
     bpy.ops.render.render()  # the first frame of a process is slower
@@ -53,7 +92,7 @@ def choose_samples(scene, frame_s):
         scene.cycles.samples = max(1, round(scene.cycles.samples * frame_s / trial_s))
 
 
-def main(place, count="20", frame_s="0"):
+def main(place, count="20", frame_s="0", character=""):
     folder, frames = Path(place), int(count)
     shot = folder / "shot.blend"
     bpy.ops.wm.read_homefile(use_factory_startup=True)
@@ -70,6 +109,8 @@ def main(place, count="20", frame_s="0"):
         cube.keyframe_insert("rotation_euler", index=2, frame=frame)
         cube.keyframe_insert("location", index=2, frame=frame)
     add_texture(folder)
+    if character:
+        add_character(scene)
     if float(frame_s):
         choose_samples(scene, float(frame_s))
     else:
@@ -86,7 +127,7 @@ def main(place, count="20", frame_s="0"):
 
     for name, edit in EDITS.items():
         bpy.ops.wm.open_mainfile(filepath=str(shutil.copy(first, shot)))
-        exec(edit, {"bpy": bpy, "scene": bpy.context.scene, "move": move, "middle": frames // 2})  # noqa: S102
+        exec(edit, globals() | {"scene": bpy.context.scene, "move": move, "middle": frames // 2})  # noqa: S102
         bpy.ops.wm.save_mainfile()
         shot.rename(folder / f"{name}.blend")
 

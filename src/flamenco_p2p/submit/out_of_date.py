@@ -252,7 +252,7 @@ class Comparison:
     async def finished_frames(self, job_id: str) -> FinishedFrames:
         if job_id not in self._finished:
             found = FinishedFrames(frames=[], settings={}, lacks_blender=False)
-            with suppress_status(400, 404):  # the farm has machines with an older program
+            with suppress_status(404, 409):  # the farm has machines with an older program
                 found = await self.farm.call(routes.FETCH_FINISHED_FRAMES, job_id, fresh=True)
             self._finished[job_id] = found
         return self._finished[job_id]
@@ -351,6 +351,9 @@ class Comparison:
         """Return why a job's frames may not be those that it was submitted for."""
         if cause := await self.other_overrides(source) or await self.replaced(source, earlier):
             return [cause]
+        shared = () if source.output else (await self.finished_frames(source.job_id)).frames
+        if tried := [one.frame for one in shared if not source.was_submitted(one.opened)]:
+            return [f"the file was saved again before the {_named(tried)}"]
         is_completed = await self.status(source.job_id) == "completed"
         if is_completed and (lost := await self._lost_results(source)):
             return [lost]

@@ -99,7 +99,10 @@ def _renumbered(path: str, origin: Origin) -> str:
     """Return a path with another frame's number in its name. Raises `ValueError` if uncertain."""
     if origin.frame == origin.earlier_frame:
         return path
-    (number,) = re.finditer(rf"(?<!\d)0*{origin.earlier_frame}(?!\d)(?=[^/]*$)", path)
+    numbers = [*re.finditer(rf"(?<!\d)0*{origin.earlier_frame}(?!\d)(?=[^/]*$)", path)]
+    if len(numbers) != 1:
+        raise ValueError("the name does not show where the frame's number is")
+    (number,) = numbers
     width = len(number[0])
     if len(str(origin.frame)) < width and not number[0].startswith("0"):
         raise ValueError("the name does not show whether numbers are padded")

@@ -60,3 +60,17 @@ def test_files_follow_the_new_output_path(old: dict, new: dict, paths: dict[str,
 def test_frames_of_another_format_or_without_a_pass_do_not_fit(other: dict) -> None:
     assert not kept.has_same_files(job("/p/#"), job("/p/#", **other))
     assert not kept.has_same_files(job("/p/#"), {"script": "a.py"})
+
+
+def test_the_files_of_a_retimed_frame_get_its_new_number() -> None:
+    old, new = ({"render_output_path": f"/out/{job}/s7_##"} for job in "ab")
+    paths = ["/out/a/s7_07_L.png", "/out/a/7/mist0007.exr"]
+    moved = kept.new_paths(paths, Origin(112, "", 7), old, new)
+    assert moved == ["/out/b/s7_112_L.png", "/out/b/7/mist0112.exr"]
+
+
+@pytest.mark.parametrize("name", ["mist.exr", "light12_0012.exr", "mist12.exr"])
+def test_a_pass_whose_new_name_is_uncertain_is_refused(name: str) -> None:
+    settings = {"render_output_path": "/out/####"}
+    with pytest.raises(ValueError, match="the name"):
+        kept.new_paths([f"/out/{name}"], Origin(7, "", 12), settings, settings)

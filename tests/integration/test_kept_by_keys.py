@@ -1,0 +1,125 @@
+"""A new version keeps the frames whose keys the farm has pictures for, wherever these are."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+from PIL import Image
+
+from tests.integration.studio import NO_VIDEO, patiently, run_command
+from tests.integration.test_new_versions import SUBMIT, pictures
+from tests.integration.test_new_versions import shot as shot
+from tests.integration.test_new_versions import versions as versions
+from tests.projects.shots import paint
+
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
+
+SHORT = ("--frames", "5-14")
+UNRECORDED = "--no-holds"  # workers then make no keys, like those of 0.3.0
+
+
+def save_with_backup(shot, version):
+    (shot.folder / "shot.blend").replace(shot.folder / "shot.blend1")
+    shot.save(version)
+
+
+@pytest.mark.parametrize("way", ["peer", "shared"])
+def test_frames_are_kept_where_comparing_files_tells_nothing(shot, way):
+    options = *SHORT, "--way", way
+    first = shot.render(*options, UNRECORDED)
+    save_with_backup(shot, "fixed in the NLA")
+    estimate = shot.check(*options, "--changed-frames")
+    assert (estimate["is_estimate"], estimate["notice"]["code"]) == (True, "renders-changed")
+    second = shot.render(*options, "--changed-frames")
+    assert shot.kept(second)["frames"] == "5-7,13,14"  # the others are changed or checked
+    assert pictures(first) != pictures(second) == pictures(shot.render(*options))
+
+
+@pytest.mark.parametrize("options", [("--output", "scene"), ("--way", "shared")])
+def test_retimed_frames_get_earlier_pictures_with_their_own_metadata(shot, options):
+    before = pictures(shot.render(*SHORT, *options))
+    save_with_backup(shot, "retimed")
+    second = shot.render(*SHORT, *options, "--changed-frames")
+    assert shot.kept(second)["frames"] == "9-11,13,14"
+    assert pictures(second)[3:] == before[:-3]
+    (last,) = Path(second["settings"]["render_output_path"]).parent.glob("*14.png")
+    with Image.open(last) as picture:
+        assert (picture.info["Frame"], picture.info["Time"]) == ("14", "00:00:00:14")
+
+
+def test_an_undone_fix_gets_the_pictures_of_the_version_before(shot):
+    options = *SHORT, "--output", "scene", "--changed-frames"
+    first = shot.render(*options)
+    before = pictures(first)
+    shot.save("brighter")
+    assert shot.kept(shot.render(*options)) is None
+    shot.save("selected")
+    third = shot.render(*options)
+    assert [one["job_id"] for one in shot.kept(third)["versions"]] == [first["id"]]
+    assert (shot.kept(third)["count"], pictures(third)) == (9, before)
+
+
+def test_a_numbered_file_keeps_frames_but_one_with_another_name_does_not(shot, versions):
+    shot.render(*SHORT)
+
+    def kept_by(name):
+        shutil.copy(versions / "fixed.blend", file := shot.folder / name)
+        command = "submit", str(file), *NO_VIDEO, *SHORT, "--changed-frames", "--paused"
+        return shot.kept(shot.farm.answer(*command))
+
+    assert kept_by("shot_v02.blend")["count"] == 5
+    assert kept_by("other.blend") is None
+
+
+@pytest.mark.parametrize("way", ["peer", "shared"])
+def test_missing_keys_are_not_made_with_a_texture_of_today(shot, way):
+    shot.render(*SHORT, "--way", way, UNRECORDED)
+    paint(shot.folder / "wood.png", "red")
+    second = shot.farm.answer(*SUBMIT, *SHORT, "--way", way, "--changed-frames", "--paused")
+    assert shot.kept(second) is None
+
+
+def test_frames_that_lacked_a_texture_are_not_kept_once_it_is_there(shot):
+    away = (shot.folder / "wood.png").rename(shot.farm.folder / "wood.png")
+    shot.render(*SHORT, "--missing-ok", UNRECORDED)
+    away.rename(shot.folder / "wood.png")
+    assert shot.kept(shot.farm.answer(*SUBMIT, *SHORT, "--changed-frames", "--paused")) is None
+
+
+def test_a_try_that_a_shared_job_has_rendered_is_not_taken_for_its_submitted_file(shot):
+    options = *SHORT, "--way", "shared"
+    job = shot.farm.answer(*SUBMIT, *options, "--paused")
+    shot.save("brighter")
+    shot.farm.run("resume", job["id"])
+    patiently(lambda: shot.farm.answer("jobs", job["id"])["status"] == "completed")
+    shot.save("first")
+    assert shot.out_of_date(*options)
+    second = shot.farm.answer(*SUBMIT, *options, "--changed-frames", "--paused")
+    assert second["id"] != job["id"]
+    assert shot.kept(second) is None
+
+
+def test_the_job_names_what_prevents_keys(shot):
+    shot.render(*SHORT)
+    shot.save("with a handler")
+    second = shot.farm.answer(*SUBMIT, *SHORT, "--changed-frames", "--paused")
+    assert shot.kept(second) is None
+    assert "Python handler" in " ".join(shot.farm.run("jobs", second["id"]).stdout.split())
+
+
+def test_only_a_machine_that_renders_runs_scripts_for_keys_unasked(shot, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+
+    def without_node(*options):
+        command = "submit", shot.folder / "shot.blend", "--manager", shot.farm.url, "--json"
+        return run_command(tmp_path / "laptop", *command, *NO_VIDEO, *SHORT, *options)
+
+    without_node("--wait")
+    shot.render(*SHORT)
+    save_with_backup(shot, "with a panel")
+    assert shot.kept(shot.farm.answer(*SUBMIT, *SHORT, "--changed-frames", "--paused"))
+    second = json.loads(without_node("--changed-frames", "--paused").stdout)
+    assert "Auto Run" in " ".join(shot.farm.run("jobs", second["id"]).stdout.split())
