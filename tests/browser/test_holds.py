@@ -9,12 +9,13 @@ from playwright.sync_api import Page, expect
 
 from tests.integration.studio import save_scene, studio_in
 from tests.integration.test_persistent_data import submit
+from tests.unit.worker.blender.held_scenes import FREE_KEYS
 
 
 @pytest.mark.blender
 @pytest.mark.usefixtures("forked_farm")
 def test_a_job_shows_its_holds(page: Page, tmp_path: Path, port: int) -> None:
-    save_scene(tmp_path / "title.blend")
+    save_scene(tmp_path / "title.blend", FREE_KEYS)
     with studio_in(tmp_path / "node", port=port, worker=True) as farm:
         job, _ = submit(
             farm, tmp_path, tmp_path / "title.blend", "--holds", "--frames", "1-6", "--wait"

@@ -1,4 +1,4 @@
-"""`python -m tests.holds`: compare the proof of holds with what Blender renders."""
+"""`python -m tests.holds`: compare the frames of equal keys with what Blender renders."""
 
 import argparse
 import json
@@ -37,6 +37,10 @@ def wrongly_held(results):
     return [one for one in results if any(pair not in one["equal"] for pair in one["held"])]
 
 
+def changed_by_keys(results):
+    return [one for one in results if one["is_changed_by_keys"]]
+
+
 def holds(results, key):
     """Count the frames that repeat the one before."""
     return sum(other == frame + 1 for one in results for frame, other in one[key])
@@ -57,12 +61,13 @@ def main():
         results = try_scenes(BLENDERS[given.blender], Path(folder), seeds=seeds, **kinds)
     wrong, plain = wrongly_held(results), [one for one in results if one["is_plain"]]
     found, true = holds(plain, "held"), holds(plain, "equal")
-    unknown = [one for one in results if "the unknown" in one["obstacle"]]
-    for one in (*wrong, *unknown):
+    for one in wrong:
         print(one)  # noqa: T201
+    for one in (changed := changed_by_keys(results)):
+        print("Other pictures after the keys:", one)  # noqa: T201
     print(f"{len(results)} scenes, {holds(results, 'held')} holds, {len(wrong)} with a wrong one.")  # noqa: T201
     print(f"In {len(plain)} plain scenes, {found} of {true} true holds were found.")  # noqa: T201
-    return bool(wrong or unknown) or found < 0.9 * true
+    return bool(wrong or changed) or found < 0.9 * true
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Runs inside Blender: make scenes, ask the proof, render all frames, and write what came out."""
+"""Runs inside Blender: make scenes, render all frames, make their keys, and write what came out."""
 
 import itertools
 import json
@@ -12,7 +12,9 @@ import bpy
 runpy.run_path(str(Path(__file__).parents[2] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
 
 from flamenco_p2p_in_blender.formats.image_metadata import edited_header  # noqa: E402
-from flamenco_p2p_in_blender.holds.hold_proof import HoldProof  # noqa: E402
+from flamenco_p2p_in_blender.keys.key_pass import make_keys  # noqa: E402
+from flamenco_p2p_in_blender.protocol.keys import NoKeys  # noqa: E402
+from flamenco_p2p_in_blender.rendering.frame_sequence import FrameSequence  # noqa: E402
 
 folder, wanted = sys.argv[sys.argv.index("--") + 1 :]
 scenes = runpy.run_path(str(Path(__file__).with_name("scenes.py")))
@@ -33,6 +35,24 @@ def picture(path):
         return file.read()
 
 
+def render(place):
+    bpy.context.scene.render.filepath += ""  # as each task does; handlers take it for an edit
+    bpy.ops.render.render(animation=True)
+    return {frame: picture(*place.glob(f"frame{frame}.*")) for frame in FRAMES}
+
+
+def find_keys(scene, random):
+    """Return the keys as a worker makes them, in two passes from any frame on, and its reason."""
+    if FrameSequence(scene, files_may_change=True).needs_earlier_frames:
+        return {}, "earlier frames"
+    start = random.randrange(1, len(FRAMES))
+    try:
+        keys = make_keys(scene, FRAMES[start:]) | make_keys(scene, FRAMES[:start])
+    except NoKeys as obstacle:
+        return {}, str(obstacle)
+    return keys, keys[1].numbered_by
+
+
 def try_scene(seed, names):
     place = Path(folder, str(seed))
     place.mkdir()
@@ -40,19 +60,22 @@ def try_scene(seed, names):
     shot = scenes["Shot"](Random(seed), place)
     for name in names:
         (PLAIN | TIMED | DRAWN | TYPES | SETTINGS)[name](shot)
-    proof, pairs = HoldProof(shot.scene), list(itertools.combinations(FRAMES, 2))
-    with proof.watching_render():
-        bpy.ops.render.render(animation=True)
-    held = [pair for pair in pairs if proof.is_held(*pair)]
-    seeded = [pair for pair in pairs if proof.needs_fixed_seed(*pair)]
-    pictures = {frame: picture(*place.glob(f"frame{frame}.*")) for frame in FRAMES}
+    pictures = render(place)
+    keys, obstacle = find_keys(shot.scene, Random(seed))
+    pairs = list(itertools.combinations(FRAMES, 2))
+    keyed = {pair: (keys[pair[0]], keys[pair[1]]) for pair in pairs if keys}
+    held = [pair for pair, (one, other) in keyed.items() if one.key == other.key]
+    alike = [pair for pair, (one, other) in keyed.items() if one.without_seed == other.without_seed]
+    # Some scenes give other pictures each time by themselves.
+    is_changed = bool(keys) and pictures != (again := render(place)) and again == render(place)
     return {
         "seed": seed,
         "parts": names,
         "is_plain": {*names} <= {*PLAIN},
-        "obstacle": proof.obstacle,
+        "obstacle": obstacle,
+        "is_changed_by_keys": is_changed,
         "held": held,
-        "held_but_for_seed": seeded,
+        "held_but_for_seed": [pair for pair in alike if pair not in held],
         "equal": [(one, other) for one, other in pairs if pictures[one] == pictures[other]],
     }
 

@@ -11,7 +11,6 @@ from pathlib import Path
 from random import Random
 
 import bpy
-from flamenco_p2p_in_blender.holds.hold_proof import HoldProof
 from flamenco_p2p_in_blender.ranges.range_limits import why_in_one_piece
 from flamenco_p2p_in_blender.scene import judged_settings as settings
 
@@ -32,11 +31,9 @@ USES = (
     ("CameraDOFSettings", "focus_object", "scene.camera.data.dof.focus_object = cube"),
     ("Camera", "ORTHO", "scene.camera.data.type = 'ORTHO'"),
     ("BevelModifier", "segments", "bevel.segments = 3"),
-    ("BevelModifier", "harden_normals", "shot.key(bevel, 'harden_normals', 0, 1, frames=(1, 9))"),
     ("ShaderNodeTexNoise", "noise_dimensions", "noise.noise_dimensions = '1D'"),  # RNA's default
     ("ShaderNodeTexNoise", "<Distortion", "noise.inputs['Distortion'].default_value = 1"),
     ("ShaderNodeTexNoise", ">Color", "tree.links.new(noise.outputs[1], math.inputs[0])"),
-    ("ShaderNodeTexNoise", "<Detail", "shot.key(noise.inputs['Detail'], 'default_value', 2, 2)"),
     ("ShaderNodeWireframe", "ShaderNodeWireframe", "tree.nodes.new('ShaderNodeWireframe')"),
     *[("CompositorNodeGlare", "Ghosts", "glare.inputs['Type'].default_value = 'Ghosts'")]
     * (bpy.app.version >= (5, 0)),
@@ -56,11 +53,6 @@ def without(kind, word):
     return " ".join(kept)
 
 
-def verdicts(scene):
-    proof = HoldProof(scene)
-    return {"is_held": proof.is_held(1, 2), "why": proof.obstacle, "whole": why_in_one_piece(scene)}
-
-
 def try_use(kind, word, use):
     LIST.write_text(without(kind, word), "utf-8")
     shot = scenes["Shot"](Random(1), results.parent)
@@ -69,13 +61,13 @@ def try_use(kind, word, use):
     names = {"shot": shot, "scene": scene, "cube": cube, "noise": noise, "tree": noise.id_data}
     names |= {"bevel": cube.modifiers.new("Bevel", "BEVEL"), "math": noise.id_data.nodes["Math"]}
     names["glare"] = shot.composite("CompositorNodeGlare")
-    before = verdicts(scene)
+    before = why_in_one_piece(scene)
     exec(use, names)  # noqa: S102
-    return {"word": word, "is_keyed": "shot.key" in use, "before": before, "after": verdicts(scene)}
+    return {"word": word, "before": before, "after": why_in_one_piece(scene)}
 
 
 def overlooked():
-    """Take all words off; return those of which the lane or the proof says nothing."""
+    """Take all words off; return those of which the lane or the search says nothing."""
     LIST.write_text(ALL, "utf-8")
     shot = scenes["Shot"](Random(1), results.parent)
     for name in ("bone", "shape_key", "driver", "shifted_strip", "camera_markers", "compositor"):
@@ -86,7 +78,7 @@ def overlooked():
             for word in words.keys() - {"*"}:
                 del words[word]
         found = judged.find(settings.used_blocks(shot.scene))
-        by_proof = {(one.identifier, name) for owner, name, *_ in found for one in bases(owner)}
+        by_search = {(one.identifier, name) for owner, name, *_ in found for one in bases(owner)}
         lines = lane["unjudged"](settings, judged)
     by_lane = {(kind, word.partition("=")[0]) for kind, words in lines.items() for word in words}
     own = set()
@@ -96,12 +88,12 @@ def overlooked():
             is_inherited = struct.base is not None and word in struct.base.properties
             if not (struct.properties[word].is_readonly or is_inherited):
                 own.add((kind, word))
-    met = {kind for kind, _ in by_proof}
+    met = {kind for kind, _ in by_search}
     return {
         "words": len(own),
         "types met": len(met),
         "by the lane": sorted(own - by_lane),
-        "by the proof": sorted(one for one in own - by_proof if one[0] in met),
+        "by the search": sorted(one for one in own - by_search if one[0] in met),
     }
 
 

@@ -2,16 +2,26 @@
 
 from __future__ import annotations
 
+import sqlite3
 import subprocess
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
+import msgspec
 import pytest
 
+from flamenco_p2p.farm.completion import Completion
 from tests.integration.studio import NO_VIDEO, Studio, patiently, save_scene, studio_in
 from tests.integration.terminal import LIMIT_S
 from tests.integration.test_batches import pixels
-from tests.unit.worker.blender.held_scenes import file_outputs, stepped, unnoticed_motion
+from tests.unit.worker.blender.held_scenes import (
+    FREE_KEYS,
+    LOOP,
+    file_outputs,
+    stepped,
+    unnoticed_motion,
+)
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
 
@@ -42,7 +52,7 @@ def submit(farm: Studio, folder: Path, last: int, *options: str) -> str:
 def test_a_shot_on_twos_is_rendered_once_for_each_picture(
     farm: Studio, tmp_path: Path, way: str
 ) -> None:
-    save_scene(tmp_path / "shot.blend", stepped(1, 3, 5, 7) + file_outputs("PNG"))
+    save_scene(tmp_path / "shot.blend", stepped(1, 3, 5, 7) + file_outputs("PNG") + FREE_KEYS)
     assert "3 of 8 frames were copied as holds." in submit(farm, tmp_path, 8, "--way", way)
     assert "3 of 8 frames were copied as holds" in farm.run("jobs", "shot")
     job = f"/jobs/{farm.by_name()['shot']['id']}"
@@ -52,13 +62,51 @@ def test_a_shot_on_twos_is_rendered_once_for_each_picture(
     assert "holds" not in farm.own(job)
 
 
+def completions(node: Path) -> list[Completion]:
+    (path,) = node.rglob("farm.db")
+    with closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True)) as db:
+        rows = db.execute("SELECT completion FROM attempts WHERE outcome = 'completed'")
+        return [msgspec.json.decode(text, type=Completion) for (text,) in rows]
+
+
+def test_a_loop_is_rendered_once_and_each_frame_records_its_key(
+    farm: Studio, tmp_path: Path
+) -> None:
+    save_scene(tmp_path / "shot.blend", LOOP + FREE_KEYS)
+    assert "of 30 frames were copied as holds." in submit(farm, tmp_path, 30)
+    recorded = {one.frame: one.key for each in completions(tmp_path) for one in each.keys}
+    keys = [recorded[frame] for frame in range(1, 31)]
+    assert [*map(keys.index, keys)] == [0, 1, 2, 3, 4] * 6
+
+
+def test_a_job_names_the_frames_of_a_shared_file_that_was_saved_again(
+    farm: Studio, tmp_path: Path
+) -> None:
+    save_scene(library := tmp_path / "set.blend")
+    link = f"""
+with bpy.data.libraries.load({str(library)!r}, link=True) as (_, linked):
+    linked.objects = ["Cube"]
+scene.collection.objects.link(linked.objects[0])"""
+    save_scene(tmp_path / "shot.blend", link)
+    assert "since the submission" not in submit(farm, tmp_path, 3, "--way", "shared")
+    opened = {tuple(one.name for one in each.opened) for each in completions(tmp_path)}
+    assert opened == {("shot.blend", "set.blend")}
+    save_scene(library, LOOP)
+    job = f"/jobs/{farm.by_name()['shot']['id']}"
+    farm.ask("POST", f"/api/p2p/v1{job}/frames", {"frames": "2-3"}).says(200)
+    patiently(lambda: farm.own(job)["status"] == "completed")
+    said = " ".join(farm.run("jobs", "shot").split())
+    assert "set.blend since the submission, and that version was rendered in frames 2,3." in said
+    assert "take it back" in said
+
+
 def test_the_switch_renders_every_frame(farm: Studio, tmp_path: Path) -> None:
-    save_scene(tmp_path / "shot.blend")
+    save_scene(tmp_path / "shot.blend", FREE_KEYS)
     assert "were copied as holds" not in submit(farm, tmp_path, 4, "--no-holds")
 
 
 def test_a_set_says_what_each_job_has_saved(farm: Studio, tmp_path: Path) -> None:
-    save_scene(scene := tmp_path / "shot.blend")
+    save_scene(scene := tmp_path / "shot.blend", FREE_KEYS)
     # Without a video: that of the first job may close the Blender with the second one's picture.
     options = "--each=samples=1,2", "--frames=1-4", "--holds", "--wait", *NO_VIDEO
     said = farm.run("submit", scene, *options)
@@ -70,7 +118,7 @@ def test_a_set_says_what_each_job_has_saved(farm: Studio, tmp_path: Path) -> Non
 
 
 def test_a_late_difference_replaces_the_copies(farm: Studio, tmp_path: Path) -> None:
-    save_scene(tmp_path / "shot.blend", unnoticed_motion(since=32))
+    save_scene(tmp_path / "shot.blend", unnoticed_motion(since=32) + FREE_KEYS)
     assert "so every frame is rendered" in submit(
         farm, tmp_path, 36, "--set", "whole_shot_first=false"
     )

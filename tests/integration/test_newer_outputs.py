@@ -6,6 +6,7 @@ import pytest
 
 from tests.projects.blenders import HERE, NEW, run_script
 from tests.random_scenes.rendering import files_below
+from tests.unit.worker.blender.held_scenes import FREE_KEYS
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
 
@@ -59,7 +60,7 @@ add_effect(scene, brightens=True)
 
 @pytest.mark.bpy("5.3")
 def test_rendered_and_held_frames_have_the_passes_of_all_effects(farm):
-    names, _ = compare(farm, save(farm, f"{STACK}scene.frame_end = 6"), *NO_PREVIEW)
+    names, _ = compare(farm, save(farm, f"{STACK}scene.frame_end = 6{FREE_KEYS}"), *NO_PREVIEW)
     assert sum(name.startswith("shots/passes/raw_") for name in names) == 6
     assert "copied" in farm.run("jobs", "last").stdout
 
@@ -191,7 +192,7 @@ PASSES = 'add_file_output(*add_compositor(scene), "//passes/", "p_")\n'
 @pytest.mark.bpy("5.2")
 def test_without_the_output_panel_the_scenes_output_has_only_passes_also_in_holds(farm):
     unused = 'render.filepath, render.use_overwrite = "/nowhere/", False\n'
-    file = save(farm, OFF + PASSES + unused + "scene.frame_end = 6")
+    file = save(farm, OFF + PASSES + unused + "scene.frame_end = 6" + FREE_KEYS)
     names, _ = compare(farm, file)
     assert names == [f"shots/passes/p_000{frame}.png" for frame in range(1, 7)]
     assert "copied" in farm.run("jobs", "last").stdout

@@ -15,12 +15,17 @@ LAST_FRAME = 24
 
 # A driver that calls a function would be evaluated in each frame. The farm may silence stdout.
 COUNTER = """
-import bpy, os
+import bpy, os, time
+
+BUSY_S = 0
 
 class Counter:
     @property
     def one(self):
         os.write(2, b"The set is evaluated.\\n")
+        end_s = time.thread_time() + BUSY_S
+        while time.thread_time() < end_s:
+            pass
         return 0.1
 
 bpy.app.driver_namespace["counter"] = Counter()
@@ -159,6 +164,12 @@ def zone():
     for source, target in zip(chain, chain[1:], strict=False):  # noqa: RUF007
         tree.links.new(source.outputs["Geometry"], target.inputs["Geometry"])
     scene.objects["Cube"].modifiers.new("", "NODES").node_group = tree
+
+
+def heavy():
+    """Let each evaluation of the set use half a second of the processor."""
+    text = bpy.data.texts["script.py"]
+    text.from_string(text.as_string().replace("BUSY_S = 0", "BUSY_S = 0.5"))
 
 
 def layers():

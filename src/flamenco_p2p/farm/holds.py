@@ -1,10 +1,10 @@
-"""Records about holds: neighbouring frames with the same picture, of which one is rendered."""
+"""Records about holds: frames with the same picture, of which one is rendered."""
 
 from __future__ import annotations
 
 from typing import Annotated
 
-from msgspec import Meta, Struct
+from msgspec import Meta, Struct, structs
 
 from flamenco_p2p.in_blender.protocol.frames import HoldFinding as HoldFinding
 
@@ -29,6 +29,8 @@ class HoldReport(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """`copied`: frames of a task that are copies. `saved_s`: the time of their originals.
 
     `found`: held frames of the whole job, and `spans`: its holds; only if the manager knows fewer.
+    `repeats`: single frames and starts of spans that show a picture again, as in a loop, each with
+    the first frame of that picture. Older managers ignore them.
     """
 
     copied: _Count = 0
@@ -36,18 +38,24 @@ class HoldReport(Struct, frozen=True, kw_only=True, omit_defaults=True):
     finding: HoldFinding = HoldFinding.NONE
     found: _Count = 0
     spans: Spans = ()
+    repeats: tuple[tuple[int, int], ...] = ()
 
     def __bool__(self) -> bool:
         return bool(self.copied or self.finding or self.found)
 
     def __add__(self, later: HoldReport) -> HoldReport:
+        newest = later if later.spans or later.repeats else self
         return HoldReport(
             copied=self.copied + later.copied,
             saved_s=self.saved_s + later.saved_s,
             finding=max(self.finding, later.finding),
             found=later.found or self.found,
-            spans=later.spans or self.spans,
+            spans=newest.spans,
+            repeats=newest.repeats,
         )
+
+    def without_frames(self) -> HoldReport:
+        return structs.replace(self, spans=(), repeats=())
 
 
 class HoldSummary(Struct, frozen=True, kw_only=True):

@@ -8,7 +8,7 @@ from typing import Annotated, Final
 from msgspec import UNSET, Meta, Struct, UnsetType, structs
 
 from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.completion import Completion
+from flamenco_p2p.farm.completion import Completion, OpenedFile
 from flamenco_p2p.farm.deadlines import DeadlineOutlook
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.files import Checkout
@@ -157,6 +157,7 @@ class JobSpec(Struct, frozen=True, kw_only=True):
     holds: bool | UnsetType = UNSET  # a held picture is rendered once
     notices: tuple[Notice, ...] | UnsetType = UNSET
     keeps: bool | UnsetType = UNSET  # it began with frames of an earlier version
+    shared_files: tuple[OpenedFile, ...] | UnsetType = UNSET  # its .blend and libraries
 
     @property
     def blender_of_frames(self) -> BlenderNeed | None:

@@ -16,7 +16,7 @@ from typing import Final
 from msgspec import UNSET, UnsetType
 
 from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.completion import Completion
+from flamenco_p2p.farm.completion import Completion, OpenedFile
 from flamenco_p2p.farm.deadlines import DeadlineOutlook
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.files import Checkout
@@ -209,6 +209,9 @@ class Jobs(Table, table="jobs"):
     warnings: tuple[str, ...] = f.merged(f.json_text(tuple[str, ...], ()), greatest, level=8)
     notices: tuple[Notice, ...] | UnsetType = f.merged(NOTICES, greatest, level=15)
     keeps: bool | UnsetType = f.merged(f.json_text(bool, UNSET), greatest, level=15)
+    shared_files: tuple[OpenedFile, ...] | UnsetType = f.merged(
+        f.json_text(tuple[OpenedFile, ...], UNSET), greatest, level=16
+    )
     complete = f.merged(FLAG, greatest)  # all its tasks are stored
     delete_requested_ms = f.merged(f.optional(TIME), smallest)
     epoch = f.merged(EPOCH, greatest)  # the greatest one that is used in this job
@@ -446,6 +449,5 @@ CREATE INDEX attempts_with_reads
     ON attempts (job_id, iif(json_valid(completion), json_extract(completion, '$.reads'), NULL))
     WHERE iif(json_valid(completion), json_extract(completion, '$.reads'), NULL) IS NOT NULL;
 """,
-    16: "",
 }
 """What a level adds besides columns. A level that only allows new decisions has an empty script."""

@@ -12,6 +12,7 @@ import msgspec
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType
 
 from flamenco_p2p.farm import jobs as farm_jobs
+from flamenco_p2p.farm.completion import OpenedFile
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.ids import JobId, WorkerId, format_id, parse_id
 from flamenco_p2p.farm.job_reports import JobEstimate, JobSummary, PriorityOutlook, RepairKind
@@ -30,7 +31,7 @@ from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import normalize_name, truncate
 from flamenco_p2p.wire import json
 from flamenco_p2p.wire.blender_versions import BlenderNeed, parse_need, render_need
-from flamenco_p2p.wire.files.transferred_files import JobCheckout, render_checkout
+from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, JobCheckout, render_checkout
 from flamenco_p2p.wire.json import BadBody, Timestamp, decode, optional_time, rfc3339
 
 _MAX_DEPENDENCIES: Final = 1000
@@ -156,6 +157,7 @@ class SubmittedJob(Struct, frozen=True, kw_only=True):
     set: SetMember | UnsetType = UNSET
     holds: bool = False
     keep: Keep | UnsetType = UNSET
+    shared_files: Annotated[tuple[OpenedFile, ...], Meta(max_length=MAX_AT_ONCE)] = ()
 
     @property
     def wanted_priority(self) -> int:

@@ -13,7 +13,7 @@ from msgspec import UNSET, Meta, Raw, Struct, UnsetType, structs
 from flamenco_p2p.farm import ids
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm_workers
-from flamenco_p2p.farm.completion import Read, TaskTimes
+from flamenco_p2p.farm.completion import OpenedFile, Read, RecordedKey, TaskTimes
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
 from flamenco_p2p.farm.ids import AttemptId, WorkerId, format_id, format_task_id, parse_id
@@ -86,6 +86,7 @@ class BatchResult(Struct, frozen=True, kw_only=True):
     remarks: tuple[str, ...] = ()
     notices: tuple[Notice, ...] = ()
     holds: HoldReport | UnsetType = UNSET
+    keys: Annotated[tuple[RecordedKey, ...], Meta(max_length=MAX_AT_ONCE)] = ()
 
 
 class BatchLog(Struct, frozen=True, kw_only=True):
@@ -112,7 +113,8 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     `undivided`: its slices have made nothing, as their image cannot be divided. `reads`: what its
     scripts have looked for, also in its batch. `notices`: the `remarks`, and `error`:
     the `activity` of a failed task, each as a code and its values. `jump`: what it has cost that
-    its Blender left out the frames before.
+    its Blender left out the frames before. `keys`: those of its frames that are known. `opened`: in
+    a shared folder, the .blend and its libraries as Blender has opened them.
     """
 
     task_status: TaskStatus | UnsetType = UNSET
@@ -140,6 +142,8 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     skipped: _Count = 0
     undivided: bool = False
     reads: Annotated[tuple[Read, ...], Meta(max_length=MAX_AT_ONCE)] = ()
+    keys: Annotated[tuple[RecordedKey, ...], Meta(max_length=MAX_AT_ONCE)] = ()
+    opened: Annotated[tuple[OpenedFile, ...], Meta(max_length=MAX_AT_ONCE)] = ()
 
     @property
     def attempt_id(self) -> AttemptId | None:

@@ -117,6 +117,7 @@ class Programs(Struct, frozen=True):
     `unsuitable`: by .blend and requirement, the commands of Blenders that turned out to lack
     something. `without_optix`: the .blend files, with their needs, that CUDA rendered after OptiX
     had failed. `denoised_by_processor`: those for which the card had no memory left to denoise.
+    `without_keys`: the rounds of jobs (`HoldOrder`) whose keys have ended a Blender.
     All copies share these.
     """
 
@@ -134,6 +135,7 @@ class Programs(Struct, frozen=True):
     )
     without_optix: set[tuple[str, DeviceNeed]] = field(default_factory=set)
     denoised_by_processor: set[str] = field(default_factory=set)
+    without_keys: set[str] = field(default_factory=set)
 
     def without(self, commands: Collection[tuple[str, ...]]) -> Programs:
         others = (one for one in self.blenders if one.argv not in commands)

@@ -23,6 +23,7 @@ from tests.integration import studio
 from tests.integration.terminal import ORRERY, Farm
 from tests.integration.test_done_by import SLOW, keep_the_first_offer
 from tests.projects.blenders import make, run_script
+from tests.unit.worker.blender.held_scenes import FREE_KEYS
 
 LIMIT_S = 600
 SCRIPT = Path(__file__).with_name("in_a_window.py")
@@ -188,7 +189,7 @@ def _seen_in_blender(
 @pytest.mark.blender
 @pytest.mark.timeout(LIMIT_S + 60)
 def test_the_panel_shows_what_holds_have_saved(tmp_path: Path) -> None:
-    studio.save_scene(tmp_path / "title.blend", "scene.frame_end = 6")
+    studio.save_scene(tmp_path / "title.blend", "scene.frame_end = 6" + FREE_KEYS)
     with studio.studio_in(tmp_path / "node", worker=True):
         script = SCRIPT.with_name("holds_in_a_window.py")
         seen = _seen_in_blender(tmp_path, tmp_path / "node", tmp_path / "title.blend", script)

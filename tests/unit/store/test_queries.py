@@ -83,6 +83,7 @@ WHOLE_JOBS_ALLOWED = {
     "history.repeated_ms": "sums up the attempts of the job before, together with its machine time",
     "history.all_": "summarizes all tasks, when a person asks",
     "history.remarks": "collects the remarks of all tasks, when a person asks",
+    "history.opened_files": "only in jobs with shared files, together with their remarks",
     "history.copies": "only in jobs with holds, when a person asks or the pace is measured anew",
     "history.tried_before_overrides": "only after a change of overrides; stops at the first result",
     "history.kept_frames": "only in jobs that keep frames, when a person asks",

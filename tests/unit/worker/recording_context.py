@@ -33,6 +33,8 @@ class RecordingContext:
     denoises_on_card: bool = False
     is_undivided: bool = False
     reads: tuple = ()
+    keys: tuple = ()
+    opened: tuple = ()
     oom_score_adjust: int | None = None
     frame_finished: None = None
     hold_order: HoldOrder | None = None

@@ -39,6 +39,14 @@ KEPT_DIFFERS = row("kept-differs", "No frame is kept, as a check found a differe
 SIMULATION_MAY_DIFFER = row("simulation-may-differ", "A simulation may jump between frames",
     "A machine could not repeat an unbaked simulation exactly, so it may jump between frames. "
     "Bake it, and render again.", section="rendering#frames-that-depend-on-earlier-ones")
+BAKE_STOPPED = row("bake-stopped", "A bake lacks frames",
+    "The bake of “{what}” lacks frames, so its simulation may stand still. Blender stops "
+    "simulating if the number of vertices changes, for example. Move such modifiers below the "
+    "simulation, and try the bake in Blender.", section="queue#bake-simulations-first")
+BAKE_EXCLUDED = row("bake-excluded", "A simulation was not baked",
+    "“{what}” was not baked, as the active view layer excludes it, so its simulation may stand "
+    "still. Switch to a view layer that includes it, and submit again.",
+    section="queue#bake-simulations-first")
 NO_PREVIEW = row("no-preview", "There is no preview video", "There is no preview video. {why}",
     section=_VIDEOS)
 NO_SOUND = row("no-sound", "The video has no sound", "The video has no sound. {why}",
@@ -98,3 +106,7 @@ PATH_IN_NOTE = row("path-in-note", "The stamp's note may differ from Blender's",
 NAME_IN_NOTE = row("name-in-note", "The burnt-in file name has another place",
     "The burnt-in file name is a line of the note, so that corner has another layout than in "
     "Blender.", section="rendering#the-files-name-in-frames")
+SAVED_AGAIN = row("saved-again", "Some frames show a later version of the file",
+    "Somebody has saved {files} since the submission, and that version was rendered in {frames}.",
+    "If the change was not meant for this job, take it back and re-render these frames.",
+    section="files#use-a-shared-folder-or-a-nas")

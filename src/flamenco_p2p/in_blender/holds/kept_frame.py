@@ -16,6 +16,7 @@ from ..pictures import previews
 from ..pictures.same_pixels import differ_only_by_noise, pixels
 from ..protocol import lines
 from ..scene import compositor
+from ..scene.animation import animated_paths
 from ..scene.saved_files import extension_of, node_files, node_path, view_suffixes
 from ..scene.stamps import frame_stamps
 
@@ -30,6 +31,19 @@ _COPIED_FORMATS = {
     "TARGA_RAW",
     "TIFF",
 }
+# These choose the files of a frame, and `_paths` sees them only as in the frame that is open.
+_FILE_SETTINGS = {
+    "enable_for_render",
+    "is_muted",
+    "mute",
+    "override_node_format",
+    "save_output",
+    "use_compositing",
+    "use_file_extension",
+    "use_multiview",
+    "use_node_format",
+    "use_nodes",
+}
 _LAST_HASHES = re.compile(r"#+(?=[^#/\\]*$)")
 
 
@@ -40,6 +54,8 @@ class KeptFrame:
     """
 
     def __init__(self, scene: Any, frame: int, seconds: float) -> None:
+        if animated := _FILE_SETTINGS & _animated_settings(scene):
+            raise ValueError(f"the animated setting {min(animated)} may change a frame's files")
         self.frame = frame
         self.seconds = seconds
         self._is_exact = not count_cards(scene)
@@ -51,6 +67,7 @@ class KeptFrame:
         ]
         if scene.render.image_settings.file_format.startswith("OPEN_EXR"):
             previews.save_picture(scene, self._preview)
+        self.size = sum(path.stat().st_size for path in self._folder.iterdir())
 
     def delete(self) -> None:
         shutil.rmtree(self._folder, ignore_errors=True)
@@ -109,6 +126,13 @@ class KeptFrame:
         if self._is_exact:
             return ours.tobytes() == theirs.tobytes()
         return differ_only_by_noise(ours, theirs)
+
+
+def _animated_settings(scene: Any) -> set[str]:
+    """Return the names of the animated properties of a scene and of all compositors."""
+    trees = [tree for tree in bpy.data.node_groups if tree.type == "COMPOSITING"]
+    blocks = scene, *compositor.trees(scene), *trees
+    return {path.rpartition(".")[2] for block in blocks for path in animated_paths(block)}
 
 
 def _paths(scene: Any, frame: int) -> list[Path]:

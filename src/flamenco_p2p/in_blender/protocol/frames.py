@@ -22,7 +22,7 @@ NO_REQUESTS_STATUS = 75
 """Blender ends with this status if a program that starts it keeps stdin for itself."""
 
 KEPT_HOLDS = 3
-"""Each Blender keeps the pictures of so many holds."""
+"""Each Blender keeps the pictures of at least so many holds."""
 
 
 class HoldRequest(TypedDict):
@@ -112,6 +112,7 @@ class HoldFacts(TypedDict, total=False):
     finding: HoldFinding
     found: int
     spans: Sequence[tuple[int, int]]
+    repeats: Sequence[tuple[int, int]]
 
 
 class JumpFacts(TypedDict):

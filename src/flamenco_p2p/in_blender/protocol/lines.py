@@ -22,11 +22,15 @@ DENOISED = "Denoised by the processor in at most "
 PREVIEW = "Preview: "
 EMPTY_SLICES = "The slices stay empty: "
 NO_HOLDS = "Every frame is rendered, even if it is held: "
+KEY_PASS_BEGINS = "The keys of frames are being made."
+KEY_PASS_ENDS = "The keys of frames are made."
 
 # JSON follows these.
 FRAME_FINISHED = "This frame of the batch is finished: "  # the paths of its files
 RANGE_PICTURE = "Picture of a range: "  # its path, and `frames.RangeFacts`
 HOLDS = "Holds: "  # `frames.HoldFacts`
+FRAME_KEY = "Key of a frame: "  # the frame, its key, and the key's maker
+OPENED_FILES = "Opened files: "  # for each, its name, its size, and its time in milliseconds
 JUMP = "Jump: "  # `frames.JumpFacts`
 DEVICES = "flamenco-p2p devices: "  # `devices.DeviceFacts`
 OBSERVED = "Observed by flamenco-p2p: "  # a list of an `Observed` and its values
@@ -53,6 +57,9 @@ FILE_OF_ITEMS = "One file for all items: "
 SEQUENCE_GAP = "A sequence lacks the picture "
 PATH_IN_NOTE = "The note has a path"
 NAME_IN_NOTE = "The file name is stamped as a note"
+
+# The stored tasks of jobtypes/bake_then_render.js print this, then a cause and an object's name.
+BAKE_INCOMPLETE = "The bake is incomplete: "
 
 # The results of other calls.
 VIDEO = "Video: "

@@ -36,12 +36,12 @@ class Batch:
             os.dup2(self._messages.fileno(), descriptor)
 
     def __exit__(self, *_: object) -> None:
-        self._pass_on("")
+        self.pass_on()
         with self._real_output, self._messages:
             for descriptor in (1, 2):  # the node reads both from one pipe
                 os.dup2(self._real_output.fileno(), descriptor)
 
-    def _pass_on(self, last_line: str) -> None:
+    def pass_on(self, last_line: str = "") -> None:
         """Print the collected messages, without the dozens about a frame's progress."""
         flush_output()
         with open(self._messages.fileno(), "rb", closefd=False) as messages:
@@ -75,4 +75,4 @@ class Batch:
         }
         new = sorted(path.replace(os.sep, "/") for path in files - self._known_files)
         self._known_files = files
-        self._pass_on(f"{lines.FRAME_FINISHED}{json.dumps(new)}\n")
+        self.pass_on(f"{lines.FRAME_FINISHED}{json.dumps(new)}\n")

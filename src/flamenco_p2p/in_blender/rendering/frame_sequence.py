@@ -53,6 +53,7 @@ class FrameSequence:
         self._events = RenderEvents(scene)
         self._animation = OpenAnimation(scene, self._events)
         self._last_frame: int | None = None  # the last frame that was rendered
+        self._begins_anew = True  # the engine has nothing of earlier frames
         self._is_in_row = True  # all frames so far have followed each other from the start
         self._played_to: int | None = None  # simulations have stored the frames up to this one
         self._fast_forwards = False  # simulations live in the open animation, and end with it
@@ -85,6 +86,11 @@ class FrameSequence:
         """End the open animation, so that Blender can do something else."""
         await self._animation.close()
 
+    async def interrupt(self) -> None:
+        """End the open animation for another engine, with which Cycles loses Persistent Data."""
+        await self.close()
+        self._begins_anew = True
+
     async def render(self, frame: int, *, stays_open: bool) -> bool:
         """Render a frame of the animation; return whether it was saved."""
         scene, left_out = self._scene, self._left_out_before(frame)
@@ -105,18 +111,18 @@ class FrameSequence:
                 self._animation = OpenAnimation(scene, self._events)
             if not (self._animation.is_open or self._fast_forwards):
                 # The first call is no cost of a jump, unless other calls have come before it.
-                if left_out and (self._last_frame is not None or self.needs_earlier_frames):
+                if left_out and (not self._begins_anew or self.needs_earlier_frames):
                     timer.time_restart()
                 picture.enter_context(self._hair_as_in_an_animation())
             picture.enter_context(self._camera_of_frame_before(frame))
-            self._last_frame = frame
+            self._last_frame, self._begins_anew = frame, False
             return await self._animation.render(frame) if stays_open else render_alone(scene, frame)
 
     async def render_image(self, frame: int, subframe: float) -> bool:
         """Render a single image, after `close`; return whether it was saved."""
         with await self._catch_up_with(frame, JumpTimer(self._scene)):
             use_camera_of(self._scene, frame)
-            self._last_frame = frame
+            self._last_frame, self._begins_anew = frame, False
             return render_alone(self._scene, frame, subframe)
 
     def _should_fast_forward(self) -> bool:
@@ -198,7 +204,7 @@ class FrameSequence:
         render = self._scene.render
         # Cycles keeps its evaluated scene for all calls, or for none.
         is_first_evaluation = render.engine in DRAWING_ENGINES or (
-            render.use_persistent_data and self._last_frame is None
+            render.use_persistent_data and self._begins_anew
         )
         may_regrow = is_first_evaluation and not self._drivers_remember
         if may_regrow and hair_depends_on_first_frame(self._scene):

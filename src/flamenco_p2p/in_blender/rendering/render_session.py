@@ -11,13 +11,13 @@ import time
 from collections.abc import Sequence
 from contextlib import nullcontext
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import bpy
 
-from ..console import flush_output, print_lines
+from ..console import end_answer, flush_output, print_lines
 from ..handlers import is_ours
-from ..holds.held_frames import HeldFrames
+from ..holds.pass_cost import SetTimer
 from ..outputs import render_outputs
 from ..outputs.paths import escape_braces
 from ..pictures import previews
@@ -34,9 +34,15 @@ from .command_line import CommandLine
 from .frame_sequence import FrameSequence
 from .missing_images import reporting_sequence_gaps
 from .render_calls import skips_existing
+from .shared_files import FileStates, files_on_disk, opened_files_line
 from .timing import timing_denoising, timing_preparation
 
+if TYPE_CHECKING:
+    from ..holds.held_frames import HeldFrames
+
 _PROGRESS_EVERY_S = 1.0
+_LONGEST_KEYS_S = 30.0  # a finished frame waits for them
+_LONGEST_KEYS_IN_BATCH_S = 3.0  # the node ends a batch with a long frame
 _progress_printed_s = 0.0
 
 
@@ -45,7 +51,9 @@ class RenderSession:
 
     def __init__(self, *, file_is_open: bool) -> None:
         self._file_is_open = file_is_open
-        self._files: dict[str, tuple[int, int] | None] = {}
+        self._files: FileStates = {}
+        self._opened_files_line = ""
+        self._set_timer = SetTimer()
         self._sequence: FrameSequence | None = None
         self._image: ImageSession | None = None
         self._holds: HeldFrames | None = None
@@ -75,6 +83,8 @@ class RenderSession:
     async def render(self, request: RenderRequest) -> int:
         """Render the frames of a request; return how many did not exist already."""
         sequence = await self._open_file(request)
+        if request["files_may_change"]:
+            print_lines(self._opened_files_line)
         if request["frames_before"]:
             sequence.remembers = True
         scene = bpy.context.scene
@@ -98,7 +108,7 @@ class RenderSession:
         holds = self._holds_for(scene, sequence, request["holds"])
         denoising = timing_denoising(scene, is_wanted=is_timed)
         with batch or timing, denoising, reporting_sequence_gaps(scene):
-            return await _render_frames(scene, sequence, request, batch, holds)
+            return await self._render_frames(scene, sequence, request, batch, holds)
 
     async def _open_file(self, request: RenderRequest) -> FrameSequence:
         """Return the frames that a request continues, after opening the file if that is needed."""
@@ -109,7 +119,7 @@ class RenderSession:
             await self.end_animation()
         elif self._image is not None:
             self._image.close()
-        files = _files_on_disk() if request["files_may_change"] else {}
+        files = files_on_disk() if request["files_may_change"] else {}
         if (sequence := self._sequence) is not None:
             is_stale = self._files != files or watched_files().reads.have_changed(request["output"])
             if not is_stale and sequence.can_continue(request["frames"][0]):
@@ -120,6 +130,8 @@ class RenderSession:
         render_outputs.forget_file()
         self._forget_holds()
         may_change = request["files_may_change"]
+        self._opened_files_line = opened_files_line(request["file"]) if may_change else ""
+        self._set_timer = SetTimer()
         self._sequence = FrameSequence(bpy.context.scene, files_may_change=may_change)
         return self._sequence
 
@@ -130,10 +142,12 @@ class RenderSession:
         if order is None:
             return None
         if self._holds is None or self._holds.order["round"] != order["round"]:
+            from ..holds.held_frames import HeldFrames  # a single frame should not wait for it
+
             self._forget_holds()
-            self._holds = HeldFrames(order, scene)
-            if sequence.needs_earlier_frames:
-                self._holds.give_up("a simulation or a script may depend on earlier frames")
+            self._holds = HeldFrames(order, scene, lambda: self._set_timer.pass_cost(scene))
+        if sequence.needs_earlier_frames:
+            self._holds.give_up("a simulation or a script may depend on earlier frames")
         self._holds.order = order
         return self._holds
 
@@ -163,42 +177,76 @@ class RenderSession:
         with reporting_sequence_gaps(scene):
             self._image.finish(lambda: open_animation.run(render_picture()))
 
+    async def _render_frames(
+        self,
+        scene: Any,
+        sequence: FrameSequence,
+        request: RenderRequest,
+        batch: Batch | None,
+        holds: HeldFrames | None,
+    ) -> int:
+        """Render frames; return how many neither existed already nor were copied.
 
-async def _render_frames(
-    scene: Any,
-    sequence: FrameSequence,
-    request: RenderRequest,
-    batch: Batch | None,
-    holds: HeldFrames | None,
-) -> int:
-    """Render frames; return how many neither existed already nor were copied.
+        `batch` is None if the frames are one task. After a frame that has failed, the others of
+        such a task are still rendered.
+        """
+        # In a shared folder, frames may exist wherever templates and scripts lead them.
+        keeps_files = request["files_may_change"] and not scene.render.use_overwrite
+        with render_outputs.paths_of_render(scene) if keeps_files else nullcontext():
+            frames = [frame for frame in request["frames"] if not skips_existing(scene, frame)]
+        needs_own_calls = keeps_files and _claims_files(scene)
+        stays_open = open_animation.can_stay_open(scene) and not needs_own_calls
+        rendered = 0
+        for frame in frames:
+            is_saved = holds is not None and holds.copy(frame)
+            if not is_saved:
+                rendered += 1
+                began_s = time.perf_counter()
+                is_ready = not stays_open or sequence.is_ready_for(frame)
+                with nullcontext() if sequence.needs_earlier_frames else self._set_timer.timing():
+                    is_saved = await sequence.render(frame, stays_open=stays_open)
+                if is_saved:
+                    seconds = time.perf_counter() - began_s
+                    save_preview(scene, frame)
+                    await self._offer_for_holds(sequence, frame, seconds, batch, holds)
+                if batch is not None and frame == frames[0] and not is_ready:
+                    batch.restart_clock()
+            if batch is not None and is_saved:
+                _print_keys(holds, [frame])
+                batch.end_frame()
+            if batch is not None and not (is_saved and batch.goes_on):
+                break
+        if batch is None:  # a frame may get its key after a later one
+            _print_keys(holds, frames)
+        return rendered
 
-    `batch` is None if the frames are one task. After a frame that has failed, the others of such a
-    task are still rendered.
-    """
-    # In a shared folder, frames may exist wherever templates and scripts lead them.
-    keeps_files = request["files_may_change"] and not scene.render.use_overwrite
-    with render_outputs.paths_of_render(scene) if keeps_files else nullcontext():
-        frames = [frame for frame in request["frames"] if not skips_existing(scene, frame)]
-    stays_open = open_animation.can_stay_open(scene) and not (keeps_files and _claims_files(scene))
-    rendered = 0
-    for frame in frames:
-        is_saved = holds is not None and holds.copy(frame)
-        if not is_saved:
-            rendered += 1
-            began_s = time.perf_counter()
-            starts_slowly = frame == frames[0] and stays_open and not sequence.is_ready_for(frame)
-            with holds.watching_render() if holds else nullcontext():
-                is_saved = await sequence.render(frame, stays_open=stays_open)
-            if is_saved:
-                _finish_frame(scene, frame, time.perf_counter() - began_s, holds)
-            if batch is not None and starts_slowly:
-                batch.restart_clock()
-        if batch is not None and is_saved:
-            batch.end_frame()
-        if batch is not None and not (is_saved and batch.goes_on):
-            break
-    return rendered
+    async def _offer_for_holds(
+        self,
+        sequence: FrameSequence,
+        frame: int,
+        seconds: float,
+        batch: Batch | None,
+        holds: HeldFrames | None,
+    ) -> None:
+        """Offer a rendered frame for holds, and interrupt the animation if keys are due."""
+        if holds is None:
+            return
+        flush_output()
+        if holds.add_render(frame, seconds):
+            end_answer(lines.KEY_PASS_BEGINS)
+            if batch is not None:  # the node must have that line if Blender crashes
+                batch.pass_on()
+            await sequence.interrupt()
+            holds.make_keys(frame, _LONGEST_KEYS_S if batch is None else _LONGEST_KEYS_IN_BATCH_S)
+            if self._files and self._files != files_on_disk():  # keys have read the new content
+                holds.give_up("a file has changed during the render")
+            end_answer(lines.KEY_PASS_ENDS)
+        holds.end_render()
+
+
+def _print_keys(holds: HeldFrames | None, frames: Sequence[int]) -> None:
+    if holds is not None:
+        holds.print_keys(frames)
 
 
 def _claims_files(scene: Any) -> bool:
@@ -207,14 +255,6 @@ def _claims_files(scene: Any) -> bool:
     It then leaves a placeholder for other Blenders, or looks where a script points at the start.
     """
     return scene.render.use_placeholder or not all(map(is_ours, bpy.app.handlers.render_init))
-
-
-def _finish_frame(scene: Any, frame: int, seconds: float, holds: HeldFrames | None) -> None:
-    """Save the preview of a frame, and offer the frame for holds."""
-    save_preview(scene, frame)
-    if holds:
-        flush_output()
-        holds.add_render(frame, seconds)
 
 
 def _print_progress(text: str | None, _: Any = None) -> None:
@@ -260,15 +300,3 @@ def _remove_handlers_of_scripts() -> None:
                 for handler in handlers
                 if not hasattr(handler, "__code__") or is_of_addon(handler)
             ]
-
-
-def _files_on_disk() -> dict[str, tuple[int, int] | None]:
-    """Return the time and size of each file that the .blend uses, or None for a missing one."""
-    files: dict[str, tuple[int, int] | None] = {}
-    for path in bpy.utils.blend_paths(absolute=True):
-        try:
-            status = Path(path).stat()
-            files[path] = status.st_mtime_ns, status.st_size
-        except (OSError, ValueError):
-            files[path] = None
-    return files

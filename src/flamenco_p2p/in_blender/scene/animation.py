@@ -37,10 +37,15 @@ def action_users(animation: Any) -> list[Any]:
     return users
 
 
-def is_animated(block: Any, path: str) -> bool:
-    """Return whether a property of a data-block has keyframes or a driver."""
+def animated_paths(block: Any) -> set[str]:
+    """Return the paths of a data-block's properties that have keyframes or a driver."""
     animation = block.animation_data
     if animation is None:
-        return False
+        return set()
     keyed = [curve for user in action_users(animation) for curve in played_curves(user)]
-    return any(curve.data_path == path for curve in (*animation.drivers, *keyed))
+    return {curve.data_path for curve in (*animation.drivers, *keyed)}
+
+
+def is_animated(block: Any, path: str) -> bool:
+    """Return whether a property of a data-block has keyframes or a driver."""
+    return path in animated_paths(block)

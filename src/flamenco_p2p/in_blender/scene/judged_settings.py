@@ -1,6 +1,6 @@
 """Find what a scene has that `judged_settings.txt` does not list.
 
-Holds and ranges rest on knowing all that a scene can do, and each Blender adds to that.
+The ranges of an image rest on knowing all that a scene can do, and each Blender adds to that.
 """
 
 from __future__ import annotations

@@ -41,6 +41,7 @@ from flamenco_p2p.rules.errors import (
     group_remarks,
     tasks_to_describe,
 )
+from flamenco_p2p.rules.frames import saved_again
 from flamenco_p2p.rules.frames.holds import hold_summary
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.jobs import waiting_reasons
@@ -154,7 +155,15 @@ class JobReports(ManagerPart):
             noted = await self._history.completion_remarks(job.id)
             named = ((self._worker_name(by) if by else "", one) for by, one in noted)
             notices += group_remarks(named)
+            notices += await self._remarks_on_shared_files(job)
         return list({str(one): one for one in notices}.values())
+
+    async def _remarks_on_shared_files(self, job: Job) -> list[Notice]:
+        if not job.spec.shared_files or job.spec.type not in saved_again.JOB_TYPES:
+            return []
+        results = await self._history.opened_files(job.id)
+        notice = saved_again.saved_again_notice(job.spec.shared_files, results)
+        return [notice] if notice else []
 
     async def _remark_on_files(self, job: Job) -> str:
         remedy = "Begin each path with sys.argv[-1], which differs for each item."

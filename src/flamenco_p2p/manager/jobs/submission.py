@@ -24,7 +24,7 @@ from flamenco_p2p.farm.errors import FarmError, InternalError, NotManager, Refus
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.jobs import NO_CHANGE, ConditionsChange, Job, JobSpec
 from flamenco_p2p.farm.kept import Keep
-from flamenco_p2p.farm.levels import HOLDS, LATEST_REQUESTS, SETS
+from flamenco_p2p.farm.levels import HOLDS, LATEST_REQUESTS, SETS, SHARED_FILES
 from flamenco_p2p.farm.notices import Notice, warnings
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.farm.text import normalize_name
@@ -121,6 +121,8 @@ class JobSubmitter(ManagerPart):
         job, submitted = submission.job, submission.spec
         if submitted.holds and await self._reads.level() < HOLDS:  # the frames are the same
             submitted = structs.replace(submitted, holds=UNSET)
+        if submitted.shared_files and await self._reads.level() < SHARED_FILES:
+            submitted = structs.replace(submitted, shared_files=UNSET)
         request = compile_request(job, submitted, created_ms, submission.type_etag)
         async with self._compiler.compile(request) as compiled:
             desired = await self._desired_state(submitted)

@@ -234,12 +234,16 @@ def completion_of(report: wire.TaskUpdate | wire.BatchResult) -> Completion:
     completion = sentences.reported_completion(
         report.activity or "", report.times or None, memory, notices
     )
-    holds = structs.replace(report.holds, spans=()) if report.holds else None
+    holds = report.holds.without_frames() if report.holds else None
     if isinstance(report, wire.TaskUpdate):
         completion = structs.replace(
-            completion, skipped=report.skipped, undivided=report.undivided, reads=report.reads
+            completion,
+            skipped=report.skipped,
+            undivided=report.undivided,
+            reads=report.reads,
+            opened=report.opened,
         )
-    return structs.replace(completion, holds=holds)
+    return structs.replace(completion, holds=holds, keys=report.keys)
 
 
 def files_of(report: wire.TaskUpdate | wire.BatchResult) -> tuple[OutputFile, ...]:

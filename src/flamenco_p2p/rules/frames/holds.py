@@ -1,7 +1,8 @@
 """Decide which frames may be copies, which Blender gets the rest of a hold, and what people read.
 
 Only the Blender that has rendered a frame of a hold has its picture, so it *owns* the other tasks
-of the hold. This only saves time: each Blender proves for itself what it may copy.
+of the hold, and its repeats in a loop. This only saves time: each Blender finds out for itself what
+it may copy.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ JOB_TYPES: Final = ("simple-blender-render", "bake-then-render")  # they render 
 _MOST_MISSES: Final = 3
 
 Position = tuple[int, int]  # of a task in the queue; it ends with its number
+_Hold = frozenset[int]  # the pictures of a task, each named by its first frame
 
 
 class Lane(NamedTuple):
@@ -64,30 +66,52 @@ def has_same_holds(before: Job, job: Job) -> bool:
     return is_same_round and job.hold_finding is not HoldFinding.DIFFERS
 
 
+class _Pictures:
+    """The pictures that several frames of a report show."""
+
+    def __init__(self, report: HoldReport) -> None:
+        self._spans = sorted(report.spans)
+        self._firsts = {first: first for first, _ in report.spans}
+        self._firsts |= {first: first for _, first in report.repeats} | dict(report.repeats)
+
+    def of(self, frames: Iterable[int]) -> _Hold:
+        """Return the pictures of frames; none if one of them has a picture of its own."""
+        starts = {*map(self._start_of_span, frames)}
+        if not starts <= self._firsts.keys():
+            return frozenset()
+        return frozenset(self._firsts[start] for start in starts)
+
+    def _start_of_span(self, frame: int) -> int:
+        at = bisect_right(self._spans, frame, key=lambda span: span[0]) - 1
+        return self._spans[at][0] if at >= 0 and frame <= self._spans[at][1] else frame
+
+
 class HoldOwners:
     """The unfinished tasks in the holds of a job, and their owners. `known`: its held frames."""
 
     def __init__(self) -> None:
         self.known = 0
         self._has_all = False  # held frames, each as a task
-        self._hold_of: dict[int, int] = {}  # by task; a hold is named by its first frame
-        self._tasks: dict[int, dict[int, Position]] = {}  # by hold, in the order of their frames
-        self._owned: dict[Lane, list[int]] = {}  # the oldest first
+        self._hold_of: dict[int, _Hold] = {}  # by task
+        self._tasks: dict[_Hold, dict[int, Position]] = {}  # in the order of their frames
+        self._owned: dict[Lane, list[_Hold]] = {}  # the oldest first
         self._idle: Set[Lane] = set()
-        self._rendered: set[tuple[WorkerId, int]] = set()
+        self._rendered: set[tuple[WorkerId, _Hold]] = set()
         self._misses = Counter[WorkerId]()  # needless renders in a row
 
     def learn(self, report: HoldReport, tasks: Iterable[tuple[Sequence[int], Position]]) -> None:
         """Sort tasks, given with their frames, into the reported holds."""
         self.known, self._hold_of, self._tasks = report.found, {}, {}
-        spans = sorted(report.spans)
-        self._has_all = sum(last - first for first, last in spans) >= report.found
+        pictures = _Pictures(report)
+        in_spans = sum(last - first for first, last in report.spans)
+        self._has_all = in_spans + len(report.repeats) >= report.found
         for frames, position in sorted(tasks):
             self._has_all &= len(frames) == 1
-            at = bisect_right(spans, frames[0], key=lambda span: span[0]) - 1
-            if at >= 0 and frames[-1] <= spans[at][1]:
-                self._hold_of[position[1]] = spans[at][0]
-                self._tasks.setdefault(spans[at][0], {})[position[1]] = position
+            if hold := pictures.of(frames):
+                self._hold_of[position[1]] = hold
+                self._tasks.setdefault(hold, {})[position[1]] = position
+        for owned in self._owned.values():  # an earlier frame of a picture may have been found
+            owned[:] = map(pictures.of, owned)
 
     def remove(self, task: int) -> None:
         if task in self._hold_of:

@@ -15,7 +15,7 @@ import msgspec
 from msgspec import structs
 
 from flamenco_p2p.farm import job_reports as reports
-from flamenco_p2p.farm.completion import Read, TaskTimes
+from flamenco_p2p.farm.completion import OpenedFile, Read, TaskTimes
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
 from flamenco_p2p.farm.levels import OUTDATED_RESULTS, VERDICTS, VIDEO_INPUTS
@@ -89,6 +89,16 @@ class TaskHistory(Reads):
     def script_reads(self, db: sqlite3.Connection, job: JobId) -> set[Read]:
         rows = db.execute(HISTORY["reads"], (job,))
         return {one for (text,) in rows for one in msgspec.json.decode(text, type=list[Read])}
+
+    @cached_query
+    def opened_files(
+        self, db: sqlite3.Connection, job: JobId
+    ) -> list[tuple[list[OpenedFile], Sequence[int]]]:
+        """Return each state of a job's shared files, with the finished frames that show it."""
+        return [
+            (msgspec.json.decode(opened, type=list[OpenedFile]), listed_frames(frames))
+            for opened, frames in with_roles(db, HISTORY["opened_files"], (job,))
+        ]
 
     @query
     def copies(self, db: sqlite3.Connection, job: Job) -> tuple[int, float]:

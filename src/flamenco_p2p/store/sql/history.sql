@@ -19,6 +19,11 @@ SELECT attempts.worker_id, coalesce(completion, ''), coalesce(message, activity)
 -- name: reads
 SELECT DISTINCT iif(json_valid(completion), json_extract(completion, '$.reads'), NULL) AS reads FROM attempts
  WHERE job_id = ? AND reads IS NOT NULL
+-- name: opened_files
+SELECT json_extract(nullif(completion, ''), '$.opened') AS opened, group_concat(tasks.frames)
+  FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
+ WHERE job_id = ? AND state = 3 AND opened IS NOT NULL AND tasks.frames <> '' AND tasks.role <> 'probe' AND @is_counted
+ GROUP BY opened
 -- name: copies
 SELECT total(@copied), total(json_extract(completion, '$.holds.saved_s'))
   FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)

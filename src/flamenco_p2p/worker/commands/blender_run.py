@@ -31,6 +31,7 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender import frame_files, output_parser
+from flamenco_p2p.worker.blender.frame_sources import FrameSources
 from flamenco_p2p.worker.blender.kept_check import differs_from_earlier
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput, Effect, first_sample_s
 from flamenco_p2p.worker.blender.resident_blender import Setup
@@ -85,6 +86,7 @@ class BlenderRun:
         self._times_preparation = False
         self._progress_logged_s = steady_s()
         self._reads = self._context.resident_blender.reads
+        self._sources = FrameSources()
         self._origins: Origins | None = None
         self._may_be_check = True
         self._result_paths: ResultPaths | None = None
@@ -156,6 +158,7 @@ class BlenderRun:
                 if was_started and not error.has(*output_parser.LACKS_SOMETHING):
                     raise OpenBlenderFailed.like(error) from error
                 raise
+        context.keys, context.opened = self._sources.take_keys(), self._sources.opened()
 
     async def _request_batch(self, setup: Setup, request: RenderRequest) -> None:
         """Render frames of which each counts by itself; no other Blender may continue them."""
@@ -175,6 +178,7 @@ class BlenderRun:
             await self._name_artists_file()
             await self._check_kept_frames()
             await self._report_reads(paths)
+            self._context.keys = self._sources.take_keys()
             self._context.frame_finished(paths)
         self._remarked.clear()
         await self._context.log(f"{self._program} goes on with the next frame of its batch.")
@@ -208,6 +212,9 @@ class BlenderRun:
         """Return whether Blender was running before, and the exit status for these frames."""
         context, resident = self._context, self._context.resident_blender
         context.repeat_steps()
+        self._sources = FrameSources(setup.file)
+        if request["holds"] and request["holds"]["round"] in context.programs.without_keys:
+            request = {**request, "holds": None}
         async with resident.lock:
             is_open = resident.is_open_for(setup)
             was_started = is_open or resident.can_reopen_for(setup) or resident.early.fits(setup)
@@ -220,14 +227,22 @@ class BlenderRun:
             except process.CannotStart as error:
                 raise CommandFailed(said(str(error), errors.CANNOT_START)) from error
             except TimeoutError:
+                self._check_key_pass()
                 kind = OpenBlenderFailed if self._has_earlier_frames else CannotStayOpen
                 raise kind("it was stuck") from None
             except CommandFailed as error:
                 if was_started and not error.has(*output_parser.LACKS_SOMETHING):
                     raise OpenBlenderFailed.like(error) from error
                 raise
+            self._check_key_pass()
             context.measured(resident.cost)
         return was_started, status
+
+    def _check_key_pass(self) -> None:
+        """Raise `OpenBlenderFailed` if a key pass has not ended. This machine then makes none."""
+        if self._sources.is_making_keys and (order := self._context.hold_order):
+            self._context.programs.without_keys.add(order.round)
+            raise OpenBlenderFailed("It ended while it looked for held frames.")
 
     def _begin_start(self) -> None:
         self._reads.clear()
@@ -247,7 +262,7 @@ class BlenderRun:
             await self._parse_line(line)
 
     async def _handle_line(self, line: str) -> None:
-        if self._reads.add(line) or self._time_preparation(line):
+        if self._reads.add(line) or self._sources.add(line) or self._time_preparation(line):
             return
         if line.startswith(lines.FRAME_FINISHED):
             await self._finish_frame(json.loads(line.removeprefix(lines.FRAME_FINISHED)))

@@ -15,7 +15,7 @@ from typing import Any, Final, Self, TypeVar
 
 from msgspec import Struct, structs
 
-from flamenco_p2p.farm.completion import Read
+from flamenco_p2p.farm.completion import OpenedFile, Read, RecordedKey
 from flamenco_p2p.farm.devices import OVERRIDABLE, DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import TaskFolders
@@ -105,6 +105,10 @@ class CommandContext:
     """Set by commands: a Blender of this task has used the graphics card for that."""
     reads: Sequence[Read] = ()
     """Set by commands: what scripts have looked for."""
+    keys: Sequence[RecordedKey] = ()
+    """Set by commands: the known keys of the frames; in a batch, that of the finished frame."""
+    opened: Sequence[OpenedFile] = ()
+    """Set by commands: the shared files from which the frames were made."""
     frame_finished: Callable[[Sequence[str]], None] | None = None
     """In a batch: takes the files of each frame, below the output folder; else None."""
 

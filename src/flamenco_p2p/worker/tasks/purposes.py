@@ -13,6 +13,7 @@ from typing import Final
 from msgspec import Struct, field, structs
 
 from flamenco_p2p.client.answers import Command
+from flamenco_p2p.farm.completion import RecordedKey
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.holds import HoldReport
 from flamenco_p2p.farm.ids import format_task_id
@@ -62,9 +63,11 @@ class _Frame(Struct):
     paths: Sequence[str] = ()
     files: Sequence[OutputFile] = ()
     holds: HoldReport = HoldReport()
+    keys: Sequence[RecordedKey] = ()
 
     def result(self, peak_bytes: int) -> dict[str, object]:
-        return completion_fields(peak_bytes, self.remarks, self.stopwatch.result(), self.holds)
+        fields = completion_fields(peak_bytes, self.remarks, self.stopwatch.result(), self.holds)
+        return fields | {"keys": self.keys} if self.keys else fields
 
 
 class Batch(Purpose, CommandContext):
@@ -169,8 +172,9 @@ class Batch(Purpose, CommandContext):
             raise CommandFailed("The frames before have many remarks.")
         self._present.paths = [task_files.real_names(path) for path in paths]
         self._present.holds, self.holds = self.holds, HoldReport()
-        for frame in self._finished if self._present.holds.spans else ():  # one list is enough
-            frame.holds = structs.replace(frame.holds, spans=())
+        for frame in self._finished if self._present.holds.found else ():  # one list is enough
+            frame.holds = frame.holds.without_frames()
+        self._present.keys = self.keys
         self._finished.append(self._present)
         following = self._task.batch[len(self._finished) - 1 :]
         self._begin_frame(following[0] if following else None)

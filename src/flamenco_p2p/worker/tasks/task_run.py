@@ -113,6 +113,8 @@ class Purpose:
             skipped=commands.skipped_frames,
             undivided=commands.is_undivided,
             reads=commands.reads,
+            keys=commands.keys,
+            opened=() if commands.skipped_frames else commands.opened,  # another Blender made those
             preparation=run.stopwatch.preparation,
             jump=run.stopwatch.jump,
         )

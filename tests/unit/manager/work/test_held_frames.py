@@ -14,7 +14,7 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.holds import HoldFinding, HoldOrder, HoldReport
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.rules.frames.holds import rendered_share
+from flamenco_p2p.rules.frames.holds import HoldOwners, Lane, rendered_share
 from flamenco_p2p.store.reads.history import TaskHistory
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
@@ -24,6 +24,7 @@ from tests.unit.rules.frames.test_batches import commands
 FRAMES = 24
 TWOS = HoldReport(found=12, spans=tuple((n, n + 1) for n in range(1, FRAMES, 2)))
 STILL = HoldReport(found=23, spans=((1, FRAMES),))
+LOOP = HoldReport(found=18, repeats=tuple((n + 1, n % 6 + 1) for n in range(6, FRAMES)))
 COPY = HoldReport(copied=1, saved_s=5700)
 
 
@@ -63,6 +64,29 @@ async def test_each_hold_stays_on_one_machine(farm: SmallFarm, workers) -> None:
         for worker in workers:
             done[worker].append((await does(farm, worker, None if turn % 2 else COPY)).no)
     assert done[berta] == [4, 3, 15, 16, 23, 24, 5, 6, 13, 14, 21, 22]
+
+
+async def test_the_repeats_of_a_loop_go_to_the_machine_with_their_picture(
+    farm: SmallFarm, workers
+) -> None:
+    anna, berta = workers
+    first = await does(farm, anna, LOOP)
+    done = {anna: [first.no], berta: [(await does(farm, berta)).no]}
+    for _ in range(3):
+        for worker in workers:
+            done[worker].append((await does(farm, worker, COPY)).no)
+    assert done == {anna: [4, 10, 16, 22], berta: [2, 8, 14, 20]}
+    (attempt,) = await TaskHistory(farm.reads).attempts(first)
+    assert attempt.completion.holds == HoldReport(found=18)  # as older members store it
+
+
+def test_chunks_with_the_same_pictures_keep_their_owner_when_more_is_found() -> None:
+    owners, anna = HoldOwners(), Lane(WorkerId(b"anna"))
+    chunks = [([*range(first, first + 3)], (0, first)) for first in range(1, FRAMES, 3)]
+    owners.learn(HoldReport(found=3, repeats=((13, 7), (14, 8), (15, 9))), chunks)
+    owners.own(anna, 7)
+    owners.learn(LOOP, chunks)
+    assert [no for _, no in owners.tasks_of(anna)] == [1, 7, 13, 19]
 
 
 async def test_each_blender_of_a_machine_and_each_batch_gets_whole_holds(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import is_dataclass
 from pathlib import Path
 from typing import Annotated, Any, NewType, get_args, get_origin, get_type_hints
 
@@ -253,7 +254,7 @@ def any_value(type_: Any) -> st.SearchStrategy[Any]:
     if isinstance(type_, type) and issubclass(type_, msgspec.Struct):
         fields = msgspec.structs.fields(type_)
         return st.builds(type_, **{field.name: any_value(field.type) for field in fields})
-    if isinstance(type_, type) and hasattr(type_, "_fields"):
+    if isinstance(type_, type) and (hasattr(type_, "_fields") or is_dataclass(type_)):
         return st.builds(type_, *map(any_value, get_type_hints(type_).values()))
     parts = [any_value(part) for part in get_args(type_) if part is not Ellipsis]
     if get_origin(type_) is tuple and Ellipsis not in get_args(type_):

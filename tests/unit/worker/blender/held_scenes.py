@@ -1,6 +1,27 @@
 """Scripts that make scenes with holds; each changes its `scene`."""
 
-from flamenco_p2p.in_blender import loader
+
+def at_opening(script: str) -> str:
+    """Return the change after which a file runs a script when it is opened."""
+    return f"\ntext = bpy.data.texts.new('script.py')\ntext.write({script!r})\n" + (
+        "text.name, text.use_module = f'script{len(bpy.data.texts)}.py', True\n"
+    )
+
+
+def in_workers(script: str) -> str:
+    """The same for a script that changes `key_search`. Blender alone does not run it."""
+    return at_opening(f"""import os, sys
+if "flamenco_p2p_in_blender" in sys.modules:
+    from flamenco_p2p_in_blender.holds import key_search
+    {script}""")
+
+
+FREE_KEYS = in_workers("key_search.KeyBudget._available_s = lambda *_, **__: 1000")
+"""With this change, the speed of the machine does not decide which tiny frames get keys."""
+
+LOOP = """
+bpy.data.objects["Cube"].driver_add("location", 2).driver.expression = "fmod(frame, 5) / 2"
+"""
 
 
 def stepped(*keys: int) -> str:
@@ -17,13 +38,13 @@ for key in (key for curve in bag.fcurves for key in curve.keyframe_points):
 
 
 def unnoticed_motion(since: int) -> str:
-    """Stands for a gap in the proof: a handler that passes for one of the worker's own."""
-    handler = f"""import bpy
-def move(scene, *_): scene.objects["Cube"].location.z = max(0, scene.frame_current - {since}) / 4
-move.forgets_frames = True
-bpy.app.handlers.frame_change_pre.append(move)"""
-    script = f"exec(compile({handler!r}, {str(loader.FOLDER / 'move.py')!r}, 'exec'))"
-    return f"text = bpy.data.texts.new('move.py')\ntext.write({script!r})\ntext.use_module = True\n"
+    """Stands for a gap in the keys: all frames get the same one, although the cube moves."""
+    motion = f"""
+bpy.data.objects["Cube"].driver_add("location", 2).driver.expression = "max(0, frame - {since}) / 4"
+"""
+    key = "sys.modules['flamenco_p2p_in_blender.protocol.keys'].FrameKey('same', 'same')"
+    keys = f"key_search.make_keys = lambda _, frames, __: dict.fromkeys(frames, {key})"
+    return motion + in_workers(keys)
 
 
 def file_outputs(*formats: str) -> str:

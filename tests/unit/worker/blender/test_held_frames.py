@@ -9,6 +9,7 @@ from pathlib import Path
 
 import OpenEXR
 import pytest
+from msgspec import structs
 from PIL import Image
 
 from flamenco_p2p.farm.files import TaskFolders
@@ -17,7 +18,14 @@ from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.forked_blender import OPTIONS
-from tests.unit.worker.blender.held_scenes import file_outputs, stepped, unnoticed_motion
+from tests.unit.worker.blender.held_scenes import (
+    FREE_KEYS,
+    LOOP,
+    file_outputs,
+    in_workers,
+    stepped,
+    unnoticed_motion,
+)
 from tests.unit.worker.recording_context import RecordingContext
 
 SCENE = """import bpy
@@ -36,6 +44,13 @@ CYCLE = """
 for one, other in ("Cube", "Light"), ("Light", "Cube"):
     scene.objects[one].constraints.new("COPY_SCALE").target = scene.objects[other]
 """
+FUR_ON_A_GROWING_CUBE = """
+r.resolution_x = r.resolution_y = 48
+cube = scene.objects["Cube"]
+settings = cube.modifiers.new("Fur", "PARTICLE_SYSTEM").particle_system.settings
+settings.type, settings.count, settings.hair_length, settings.radius_scale = "HAIR", 40, 2, 0.3
+cube.driver_add("scale", 0).driver.expression = "frame / 5"
+"""
 STEREO = """
 r.use_multiview, r.image_settings.file_format = True, "OPEN_EXR"
 r.image_settings.use_preview = True
@@ -43,6 +58,7 @@ r.image_settings.use_preview = True
 
 
 def save(program: BlenderProgram, folder: Path, change: str) -> None:
+    change += FREE_KEYS
     script = f"{SCENE}{change}\nbpy.ops.wm.save_as_mainfile(filepath={str(folder / 'a.blend')!r})"
     argv = [*program.argv, *OPTIONS, "--python-exit-code", "3", "--python-expr", script]
     subprocess.run(argv, check=True, timeout=60)
@@ -108,6 +124,43 @@ def test_copies_are_the_files_of_a_render(
     assert contents(tmp_path / "held") == contents(tmp_path / "rendered")
     assert (held.steps, len(held.previews)) == (rendered.steps, len(rendered.previews))
     assert not rendered.holds
+
+
+def test_the_repeats_of_a_loop_are_copies(program: BlenderProgram, tmp_path: Path) -> None:
+    save(program, tmp_path, LOOP)
+    order = structs.replace(ORDER, frames=((1, 15),))
+    held = RecordingContext(Programs((program,)), hold_order=order)
+    run_tasks(held, tmp_path / "held", ["1..15"])
+    run_tasks(RecordingContext(Programs((program,))), tmp_path / "rendered", ["1..15"])
+    assert (held.holds.copied, held.holds.finding) == (9, HoldFinding.CHECKED)
+    assert dict(held.holds.repeats) == {frame + 1: frame % 5 + 1 for frame in range(5, 15)}
+    assert contents(tmp_path / "held") == contents(tmp_path / "rendered")
+    keys = [one.key for one in held.keys]
+    assert [one.frame for one in held.keys] == [*range(1, 16)]
+    assert [*map(keys.index, keys)] == [0, 1, 2, 3, 4] * 3
+    assert not [line for line in held.output() if keys[0] in line or "keys of" in line]
+
+
+@pytest.mark.parametrize(
+    "engine", ["r.use_persistent_data = True", "r.engine = 'BLENDER_WORKBENCH'"]
+)
+def test_hair_grows_as_before_after_keys_were_made(
+    program: BlenderProgram, tmp_path: Path, engine: str
+) -> None:
+    save(program, tmp_path, FUR_ON_A_GROWING_CUBE + engine)
+    assert len(render(program, tmp_path / "keyed").keys) == 4
+    render(program, tmp_path / "rendered", holds=False)
+    assert contents(tmp_path / "keyed") == contents(tmp_path / "rendered")
+
+
+def test_a_blender_that_dies_while_it_makes_keys_fails_no_frame(
+    forked_installed: BlenderProgram, tmp_path: Path
+) -> None:
+    save(forked_installed, tmp_path, in_workers("key_search.make_keys = lambda *_: os._exit(11)"))
+    context = RecordingContext(Programs((forked_installed,)), hold_order=ORDER)
+    run_tasks(context, tmp_path / "held", ["8", "9..11"])
+    assert len(list(tmp_path.glob("held/*.png"))) == 4
+    assert len(context.started) == 2
 
 
 @pytest.mark.bpy("5.3")

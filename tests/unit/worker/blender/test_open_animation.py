@@ -15,6 +15,7 @@ import pytest
 from PIL import Image
 
 from flamenco_p2p.farm.files import TaskFolders
+from flamenco_p2p.farm.holds import HoldOrder
 from flamenco_p2p.farm.notices import Notice, remarks
 from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.commands import run_command
@@ -114,6 +115,14 @@ async def test_frames_in_a_row_cost_what_they_cost_blender_alone(shot: Shot, par
     assert len(shot.context.started) == 1
     assert not shot.count("Evaluating") + shot.count("bpy.app.handlers")
     assert shot.context.stopwatch.jump is None
+
+
+@pytest.mark.parametrize("parts", ["heavy", "heavy cycles persistent", "script"])
+async def test_keys_do_not_interrupt_a_heavy_set_or_a_script(shot: Shot, parts: str) -> None:
+    evaluations = shot.make(parts)
+    shot.context.hold_order = HoldOrder(round="", frames=((1, 24),), known=0, is_checked=False)
+    await shot.render(ALL_FRAMES[:6])
+    assert shot.count(EVALUATED) <= evaluations
 
 
 @pytest.mark.parametrize("parts", ["", "script", "stereo", "leaving", "sparks zone script"])

@@ -1,4 +1,4 @@
-"""The types that are known not to read the time, for the proofs of holds and of unchanged frames.
+"""The types that are known not to read the time, for the keys of frames and for comparing files.
 
 The lists cover Blender 3.4 to 5.3. A type that is missing here only costs renders; a wrong entry
 costs wrong frames, so try it in `tests/holds` first.
@@ -6,15 +6,13 @@ costs wrong frames, so try it in `tests/holds` first.
 
 from .common_nodes import FUNCTION_NODES, OTHER_NODES
 from .compositor_nodes import COMPOSITOR_NODES
-from .data_blocks import DATA_BLOCKS, TEXTURES
 from .geometry_nodes import GEOMETRY_NODES
-from .modifiers import CONSTRAINTS, MODIFIERS
+from .modifiers import MODIFIERS
 from .node_inputs import DEFAULT_INPUTS, INPUT_TYPES
 from .shader_nodes import SHADER_NODES
+from .textures import TEXTURES
 
 __all__ = [
-    "CONSTRAINTS",
-    "DATA_BLOCKS",
     "DEFAULT_INPUTS",
     "INPUT_TYPES",
     "MODIFIERS",

@@ -1,4 +1,4 @@
-"""The modifiers, visual effects and constraints that do not read the time."""
+"""The modifiers and visual effects that do not read the time."""
 
 MODIFIERS = {
     "ARMATURE",
@@ -97,32 +97,4 @@ MODIFIERS = {
     "FX_SHADOW",
     "FX_SWIRL",
     "FX_WAVE",
-}
-
-CONSTRAINTS = {
-    "ACTION",
-    "ARMATURE",
-    "CHILD_OF",
-    "CLAMP_TO",
-    "COPY_LOCATION",
-    "COPY_ROTATION",
-    "COPY_SCALE",
-    "COPY_TRANSFORMS",
-    "DAMPED_TRACK",
-    "FLOOR",
-    "FOLLOW_PATH",
-    "GEOMETRY_ATTRIBUTE",
-    "IK",
-    "LIMIT_DISTANCE",
-    "LIMIT_LOCATION",
-    "LIMIT_ROTATION",
-    "LIMIT_SCALE",
-    "LOCKED_TRACK",
-    "MAINTAIN_VOLUME",
-    "PIVOT",
-    "SHRINKWRAP",
-    "SPLINE_IK",
-    "STRETCH_TO",
-    "TRACK_TO",
-    "TRANSFORM",
 }

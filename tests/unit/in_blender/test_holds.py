@@ -1,8 +1,8 @@
-"""The proof of holds agrees with Blender's pictures. `python -m tests.holds` tries more scenes."""
+"""Frames with equal keys have equal pictures. `python -m tests.holds` tries more scenes."""
 
 import pytest
 
-from tests.holds.__main__ import holds, try_scenes, wrongly_held
+from tests.holds.__main__ import changed_by_keys, holds, try_scenes, wrongly_held
 
 
 @pytest.fixture(scope="module")
@@ -15,6 +15,10 @@ def test_no_source_of_time_is_taken_as_a_hold(results):
     assert len(timed) > 40
     assert [one["parts"] for one in timed if holds([one], "equal") == 5] == []  # all of them show
     assert wrongly_held(results) == []
+
+
+def test_keys_do_not_change_later_pictures(results):
+    assert changed_by_keys(results) == []
 
 
 def test_all_holds_of_plain_scenes_are_found(results):
@@ -31,9 +35,8 @@ def test_drawings_are_held_until_their_noise_or_onion_skins_change(forked_instal
 
 def test_the_seed_is_named_only_where_nothing_else_is_in_the_way(results):
     named = [one["parts"] for one in results if one["held_but_for_seed"]]
-    assert named == [["animated_seed"], ["driven_seed"]]
+    assert named == [["animated_seed"], ["driven_seed"], ["seed_animated_later"]]
 
 
-def test_a_node_is_named_with_its_material(results):
-    (found,) = (one for one in results if one["parts"] == ["attribute_of_the_scene"])
-    assert "the node “Attribute” in “Material" in found["obstacle"]
+def test_a_node_that_reads_the_time_is_named(results):
+    assert [one for one in results if "the node “Scene Time”" in one["obstacle"]]

@@ -1,0 +1,88 @@
+"""Decide when a Blender may make the keys of further frames, and of how many.
+
+Keys are paid for by a small share of the render time, and by a part of what copies have saved. Each
+Blender counts for itself, so the shares hold on any number of machines.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+FIRST_FRAMES = 12
+
+_ALLOWANCE_S = 0.3  # with this, a light scene finds its holds at once
+_SHARE_OF_RENDERS = 0.01
+_SHARE_OF_SAVINGS = 0.5
+_SHARE_IF_LIKELY = 0.03  # of the whole job, for a first pass over frames that seem held
+_MOST_COPIES_AHEAD = 8  # so many count before they are made; other machines may get the rest
+_LEAST_KEY_SHARE = 0.1  # of a pass's time, as the time of its start is only an estimate
+
+
+class PassCost(NamedTuple):
+    """What a key pass costs besides its frames."""
+
+    start_s: float  # it evaluates the set
+    interruption_s: float  # the open animation ends, and the next frame prepares the set anew
+
+
+class KeyPass(NamedTuple):
+    """The most frames and time that a pass may take."""
+
+    frames: int
+    limit_s: float
+
+
+@dataclass
+class KeyBudget:
+    """The account of one Blender for one job. `frames`: how many the job has."""
+
+    frames: int
+    _renders: int = 0
+    _frame_s: float = 0.0  # of the last render
+    _balance_s: float = _ALLOWANCE_S
+    _first_pass_s: float = 0.0
+    _key_s: float = 0.0  # for each frame of the last pass
+    _keyed: int = 0
+    _held: int = 0
+
+    def add_render(self, seconds: float) -> None:
+        self._renders += 1
+        self._frame_s = seconds
+        self._balance_s += _SHARE_OF_RENDERS * seconds
+
+    def add_copy(self, saved_s: float) -> None:
+        self._balance_s += _SHARE_OF_SAVINGS * saved_s
+
+    def add_pass(self, cost: PassCost, seconds: float, *, keyed: int, held: int) -> None:
+        """Pay for a pass. `held`: how many of its `keyed` frames can be copies."""
+        self._balance_s -= seconds + cost.interruption_s
+        self._first_pass_s = self._first_pass_s or seconds + cost.interruption_s
+        self._key_s = max(seconds - cost.start_s, _LEAST_KEY_SHARE * seconds, 1e-6) / keyed
+        self._keyed += keyed
+        self._held += held
+
+    def next_pass(self, cost: PassCost, *, has_key: bool, seems_held: bool) -> KeyPass | None:
+        """Return the pass that is due after a render, if any.
+
+        `has_key`: the rendered frame has one. `seems_held`: the job probably has holds.
+        """
+        left = self.frames - self._keyed
+        limit_s = self._available_s(seems_held=seems_held) - cost.interruption_s
+        if left < 1 or limit_s <= cost.start_s:
+            return None
+        if not self._keyed:
+            return KeyPass(min(left, FIRST_FRAMES), limit_s)
+        # A pass doubles the keys, so that few are needed, unless copies are lost meanwhile.
+        fewest = min(FIRST_FRAMES, self._keyed) if self._held and not has_key else self._keyed
+        frames = min(left, int((limit_s - cost.start_s) / self._key_s))
+        return KeyPass(frames, limit_s) if frames >= min(left, fewest) else None
+
+    def _available_s(self, *, seems_held: bool) -> float:
+        if self._held:
+            ahead_s = _SHARE_OF_SAVINGS * min(self._held, _MOST_COPIES_AHEAD) * self._frame_s
+            return self._balance_s + self._first_pass_s + ahead_s
+        # The first render says little about the job, as it also compiles shaders.
+        if seems_held and not self._keyed and self._renders > 1:
+            return max(self._balance_s, _SHARE_IF_LIKELY * self.frames * self._frame_s)
+        return self._balance_s

@@ -1,0 +1,72 @@
+"""Estimate what a key pass would cost, from how Blender has prepared a rendered frame."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import bpy
+
+from ..handlers import handling
+from ..tables.engines import DRAWING_ENGINES
+from .key_budget import PassCost
+
+
+class WorkClock:
+    """Measures time without most of that in which the machine was busy otherwise, or suspended."""
+
+    def __init__(self) -> None:
+        self._began_s = time.perf_counter()
+        self._processor_began_s = time.process_time()
+
+    def seconds(self) -> float:
+        processor_s = time.process_time() - self._processor_began_s
+        return min(time.perf_counter() - self._began_s, processor_s)
+
+
+class SetTimer:
+    """Times the first frame of an open file, for which Blender evaluates the whole set."""
+
+    def __init__(self) -> None:
+        self._evaluation_s = 0.0
+        self._preparation_s: float | None = None  # until the first sample
+
+    @contextmanager
+    def timing(self) -> Iterator[None]:
+        """Time the frame that is rendered in this context, if it is the first."""
+        if self._preparation_s is not None:
+            yield
+            return
+        frame = evaluation = WorkClock()
+
+        def begin_evaluation(*_: Any) -> None:
+            nonlocal evaluation
+            evaluation = WorkClock()
+
+        def end_evaluation(*_: Any) -> None:
+            self._evaluation_s += evaluation.seconds()
+
+        def on_statistics(text: object, *_: Any) -> None:
+            if self._preparation_s is None and "Sample " in str(text):
+                self._preparation_s = frame.seconds()
+
+        handlers = bpy.app.handlers
+        with (
+            handling(handlers.frame_change_pre, begin_evaluation),
+            handling(handlers.frame_change_post, end_evaluation),
+            handling(handlers.render_stats, on_statistics),
+        ):
+            yield
+        if self._preparation_s is None:  # older Blenders give no text to handlers
+            self._preparation_s = frame.seconds()
+
+    def pass_cost(self, scene: Any) -> PassCost:
+        """The end of an animation evaluates the set for the viewport, and engines forget theirs."""
+        render, again_s = scene.render, 0.0
+        if render.engine in DRAWING_ENGINES:
+            again_s = self._evaluation_s
+        elif render.use_persistent_data:
+            again_s = self._preparation_s or 0.0
+        return PassCost(self._evaluation_s, self._evaluation_s + again_s)

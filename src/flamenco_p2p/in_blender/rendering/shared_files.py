@@ -1,0 +1,37 @@
+"""Look at the files of the open .blend, which people may save again in a shared folder."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import bpy
+
+from ..protocol import lines
+
+FileStates = dict[str, tuple[int, int] | None]
+
+
+def _state(path: str) -> tuple[int, int] | None:
+    try:
+        status = Path(path).stat()
+    except (OSError, ValueError):
+        return None
+    return status.st_size, status.st_mtime_ns
+
+
+def files_on_disk() -> FileStates:
+    """Return the size and time of each file that the .blend uses, or None for a missing one."""
+    return {path: _state(path) for path in bpy.utils.blend_paths(absolute=True)}
+
+
+def opened_files_line(blend: str) -> str:
+    """Return the line that tells the node of the present states of a .blend and its libraries."""
+    libraries = {
+        bpy.path.abspath(one.filepath) for one in bpy.data.libraries if not one.packed_file
+    }
+    files = []
+    for path in (blend, *sorted(libraries)):
+        size, mtime_ns = _state(path) or (0, 0)
+        files.append((Path(path).name, size, mtime_ns // 10**6))
+    return f"{lines.OPENED_FILES}{json.dumps(files)}"

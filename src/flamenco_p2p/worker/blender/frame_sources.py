@@ -1,0 +1,54 @@
+"""Collect what an open Blender says that its frames are made from: keys, and shared files."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import msgspec
+from msgspec import structs
+
+from flamenco_p2p.farm.completion import OpenedFile, RecordedKey
+from flamenco_p2p.in_blender.protocol import lines
+from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
+
+
+class FrameSources:
+    """Reads the lines of one request. `identity`: the `file_identity` of its .blend before."""
+
+    def __init__(self, identity: tuple[int, ...] = ()) -> None:
+        self.is_making_keys = False
+        self._identity = identity
+        self._keys: list[RecordedKey] = []
+        self._opened: list[OpenedFile] = []
+
+    def add(self, line: str) -> bool:
+        """Return whether the line was one for this class."""
+        if line.endswith(marks := (lines.KEY_PASS_BEGINS, lines.KEY_PASS_ENDS)):
+            self.is_making_keys = line.endswith(lines.KEY_PASS_BEGINS)
+            return line in marks  # else it begins with a message without a line end
+        with suppress(msgspec.DecodeError):  # a script of the file may print anything
+            if line.startswith(lines.FRAME_KEY):
+                key = line.removeprefix(lines.FRAME_KEY)
+                self._keys.append(msgspec.json.decode(key, type=RecordedKey))
+                return True
+            if line.startswith(lines.OPENED_FILES):
+                files = line.removeprefix(lines.OPENED_FILES)
+                self._opened = msgspec.json.decode(files, type=list[OpenedFile])
+                return True
+        return False
+
+    def take_keys(self) -> list[RecordedKey]:
+        """Return the keys since the last call, as far as they fit into a report."""
+        keys, self._keys = self._keys, []
+        return keys[:MAX_AT_ONCE]
+
+    def opened(self) -> list[OpenedFile]:
+        """Return the .blend and its libraries; none if they are unknown, or too many."""
+        if not (self._identity and 0 < len(self._opened) <= MAX_AT_ONCE):
+            return []
+        blend, *libraries = self._opened
+        _, size, mtime_ns = self._identity
+        if (blend.size, blend.mtime_ms) != (size, mtime_ns // 10**6):
+            # It was saved while Blender started, which may have read either version.
+            blend = structs.replace(blend, size=0, mtime_ms=0)
+        return [blend, *libraries]
