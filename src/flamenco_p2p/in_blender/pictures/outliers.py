@@ -6,7 +6,8 @@ These outliers are scattered, while the pixels of a real change touch each other
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from array import array
+from collections.abc import Iterator
 from itertools import product
 from typing import NamedTuple
 
@@ -24,7 +25,7 @@ class Picture(NamedTuple):
 
     width: int
     height: int
-    values: Sequence[float]
+    values: array[float]
 
 
 def differ_only_by_outliers(first: Picture, second: Picture) -> bool:

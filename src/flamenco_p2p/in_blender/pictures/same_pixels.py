@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from array import array
-from collections.abc import Sequence
 from pathlib import Path
 
 import bpy
@@ -16,7 +15,7 @@ from .conversion import flattened
 from .outliers import LARGEST_NOISE, MEAN_NOISE, Picture, differ_only_by_outliers
 
 
-def pixels(path: Path | str) -> Sequence[float]:
+def pixels(path: Path | str) -> array[float]:
     """Return the values of a picture; none if it has layers."""
     return _read(path).values
 
@@ -34,7 +33,7 @@ def _read(path: Path | str) -> Picture:
         bpy.data.images.remove(image)
 
 
-def differ_only_by_noise(first: Sequence[float], second: Sequence[float]) -> bool:
+def differ_only_by_noise(first: array[float], second: array[float]) -> bool:
     """Return whether the values of two pictures are equal but for a graphics card's noise."""
     if len(first) != len(second):
         return False
