@@ -232,7 +232,9 @@ class ChangedFrames:
     job_id: str = ""
     count: int = 0
     kept: int = 0
+    causes: tuple[str, ...] = ()
     is_current: bool = False
+    is_estimate: bool = False  # the submission may keep more frames
     sentence: str = ""
 
 
@@ -412,7 +414,7 @@ def read_submission(raw: Json) -> Submission:
 
 
 def read_changed_frames(raw: Json) -> ChangedFrames:
-    return _read(ChangedFrames, raw)
+    return _read(ChangedFrames, raw, causes=tuple(raw.get("causes") or ()))
 
 
 def _read_problems(raw: Json) -> tuple[Problem, ...]:

@@ -7,9 +7,10 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 
 from flamenco_p2p.farm.notices import jobs as codes
+from flamenco_p2p.farm.notices.remarks import KEPT_DIFFERS
 from flamenco_p2p.rules.units import size_text
 
-from .answers import NO_CONNECTION, Job, Notice, Submission, Worker
+from .answers import NO_CONNECTION, ChangedFrames, Job, Notice, Submission, Worker
 
 MAX_NAMES = 3
 MAX_WITH_CARDS = 2  # more names leave no room for graphics cards
@@ -110,7 +111,9 @@ def ended_text(job: Job) -> str:
     if job.status == "failed":
         return f"{job.title} has failed: {job.cause.text or job.progress}"
     if job.status == "completed" and not job.awaits_delivery:
-        return f"{job.title} is {job.state or 'done'}"
+        # The message at its submission has said that frames are kept.
+        corrections = (one.line for one in job.notices if one.code == KEPT_DIFFERS)
+        return ". ".join((f"{job.title} is {job.state or 'done'}", *corrections))
     if job.deadline.is_in_danger:
         return f"{job.title} is behind schedule."
     return status_bar_text(job)
@@ -146,6 +149,15 @@ def short_job_text(job: Job) -> str:
 def time_left_text(job: Job) -> str:
     is_known = job.state == "rendering" and job.left_s is not None
     return f"{time_text(job.left_s or 0)} left" if is_known else ""
+
+
+def estimate_lines(changes: ChangedFrames) -> list[str]:
+    """Say what comparing the files has found. The submission may find more frames to keep."""
+    lines = [f"Since the last version, {join_names(changes.causes)}"] if changes.causes else []
+    if changes.kept:
+        total = counted(changes.count + changes.kept, "frame")
+        lines.append(f"Estimate: {changes.count:,} of {total} to render")
+    return lines
 
 
 def submission_text(submission: Submission) -> str:

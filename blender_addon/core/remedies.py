@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import PurePath
 
+from flamenco_p2p.rules.frames.keys import is_same_shot
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, NewJob
 
 from .answers import Job
@@ -37,6 +38,18 @@ def is_of_scene(job: Job, blendfile: str, scene: str) -> bool:
     path, name = PurePath(blendfile), PurePath(str(job.settings.get("blendfile"))).name  # of a copy
     source = job.metadata.get("project"), name, job.settings.get("scene", scene)
     return source == (path.parent.name, path.name, scene)
+
+
+def are_versions(blendfile: str, other: str) -> bool:
+    """Return whether two files may be versions of one shot."""
+    first, second = PurePath(blendfile), PurePath(other)
+    return first.parent == second.parent and is_same_shot(first.stem, second.stem)
+
+
+def is_of_shot(job: Job, blendfile: str, scene: str) -> bool:
+    """Return whether a job renders a scene of this file, or of another version of the file."""
+    other = str(PurePath(blendfile).parent / PurePath(str(job.settings.get("blendfile"))).name)
+    return is_of_scene(job, other, scene) and are_versions(other, blendfile)
 
 
 def replaced_tests(jobs: Sequence[Job], new: NewJob) -> list[Job]:

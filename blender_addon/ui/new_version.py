@@ -3,21 +3,38 @@
 import math
 import time
 from dataclasses import replace
+from typing import NamedTuple
 
 import bpy
+
+from flamenco_p2p.rules.frames.keys import KEYS_SINCE
+from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
 
 from ..core.answers import ChangedFrames
 from ..core.background import Background
 from ..core.errors import FarmError
-from ..core.formatting import counted
+from ..core.formatting import counted, estimate_lines
 from ..core.frames import count_frames
-from ..core.remedies import is_of_scene
+from ..core.remedies import are_versions, is_of_scene, is_of_shot
 from . import job_settings
 from .job_request import request_for
 from .session import has_unsaved_changes, session
 
 ASK_EVERY_S = 5.0  # a texture may be painted meanwhile
-PROOF_SINCE = (5, 0)  # older files are not compared
+TOOLTIP = "Save the file, and render the frames that differ from its earlier versions"
+
+
+class Subject(NamedTuple):
+    """What the node is asked about. After a change of `state`, the answer is only a hint."""
+
+    blendfile: str = ""
+    scene: str = ""
+    job_type: str = ""
+    state: object = None
+
+    def is_same_shot(self, other):
+        is_same_scene = (self.scene, self.job_type) == (other.scene, other.job_type)
+        return is_same_scene and are_versions(self.blendfile, other.blendfile)
 
 
 class NewVersion:
@@ -25,48 +42,57 @@ class NewVersion:
 
     def __init__(self):
         self._answer, self._only = ChangedFrames(), ""
-        self._about = self._request = None
-        self._questions, self._due_s = [], 0.0
+        self._asked = self._answered = Subject()
+        self._request, self._questions, self._due_s = None, [], 0.0
 
     def update(self, scene):
         """Ask if needed; return whether the button may have changed."""
-        current, view = session(), session().watch.view
-        done = [job.id for job in view.jobs if job.status == "completed"]
-        about = job_settings.choices(scene), current.saves, view.node, done
-        if about != self._about:
-            self._about, self._request, self._due_s = about, None, 0.0
-            self._answer, self._questions = ChangedFrames(), _questions(scene)
-            return True
+        subject = _subject(scene)
+        if is_new := subject != self._asked:
+            self._asked, self._request, self._due_s = subject, None, 0.0
+            self._questions = _questions(scene)
         if self._request is not None and self._request.done:
-            self._only, self._answer = self._request.result or ("", ChangedFrames())
+            if self._request.result:
+                self._only, self._answer = self._request.result
+                self._answered = subject
             self._request, self._due_s = None, time.monotonic() + ASK_EVERY_S
             return True
         if self._questions and self._request is None and time.monotonic() > self._due_s:
-            client, questions = current.client, self._questions
+            client, questions = session().client, self._questions
             self._request = Background("compares versions", lambda _: _ask(client, questions), None)
-        return False
+        return is_new
 
-    def offer(self):
-        """Return the text and the arguments of a button that keeps frames; None if none can be."""
-        answer, changed = self._answer, {"changed_frames": True}
-        if self._only and answer.kept:
+    def is_due(self, scene):
+        """Return whether an answer is about to arrive."""
+        return self._request is not None or self._asked != _subject(scene)
+
+    def offer(self, scene):
+        """Return the text and the arguments of a button that keeps frames; None if none can be.
+
+        It must be right before the node answers, since Blender does not redraw a popover.
+        """
+        if not _can_ask(scene):
+            return None
+        subject = _subject(scene)
+        answer = self._answer if subject.is_same_shot(self._answered) else ChangedFrames()
+        if answer.kept and self._only and self._only == scene.flamenco_p2p.frames:
             text = f"Render {counted(answer.count, 'Frame')}, Keep {answer.kept:,}"
             return text, {"only_frames": self._only}
-        if session().edited_s == math.inf:
-            may_keep = answer.kept or (answer.is_current and bpy.app.version >= PROOF_SINCE)
-            return ("Render Changed Frames", changed) if may_keep else None
-        job = next((with_edits(one) for one in session().watch.view.jobs[:1] if is_open(one)), None)
-        is_running = job and not (job.has_ended or job.awaits_approval or job.is_outdated)
-        if not answer.kept or answer.is_current or is_running:
-            return None
-        text = f"Render {counted(answer.count, 'Changed Frame')}"
-        return text if answer.count else "Update the Results", changed
+        is_fresh = subject == self._answered
+        has_version = answer.is_estimate or answer.is_current or (answer.kept and not self._only)
+        has_version = has_version or (not is_fresh and _has_listed_version(scene))
+        is_current = answer.is_current if is_fresh else _is_saved_file_rendered()
+        is_wanted = (has_unsaved_changes() or not is_current) and not _is_being_rendered()
+        if has_version and is_wanted and bpy.app.version >= KEYS_SINCE:
+            return "Render Changed Frames", {"changed_frames": True}
+        return None
 
-    @property
-    def tooltip(self):
-        if session().edited_s == math.inf and not self._only:
-            return "Save the file, and render the frames that differ from its last version"
-        return self._answer.sentence.removesuffix(".")
+    def tooltip(self, scene):
+        """The node compares saved files, so its answer says nothing about later edits."""
+        is_fresh = self._answered == _subject(scene) and not has_unsaved_changes()
+        if self._only and self._only == scene.flamenco_p2p.frames:
+            return self._answer.sentence.removesuffix(".")
+        return ".\n".join((TOOLTIP, *(estimate_lines(self._answer) if is_fresh else ())))
 
 
 @bpy.app.handlers.persistent
@@ -89,10 +115,43 @@ def with_edits(job):
     return replace(job, is_outdated=True) if is_edited else job
 
 
-def _questions(scene):
+def _subject(scene):
+    current, view = session(), session().watch.view
+    done = [job.id for job in view.jobs if job.status == "completed"]
+    state = job_settings.choices(scene), current.saves, view.node, done
+    return Subject(bpy.data.filepath, scene.name, scene.flamenco_p2p.job_type, state)
+
+
+def _has_listed_version(scene):
+    return any(
+        job.type == scene.flamenco_p2p.job_type == DEFAULT_JOB_TYPE
+        and is_of_shot(job, bpy.data.filepath, scene.name)
+        for job in session().watch.view.jobs
+        if job.status == "completed" and not job.members
+    )
+
+
+def _is_saved_file_rendered():
+    """Return whether this Blender's last job is done, and the file was not saved since."""
+    current = session()
+    job = current.watch.view.job(current.job_of_file)
+    is_done = job and is_open(job) and job.status == "completed" and not job.is_outdated
+    return is_done and current.saves == current.saves_of_job
+
+
+def _is_being_rendered():
+    job = next((with_edits(one) for one in session().watch.view.jobs[:1] if is_open(one)), None)
+    return job and not (job.has_ended or job.awaits_approval or job.is_outdated)
+
+
+def _can_ask(scene):
     node = session().watch.view.node
     skips = job_settings.shown_value(scene, job_settings.SKIPS)  # it keeps what exists anyway
-    if skips or not (bpy.data.filepath and node and node.is_here):
+    return bpy.data.filepath and node and node.is_here and not skips
+
+
+def _questions(scene):
+    if not _can_ask(scene):
         return []
     choices = dict.fromkeys((scene.flamenco_p2p.frames, ""))
     try:

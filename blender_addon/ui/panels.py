@@ -154,7 +154,7 @@ def _draw_buttons(top, row, width, scene, due):
         (text, icon, arguments), others = of_set, {}
     elif scene.flamenco_p2p.job_type == SCRIPT_JOB_TYPE:
         text = "Run the Script"
-    elif offer := new_version.offer():
+    elif offer := new_version.offer(scene):
         text, arguments = offer
         others = {"Alone" if "only_frames" in arguments else "All": {}} | others
     draw_button(row, SUBMIT, text + due, icon, missing_ok=False, **arguments)
@@ -360,7 +360,7 @@ def _is_complete(scene, waited_s):
     view = session().watch.view
     if view.looking or session().watch.age_s > waited_s + VIEWED_PAUSE_S:
         return False
-    has_files = not saved_file.is_due or waited_s > FILES_S
+    has_files = not (saved_file.is_due or new_version.is_due(scene)) or waited_s > FILES_S
     is_checked = (checks.is_done and has_files) or waited_s > CHECKS_S
     return view.node is None or (job_settings.are_known(scene) and is_checked)
 

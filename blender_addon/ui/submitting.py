@@ -149,7 +149,7 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
     )
 
     @classmethod
-    def description(cls, _context, properties):
+    def description(cls, context, properties):
         if properties.test:
             return (
                 "Render the first, the middle and the last frame, then wait for your approval. "
@@ -159,7 +159,7 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         if properties.combinations:
             return "Save the file and render each combination of what is ticked in Variants"
         if properties.only_frames or properties.changed_frames:
-            return new_version.tooltip
+            return new_version.tooltip(context.scene)
         return cls.__doc__
 
     def invoke(self, context, _event):

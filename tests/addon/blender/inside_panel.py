@@ -219,11 +219,21 @@ def test_a_card_has_no_tick_and_no_full_bar_while_files_have_not_arrived():
 
 
 def test_after_an_edit_the_button_keeps_the_frames_that_it_leaves_alone():
-    versions = module("new_version")
+    versions, changed = module("new_version"), "Render Changed Frames"
 
     def button(start):
         versions.new_version.update(scene)
         return next((one for one in panel().texts[:1] if re.fullmatch(start, one)), "")
+
+    def at_first_sight():
+        with patch.object(module("panels"), "new_version", versions.NewVersion()):
+            without_any_answer = panel().texts[0]
+        assert panel().texts[0] == without_any_answer
+        return without_any_answer
+
+    def after_the_answer():
+        until(lambda: button(".+") and not versions.new_version.is_due(scene), within_s=120)
+        return button(".+")
 
     def rendered(text):
         until(lambda: button(text), within_s=120)
@@ -242,27 +252,30 @@ def test_after_an_edit_the_button_keeps_the_frames_that_it_leaves_alone():
             key.interpolation = "LINEAR"
     saved_scene("fixed.blend")
     assert not rendered("Render 12 Frames")
-    until(lambda: button("Render.*") and versions.new_version._answer.is_current)
+    assert at_first_sight() == "Render 12 Frames"
+    until(lambda: after_the_answer() == "Render 12 Frames", within_s=120)
     with in_a_window():
-        scene.flamenco_p2p_conditions.done_by = "none"
-        bpy.context.view_layer.update()
-        assert button("Render 12 Frames")
         cube.location.x = 3
         cube.keyframe_insert("location", frame=12)
         bpy.context.view_layer.update()
-        assert button("Render Changed Frames")
+        assert at_first_sight() == changed
     bpy.ops.wm.save_mainfile()
-    until(lambda: button(r"Render \d Changed Frames?"), within_s=120)
-    assert "Cube" in versions.new_version.tooltip
+    assert at_first_sight() == after_the_answer() == changed
+    assert re.search(r"Cube.*\nEstimate: \d of 12 frames", versions.new_version.tooltip(scene))
+    with in_a_window():  # an unsaved change, such as of the exposure, may concern all frames
+        assert "Estimate" not in versions.new_version.tooltip(scene)
     assert not panel().button("All").get("changed_frames")
     begun = submit(changed_frames=True)
-    until(lambda: button("Render.*") and versions.new_version._answer.kept)
-    assert button("Render 12 Frames")
+    assert after_the_answer() == "Render 12 Frames"
     current.client.set_status(begun.id, "cancel-requested", "test")
-    assert rendered(r"Render \d Changed Frames?"), current.changes
+    assert rendered(changed), current.changes
     scene.flamenco_p2p.frames = "3-4"
     [kept] = rendered("Render 2 Frames, Keep 10")
     assert kept.startswith("10 frames kept")
+    scene.flamenco_p2p.frames, cube.scale.z = "", 2
+    for name, text in (("fixed1.blend", changed), ("unrelated.blend", "Render 12 Frames")):
+        bpy.ops.wm.save_as_mainfile(filepath=bpy.path.abspath(f"//{name}"))
+        assert at_first_sight() == text
 
 
 def test_start_at_login_stands_beside_the_button_and_then_follows_the_node():

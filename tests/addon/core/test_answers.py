@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from blender_addon.core.answers import Notice, read_job, read_test_frames
+from blender_addon.core.answers import Job, Notice, read_job, read_test_frames
 from blender_addon.core.formatting import (
     ended_text,
     job_notes,
@@ -84,3 +84,9 @@ def test_a_notice_of_a_newer_node_is_shown_and_its_unknown_action_is_not() -> No
     job = read_job({"id": "1", "view": view})
     assert [one.text for one in job_notes(job)] == ["It is new."]
     assert not remedy_for(job)
+
+
+def test_the_end_of_a_job_tells_that_its_check_has_discarded_the_kept_frames() -> None:
+    notices = Notice(code="kept-differs", line="No frame is kept"), Notice(line="Other")
+    job = Job("id", "Shot", "type", 3, 0, status="completed", notices=notices)
+    assert ended_text(job) == "Shot is done. No frame is kept"
