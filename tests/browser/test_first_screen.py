@@ -163,19 +163,27 @@ def test_a_job_that_is_out_of_date_offers_its_new_scene_first(page, node, interc
         [f"{frame} · out of date" for frame in range(9, 13)]
     )
     tops = page.locator("frame-strip canvas").evaluate(TOPS_OF_FRAMES)
-    assert [tops.index(one) for one in tops[4:]] == [0] * 4 + [8] * 4
+    assert [tops.index(one) for one in tops[4:]] == [2] * 4 + [8] * 4
+    assert tops[:3] == [0, 0, tops[4]]  # kept frames do not reach the top
+    expect(page.locator("frame-strip canvas")).to_have_attribute("aria-valuetext", "Frame 4, kept")
     page.evaluate(GIVE_COPIED_FILES, job)
     expect(open_menu(page).get_by_role("button", name="render all")).to_have_text(
         ["Render all from the new scene", "Re-render all from the old files"]
     )
     page.keyboard.press("Escape")
-    page.get_by_role("button", name="Render 4 changed frames").press("Enter")
+    page.get_by_role("button", name="Render changed frames").press("Enter")
     expect(page.get_by_text("Submitted again.")).to_be_visible()
     page.get_by_label("Select frames").fill("7, 9-12")
     first = page.get_by_role("toolbar").get_by_role("button").first
     expect(first).to_have_text("Render 7, 9\u201312 from the new scene")
     first.press("Enter")
     eventually(lambda: page.title() and asked == ["changed_frames=true", "only_frames=7,9-12"])
+
+    # Comparing the files of a rig proves nothing, but the keys will.
+    changes["new_version"] |= {"frames": "1-12", "count": 12, "kept": 0, "is_estimate": True}
+    page.goto(f"{node.url}/jobs/{job}")
+    expect(page.get_by_role("button", name="Render changed frames")).to_be_visible()
+    expect(page.locator(".caption", has_text="out of date")).to_have_count(0)
 
 
 @pytest.mark.parametrize("screen", ["desk", "phone"])

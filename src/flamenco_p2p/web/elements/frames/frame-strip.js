@@ -8,20 +8,25 @@
  */
 
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../vendor/lit-html.js';
+import { html, nothing } from '../../vendor/lit-html.js';
 import { colour, fitCanvas } from '../../lib/browser/theme.js';
 import { Component } from '../../lib/component.js';
 import { selectedFrames, selectionBy, showFrame, shownFrame, stepWithKeys } from '../../lib/jobs/shown-frame.js';
 import { outOfDateFrames } from '../../pages/job/changes.js';
+import { keptFrames } from '../../pages/job/task.js';
 import { statusText } from '../status.js';
 
 const GAP_FROM = 5; // frames at least this wide, in pixels, have a gap between them
 const NOTCH = 5;
+const KEPT_HEIGHT = 0.4;
 const FAINTEST = 0.2;
 /** The status with the highest rank is shown where several frames share a column. @type {Record<string, number>} */
 const RANK = { failed: 5, 'soft-failed': 4, active: 3, queued: 2, paused: 2, canceled: 1, completed: 0 };
 
 class FrameStrip extends Component {
+  /** Kept frames are drawn lower, so that the changed ones stand out. @type {Set<number>} */
+  #kept = new Set();
+
   get topics() {
     return ['tasks', 'route', 'shown-frame', 'thumbnails', 'theme'];
   }
@@ -45,8 +50,10 @@ class FrameStrip extends Component {
     const frames = tasks?.frames.frames ?? new Int32Array();
     const { frame } = shownFrame();
     const at = frame === null ? -1 : (tasks?.indexOfFrame(frame) ?? -1);
-    const label = at < 0 || !tasks ? 'No frame selected' : `Frame ${frame}, ${statusText(tasks.statusAt(at))}`;
-    return html`<canvas tabindex="0" role="slider" aria-label="Frames" aria-valuemin=${frames[0] ?? 0}
+    this.#kept = keptFrames();
+    const label = at < 0 || !tasks ? 'No frame selected' : `Frame ${frame}, ${this.#kept.has(frames[at]) ? 'kept' : statusText(tasks.statusAt(at))}`;
+    return html`<canvas title=${this.#kept.size ? 'Low bars are kept from an earlier version; tall ones are rendered anew' : nothing}
+        tabindex="0" role="slider" aria-label="Frames" aria-valuemin=${frames[0] ?? 0}
         aria-valuemax=${frames.at(-1) ?? 0} aria-valuenow=${frame ?? frames[0] ?? 0} aria-valuetext=${label + (outOfDateFrames()(frame ?? NaN) ? ', out of date' : '')}></canvas>`;
   }
 
@@ -89,6 +96,8 @@ class FrameStrip extends Component {
         if (status === 'soft-failed') ctx.fillRect(x, 0, least, NOTCH);
       } else if (status === 'canceled') {
         ctx.fillRect(x, height / 2 - 1, wide, 2);
+      } else if (status === 'completed' && frames.subarray(first, last).every((frame) => this.#kept.has(frame))) {
+        ctx.fillRect(x, height * (1 - KEPT_HEIGHT), wide, height);
       } else {
         if (longest && status === 'completed') ctx.globalAlpha = FAINTEST + (1 - FAINTEST) * (seconds / longest);
         ctx.fillRect(x, 0, wide, height);

@@ -6,7 +6,7 @@ import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../vendor/lit-html.js';
 import { navigate, route } from '../../lib/browser/route.js';
 import { dismissToast, runAction, showToast } from '../../lib/farm/actions.js';
-import { counted, joinNames } from '../../lib/format.js';
+import { joinNames } from '../../lib/format.js';
 import { framesLabel } from '../../lib/jobs/shown-frame.js';
 import { runJobAction } from '../../lib/jobs/jobs.js';
 import { ENDED_KINDS, awaitsApproval } from '../../lib/jobs/summary.js';
@@ -55,9 +55,10 @@ export const fromOldFiles = (job) => (changesOf(job)?.causes.length && job.stora
 export function versionActions(job) {
   const changes = (job.status in ENDED_KINDS || awaitsApproval(job)) && changesOf(job);
   if (!changes) return [];
-  const { kept, count } = newVersionOf(job) ?? {};
-  const changed = { kind: 'render-again', label: count ? `Render ${counted(count, 'changed frame')}` : 'Update the results', value: 'changed_frames=true' };
-  return [...(kept ? [changed] : []), { kind: 'render-again', label: changes.causes.length ? 'Render all from the new scene' : 'Render again' }];
+  const { kept, is_estimate: mayKeep } = newVersionOf(job) ?? {};
+  // The label has no number, as only the submission finds out which frames are the same.
+  const changed = { kind: 'render-again', label: 'Render changed frames', value: 'changed_frames=true' };
+  return [...(kept || mayKeep ? [changed] : []), { kind: 'render-again', label: changes.causes.length ? 'Render all from the new scene' : 'Render again' }];
 }
 
 /** Return the ways to render some frames again; the new scene comes first. @param {Job} job @param {number[]} frames */

@@ -75,9 +75,18 @@ function taskDetails(job) {
 }
 
 /** Return the earlier version from which the open job has kept a frame. @param {number} frame @returns {{job_id: string, name: string} | undefined} */
-export function keptFrom(frame) {
+export const keptFrom = (frame) => keptVersions().find(({ frames }) => spansOf(frames).some(([first, last]) => first <= frame && frame <= last));
+
+/** Return the frames that the open job has kept. */
+export function keptFrames() {
+  const spans = keptVersions().flatMap(({ frames }) => spansOf(frames));
+  return new Set(spans.flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, at) => first + at)));
+}
+
+/** @returns {{job_id: string, name: string, frames: string}[]} */
+function keptVersions() {
   const job = farm.jobs.get(route.id);
-  return job && wholeAnswer(job).data?.kept?.versions.find((/** @type {any} */ { frames }) => spansOf(frames).some(([first, last]) => first <= frame && frame <= last));
+  return (job && wholeAnswer(job).data?.kept?.versions) ?? [];
 }
 
 const MAX_PER_REQUEST = 2000;
