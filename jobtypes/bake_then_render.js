@@ -91,6 +91,47 @@ def look_beside_original():
 look_beside_original()
 `;
 
+// Blender calls a cache baked even if it has simulated nothing. Workers know this line as BAKE_INCOMPLETE.
+const REPORT_UNFILLED = `
+def rendered_objects(layer_collection):
+    if not layer_collection.collection.hide_render:
+        if not layer_collection.exclude:
+            yield from (one for one in layer_collection.collection.objects if not one.hide_render)
+        for child in layer_collection.children:
+            yield from rendered_objects(child)
+
+def is_filled(cache, has_every_frame=True):
+    count = re.search("[0-9]+", cache.info)  # only this text has the number of frames
+    needed = len(range(cache.frame_start, min(cache.frame_end, scene.frame_end) + 1, cache.frame_step))
+    return cache.use_external or (int(count[0]) if count else 0) >= (needed if has_every_frame else min(1, needed))
+
+def has_baked_files(folder):
+    return any(files for _, _, files in os.walk(bpy.path.abspath(folder)))
+
+def has_bake(obj, modifier):
+    if (obj, modifier) in nodes:
+        return has_baked_files("//nodes-%d" % nodes.index((obj, modifier)))
+    if modifier.type == "FLUID" and modifier.fluid_type == "DOMAIN":
+        return has_baked_files(os.path.join(modifier.domain_settings.cache_directory, "data"))
+    if modifier.type == "DYNAMIC_PAINT" and modifier.canvas_settings:
+        surfaces = modifier.canvas_settings.canvas_surfaces
+        return all(is_filled(one.point_cache) for one in surfaces if one.is_active and one.surface_format == "VERTEX")
+    if modifier.type == "PARTICLE_SYSTEM" and not has_moving_hair(modifier.particle_system):
+        system = modifier.particle_system
+        moves = system.settings.type == "EMITTER" and system.settings.count and system.settings.physics_type not in ("NO", "KEYED")
+        return not moves or is_filled(system.point_cache, has_every_frame=False)
+    return all(map(is_filled, point_caches(modifier)))
+
+rendered = set(obj for layer in scene.view_layers if layer.use for obj in rendered_objects(layer.layer_collection))
+unfilled = [obj for obj, one in modifiers if obj in rendered and not has_bake(obj, one)]
+world = scene.rigidbody_world
+if world and world.enabled and world.collection and not is_filled(world.point_cache):
+    unfilled += [one for one in world.collection.all_objects if one in rendered and one.rigid_body and one.rigid_body.type == "ACTIVE"][:1]
+for obj in dict.fromkeys(unfilled):
+    cause = "stopped" if obj.name in bpy.context.view_layer.objects else "excluded"
+    print(os.linesep + "The bake is incomplete:", cause, obj.name, flush=True)
+`;
+
 // The copy is saved first: Blender then makes its paths lead to the job's files, and puts new caches beside it.
 // Farm variables would replace words in braces, so there are none.
 const BAKE = `import ast, bpy, contextlib, os, re, sys
@@ -119,6 +160,9 @@ def point_caches(modifier):
     canvas = modifier.canvas_settings if modifier.type == "DYNAMIC_PAINT" else None
     return [surface.point_cache for surface in canvas.canvas_surfaces] if canvas else []
 
+def has_moving_hair(system):
+    return system.settings.type == "HAIR" and system.use_hair_dynamics
+
 def simulates(tree):
     return tree is not None and any(
         node.bl_idname == "GeometryNodeSimulationOutput" or simulates(getattr(node, "node_tree", None)) for node in tree.nodes)
@@ -132,6 +176,9 @@ if scene.rigidbody_world:
 for obj, one in modifiers:  # Blender bakes what the viewport shows
     if point_caches(one) or one.type in ("FLUID", "COLLISION") or (obj, one) in nodes:
         obj.hide_viewport, one.show_viewport = False, True
+        for collection in bpy.data.collections:
+            if collection.hide_viewport and not collection.hide_render and obj.name in collection.all_objects:
+                collection.hide_viewport = False
 
 for cache in caches:
     if cache.is_baked and cache.use_disk_cache and not cache.use_external:  # its files are beside the original
@@ -141,8 +188,9 @@ if caches:
     run(bpy.ops.ptcache.bake_all, dict(scene=scene), bake=True)
 for system in (one.particle_system for obj, one in modifiers if one.type == "PARTICLE_SYSTEM"):
     cache = system.point_cache
-    if system.settings.type == "HAIR" and system.use_hair_dynamics and not (cache.is_baked or cache.use_external):  # bake_all skips hair
+    if has_moving_hair(system) and not (cache.is_baked and cache.use_disk_cache or cache.use_external):  # bake_all skips hair
         print("Baking the hair of", system.id_data.name, flush=True)
+        run(bpy.ops.ptcache.free_bake, dict(point_cache=cache))
         cache.use_disk_cache = True  # after a bake into memory, the saved file renders no hair
         run(bpy.ops.ptcache.bake, dict(point_cache=cache), bake=True)
 
@@ -166,7 +214,7 @@ for number, (obj, modifier) in enumerate(nodes):
 for obj in dict.fromkeys(obj for obj, modifier in nodes):
     print("Baking the simulation nodes of", obj.name, flush=True)
     run(bpy.ops.object.simulation_nodes_cache_bake, as_active(obj), selected=True)
-
+${REPORT_UNFILLED}
 scene.frame_set(scene.frame_start)
 bpy.ops.wm.save_mainfile(compress=False)
 `;

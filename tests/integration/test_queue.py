@@ -11,7 +11,7 @@ from PIL import Image
 
 from tests.integration.studio import patiently
 from tests.integration.terminal import LIMIT_S, Farm
-from tests.projects.blenders import run_script
+from tests.projects.blenders import BOTH, run_script
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_nodes")
 
@@ -84,6 +84,21 @@ def test_frames_show_the_baked_simulation_and_their_textures(farm: Farm, tmp_pat
         return next(y for y in range(54) if column[3 * y + 1] > 2 * column[3 * y])
 
     assert top_of_the_green_cube(6) > top_of_the_green_cube(1) + 5
+
+
+@pytest.mark.parametrize("blender", BOTH)
+def test_each_cache_is_filled_or_the_job_says_why_not(
+    farm: Farm, tmp_path: Path, blender: str
+) -> None:
+    run_script(blender, "make_hard_bakes", tmp_path / "sim.blend")
+    options = "--frames", "4", "--set", "fps=0", "--wait"
+    farm.run("submit", "sim.blend", "--type", "bake-then-render", *options)
+    for name in ("hidden", "hair"):
+        assert list((tmp_path / "render").rglob(f"{name}_000004_*.bphys")), name
+    said = str(farm.answer("jobs", "last")["remarks"])
+    assert sorted(re.findall("“(.+?)”", said)) == ["background", "growing"]
+    assert "“growing” lacks frames" in said
+    assert "“background” was not baked, as the active view layer excludes it" in said
 
 
 def colour(path: Path) -> tuple[int, int, int] | None:
