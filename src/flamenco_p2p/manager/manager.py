@@ -25,12 +25,14 @@ from flamenco_p2p.files.artifacts.previews import Thumbnails
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.manager.context import ManagerContext
 from flamenco_p2p.manager.ephemeral_state import EphemeralState
+from flamenco_p2p.manager.files.check_copies import CheckCopies
 from flamenco_p2p.manager.files.output_tracking import OutputTracking
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.files.transfer_watch import TransferWatch
 from flamenco_p2p.manager.housekeeping import Check, Housekeeping
 from flamenco_p2p.manager.jobs.control import JobControl, JobRemoval
 from flamenco_p2p.manager.jobs.kept_frames import Keeping
+from flamenco_p2p.manager.jobs.kept_thumbnails import KeptThumbnails
 from flamenco_p2p.manager.jobs.outdated_results import OutdatedResults
 from flamenco_p2p.manager.jobs.reports import JobReports, Repairs
 from flamenco_p2p.manager.jobs.rerendering import Rerendering
@@ -125,6 +127,7 @@ class Management:
         self.fair_queue = FairQueue(context)
         self.transfer_watch = TransferWatch(context)
         self.housekeeping = Housekeeping(context)
+        self._check_copies = CheckCopies(context)
         self._inherited: asyncio.TimerHandle | None = None  # releases the inherited jobs
         self._term_begun = asyncio.Event()
         self._begin_term(is_elected=False)
@@ -132,7 +135,7 @@ class Management:
         listeners: tuple[_Listener, ...] = (
             settings, self._use, self.fair_queue, self.live_state, self.locations, self.presence,
             self.worker_history, self.live_state.claims, self.transfer_watch, self.housekeeping,
-            self,
+            self._check_copies, self,
         )  # fmt: skip
         for listener in listeners:
             self.bus.subscribe(listener.on_event)
@@ -210,7 +213,7 @@ class Management:
         if is_elected:
             self.wake_ups.resume()
         self.manager = manager = Manager(self, is_elected=is_elected)
-        self.housekeeping.begin_term(manager.checks())
+        self.housekeeping.begin_term([*manager.checks(), Check(self._check_copies.delete_unneeded)])
         claims = self.live_state.claims  # they end by events or by time, as workers still have them
         claims.put_back, claims.extra_changed = manager.ready_tasks.put_back, self._use.show_extra
         for extra in list(claims.extras.values()):  # only the former term could use their results
@@ -282,6 +285,7 @@ class Manager:
         # Jobs.
         self.job_control = control = JobControl(context)
         self.keeping = keeping = Keeping(context, thumbnails)
+        self.kept_thumbnails = KeptThumbnails(context, thumbnails)
         self.job_submission = JobSubmitter(
             context, node.compiler, self.condition_changes, control, keeping
         )

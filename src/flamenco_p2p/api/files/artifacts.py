@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -218,6 +219,8 @@ async def fetch_newest_thumbnails(farm: Farm) -> wire.NewestStills:
 
 async def fetch_job_thumbnails(farm: Farm, job_id: JobId) -> wire.JobStills:
     await farm.artifact_replication.fetch_thumbnails(job_id)
+    with suppress(OSError):  # the others are still listed
+        await farm.manager.kept_thumbnails.copy_missing(job_id)
     found = await farm.thumbnails.of_job(job_id)
     return wire.JobStills(stills=[wire.Still(*one) for one in found])
 

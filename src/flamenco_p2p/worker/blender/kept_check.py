@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from flamenco_p2p.farm.files import TaskFolders
+from flamenco_p2p.files.check_copies import possible_places
 from flamenco_p2p.rules.frames.kept import name_to_compare, place_to_compare
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import delete_file
@@ -15,30 +16,43 @@ from flamenco_p2p.worker.programs import Programs
 
 
 async def differs_from_earlier(
-    saved: Sequence[str], folders: TaskFolders | None, programs: Programs
+    saved: Sequence[str],
+    folders: TaskFolders | None,
+    programs: Programs,
+    copies: Path | None = None,
 ) -> bool:
-    """What cannot be compared counts as different."""
-    pairs = await drives.wait(saved[0], _pairs, saved, folders) if saved else []
+    """What cannot be compared counts as different. `copies`: see `files/check_copies`."""
+    pairs = await drives.wait(saved[0], _pairs, saved, folders, copies) if saved else []
     if not pairs:
         return False
     try:
         is_same = await look_the_same(pairs, programs)
-        for _, earlier in pairs if folders is None else ():
-            await drives.wait(earlier, delete_file, earlier)
+        for new, earlier in pairs:
+            if earlier == _beside(new):
+                await drives.wait(earlier, delete_file, earlier)
     except OSError:
         return True
     return not is_same
 
 
-def _pairs(saved: Iterable[str], folders: TaskFolders | None) -> list[tuple[Path, Path]]:
+def _pairs(
+    saved: Iterable[str], folders: TaskFolders | None, copies: Path | None
+) -> list[tuple[Path, Path]]:
     """Return files, each with its earlier picture. Blocks."""
+    has_copies = copies is not None and os.path.lexists(copies)
 
-    def earlier(path: Path) -> Path:
+    def candidates(path: Path) -> list[Path]:
+        if copies and has_copies:
+            return [copies / place for place in possible_places(path)]
         if folders is None or not path.is_relative_to(folders.outputs):
-            return path.with_name(name_to_compare(path.name))
-        return Path(
-            folders.checkout, place_to_compare(path.relative_to(folders.outputs).as_posix())
-        )
+            return [_beside(path)]
+        result = path.relative_to(folders.outputs).as_posix()
+        return [Path(folders.checkout, place_to_compare(result))]
 
     paths = {Path(os.path.normpath(one)) for one in saved}
-    return [(one, earlier(one)) for one in paths if os.path.lexists(earlier(one))]
+    return [(new, one) for new in paths for one in candidates(new) if os.path.lexists(one)]
+
+
+def _beside(picture: Path) -> Path:
+    """Return where the copy is if its job has no folder for copies, as in older versions."""
+    return picture.with_name(name_to_compare(picture.name))

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
+from flamenco_p2p.files.check_copies import places_of_copies, possible_places
 from flamenco_p2p.in_blender.pictures.outliers import Picture, differ_only_by_outliers
 from flamenco_p2p.worker.blender.kept_check import differs_from_earlier
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
@@ -60,3 +61,11 @@ async def test_fireflies_of_another_device_pass_the_check(
         image.putpixel(place, (255, 255, 255))
     image.save(new := tmp_path / "1.png")
     assert await differs_from_earlier([str(new)], None, Programs((forked_embedded,))) == differs
+
+
+def test_a_machine_with_other_paths_finds_the_copy_of_each_pass():
+    names = "out/1.png", "out/front/depth/1.png", "out/back/depth/1.png"
+    places = places_of_copies([Path("/Volumes/nas/film", name) for name in names])
+    for name, place in zip(names, places.values(), strict=True):
+        assert {*possible_places(Path("/mnt/film", name))} & {*places.values()} == {place}
+    assert len({*places.values()}) == len(names)

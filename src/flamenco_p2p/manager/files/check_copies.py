@@ -1,0 +1,44 @@
+"""Deletes the pictures for the check of kept frames in a shared folder, once a job needs none."""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from msgspec import json
+
+from flamenco_p2p.config import os_name
+from flamenco_p2p.farm.events import JobChanged
+from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.files.check_copies import copies_folder
+from flamenco_p2p.files.folders import delete_folder
+from flamenco_p2p.manager.context import ManagerPart
+from flamenco_p2p.system import drives
+
+log = logging.getLogger(__name__)
+
+
+@dataclass(eq=False)
+class CheckCopies(ManagerPart):
+    """Every node tries it, since the manager may not see the shared folder."""
+
+    _unneeded: set[Path] = field(default_factory=set)
+
+    def on_event(self, event: JobChanged) -> None:
+        """A canceled job keeps its copies: it is checked if somebody requeues it."""
+        job = event.job
+        is_over = job.status is JobStatus.COMPLETED or job.delete_requested_ms
+        if is_over and job.spec.keeps and job.spec.checkout is None:
+            blendfile = str(json.decode(job.spec.settings).get("blendfile", ""))
+            here = self._settings.variables.translate_path(os_name(), blendfile)
+            self._unneeded.add(copies_folder(here, format_id(job.id)))
+
+    async def delete_unneeded(self, _now_ms: int) -> None:
+        while self._unneeded:
+            folder = self._unneeded.pop()
+            try:
+                await drives.run(folder, delete_folder, str(folder))
+            except drives.NotAnswering as error:
+                log.info("cannot delete %s: %s", folder, error)
