@@ -15,6 +15,9 @@ from .readers import READERS
 from .reading import Reading, Walk
 from .survey import Survey
 
+_Add = Callable[[Reading, Any], None]
+_Part = tuple[int, _Add]  # the address of a data-block, and the function that reads it
+
 
 class Digests:
     """Follows one graph from moment to moment. Data-blocks are known by their addresses.
@@ -26,9 +29,9 @@ class Digests:
     def __init__(self, graph: Any, survey: Survey) -> None:
         self.walk = Walk(graph, survey, READERS)
         self.numbered_by = ""  # in the present moment
-        self._earlier: dict[int, Reading] = {}
-        self._readings: dict[int, Reading] = {}
-        self._digests: dict[int, bytes] = {}
+        self._earlier: dict[_Part, Reading] = {}
+        self._readings: dict[_Part, Reading] = {}
+        self._digests: dict[_Part, bytes] = {}
         self._data_of: dict[int, set[int]] = defaultdict(set)  # by the object that has made it
 
     def note_evaluation(self) -> None:
@@ -40,8 +43,8 @@ class Digests:
             if update.is_updated_geometry:
                 changed |= self._data_of[address]
         self._earlier = {
-            address: reading
-            for address, reading in self._readings.items()
+            (address, add): reading
+            for (address, add), reading in self._readings.items()
             if reading.is_lasting and address not in changed
         }
         self._readings = {}
@@ -61,11 +64,11 @@ class Digests:
         """Return the digest of an object's own settings."""
         return self._remembered(obj.as_pointer(), add_object, obj)
 
-    def of_data(self, shown: Any, maker: Any) -> bytes:
+    def of_data(self, shown: Any, maker: Any, add: _Add = add_data) -> bytes:
         """Return the digest of the data that an object shows, which may be a temporary instance."""
         address = shown.data.as_pointer()
         self._data_of[maker.as_pointer()].add(address)
-        return self._remembered(address, add_data, shown)
+        return self._remembered(address, add, shown)
 
     def _of_block(self, block: Any) -> bytes:
         if isinstance(block, bpy.types.Scene):  # each rendered scene has a pass of its own
@@ -84,12 +87,13 @@ class Digests:
         lens = self.of_data(obj, obj) if obj.type == "CAMERA" else b""
         return repr(obj.matrix_world).encode() + lens
 
-    def _remembered(self, address: int, add: Callable[[Reading, Any], None], owner: Any) -> bytes:
-        if address not in self._digests:
-            self._digests[address] = b"itself"  # for data-blocks that lead back to this one
-            if (reading := self._earlier.get(address)) is None:
+    def _remembered(self, address: int, add: _Add, owner: Any) -> bytes:
+        part = address, add
+        if part not in self._digests:
+            self._digests[part] = b"itself"  # for data-blocks that lead back to this one
+            if (reading := self._earlier.get(part)) is None:
                 reading = Reading(self.walk)
                 add(reading, owner)
-            self._readings[address] = reading
-            self._digests[address] = self.of_reading(reading)
-        return self._digests[address]
+            self._readings[part] = reading
+            self._digests[part] = self.of_reading(reading)
+        return self._digests[part]

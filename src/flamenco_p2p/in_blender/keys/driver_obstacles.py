@@ -6,22 +6,15 @@ import ast
 import builtins
 import math
 import re
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import Any
 
-import bl_math
 import bpy
 
 from ..protocol.keys import NoKeys
 
 _PURE_BUILTINS = ("abs", "all", "any", "bool", "float", "int", "len", "max", "min", "round", "sum")
-_PURE_NAMES = {name: getattr(builtins, name) for name in _PURE_BUILTINS} | {
-    name: value
-    for module in (math, bl_math)
-    for name, value in vars(module).items()
-    if not name.startswith("_")
-}
+_PURE_NAMES = {name: getattr(builtins, name) for name in _PURE_BUILTINS}
+_PURE_NAMES |= {name: value for name, value in vars(math).items() if not name.startswith("_")}
 _ARITHMETIC = (
     ast.Expression,
     ast.Name,
@@ -56,30 +49,7 @@ def check_drivers(block: Any) -> None:
             for variable in curve.driver.variables
         )
         if not is_safe:
-            raise NoKeys(_title(curve))
-
-
-@contextmanager
-def watching_failures(blocks: list[Any]) -> Iterator[None]:
-    """Raise `NoKeys` if an expression fails in this context, and let it work again.
-
-    After a division by zero in one frame, Blender no longer evaluates the driver in any.
-    """
-    animations = filter(None, (getattr(block, "animation_data", None) for block in blocks))
-    working = [curve for one in animations for curve in one.drivers if curve.driver.is_valid]
-    try:
-        yield
-    finally:
-        failed = [curve for curve in working if not curve.driver.is_valid]
-        for curve in failed:
-            curve.driver.is_valid = True
-    for curve in failed:
-        if curve.driver.type == "SCRIPTED":
-            raise NoKeys(_title(curve))
-
-
-def _title(curve: Any) -> str:
-    return f"the driver of {curve.data_path} in “{curve.id_data.name}”"
+            raise NoKeys(f"the driver of {curve.data_path} in “{block.name}”")
 
 
 def _is_pure(driver: Any) -> bool:
@@ -93,7 +63,9 @@ def _is_pure(driver: Any) -> bool:
     names = {node.id for node in nodes if isinstance(node, ast.Name)}
     for name in names - {"frame", *driver.variables.keys()}:
         known = _PURE_NAMES.get(name)
-        if known is None or bpy.app.driver_namespace.get(name, known) != known:
+        found = bpy.app.driver_namespace.get(name, known)  # scripts can replace any name
+        is_blenders = getattr(found, "__module__", "") == "bl_math"  # such as `clamp`
+        if not is_blenders and (known is None or found != known):
             return False
     return all(isinstance(node, _ARITHMETIC) for node in nodes)
 

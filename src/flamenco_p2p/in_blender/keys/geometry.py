@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -26,11 +27,11 @@ def add_attributes(reading: Reading, attributes: Iterable[Any]) -> None:
 
 
 def add_mesh(reading: Reading, mesh: Any) -> None:
+    """Add all arrays of a mesh but its UV maps and vertex groups."""
     attributes = mesh.attributes
-    add_attributes(reading, attributes)
+    add_attributes(reading, (one for one in attributes if one.name not in mesh.uv_layers))
     reading.add_columns(mesh.polygons, "loop_start")
     reading.add_columns(mesh.vertices, "undeformed_co")  # the Generated texture coordinates
-    reading.add([(layer.name, layer.active_render, layer.active) for layer in mesh.uv_layers])
     colours = mesh.color_attributes
     reading.add(getattr(colours, "default_color_name", colours.render_color_index))
     reading.add(getattr(colours, "active_color_name", colours.active_color_index))
@@ -51,8 +52,25 @@ def _add_old_mesh(reading: Reading, mesh: Any) -> None:
     reading.add_columns(mesh.edges, "vertices", "use_edge_sharp", "crease")
     reading.add_columns(mesh.loops, "vertex_index")
     reading.add_columns(mesh.polygons, "use_smooth", "material_index")
-    for layer in mesh.uv_layers:
-        reading.add_columns(layer.data, "uv")
+
+
+@contextmanager
+def mesh_of(obj: Any) -> Iterator[Any]:
+    """Yield an object's mesh. In Edit Mode it is a copy, as the arrays are empty then."""
+    if not obj.data.is_editmode:
+        yield obj.data
+        return
+    try:
+        yield obj.to_mesh()
+    finally:
+        obj.to_mesh_clear()
+
+
+def add_uv_maps(reading: Reading, obj: Any) -> None:
+    with mesh_of(obj) as mesh:
+        for layer in mesh.uv_layers:
+            reading.add(layer.name, layer.active_render, layer.active)
+            reading.add_columns(mesh.attributes.get(layer.name, layer).data, "vector", "uv")
 
 
 def add_weights(reading: Reading, obj: Any, mesh: Any, names: set[str]) -> None:
@@ -65,7 +83,8 @@ def add_weights(reading: Reading, obj: Any, mesh: Any, names: set[str]) -> None:
 
 def add_curves(reading: Reading, curves: Any) -> None:
     add_attributes(reading, curves.attributes)
-    reading.add_columns(curves.curve_offset_data, "value")
+    if len(curves.points):  # else Blender counts one offset, but has none
+        reading.add_columns(curves.curve_offset_data, "value")
 
 
 def add_own_attributes(reading: Reading, data: Any) -> None:
@@ -79,7 +98,7 @@ def add_drawing(reading: Reading, layer: Any) -> None:
         shown = layer.get_frame_at(frame)
         if shown and shown.drawing:
             add_attributes(reading, shown.drawing.attributes)
-            if len(shown.drawing.attributes["position"].data):
+            if shown.drawing.attributes.domain_size("POINT"):
                 reading.add_columns(shown.drawing.curve_offsets, "value")
 
 

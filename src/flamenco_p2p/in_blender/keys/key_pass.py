@@ -16,7 +16,6 @@ from ..console import silence
 from ..protocol.keys import FrameKey, NoKeys
 from ..scene import compositor
 from . import obstacles
-from .driver_obstacles import watching_failures
 from .engine import visit_layers
 from .layer_keys import LayerKey, LayerKeys
 from .survey import Survey
@@ -68,9 +67,8 @@ def _make_keys(scene: Any, frames: Sequence[int], deadline_s: float) -> dict[int
         wanted = list(layers[-1]) if layers else frames
         layers.append(_keys_of_layer(engine, graph, surveys[graph.scene], wanted, end_s))
 
-    with watching_failures(surveys[scene].blocks):
-        for one in surveys:
-            visit_layers(one, visit)
+    for one in surveys:
+        visit_layers(one, visit)
     if not layers or len(layers) != layer_count:
         raise NoKeys("a view layer that Blender does not evaluate")
     return {frame: _joined([layer[frame] for layer in layers]) for frame in layers[-1]}

@@ -7,7 +7,7 @@ A wrong entry costs wrong frames, so try it with `python -m tests.frame_keys`.
 # Only Blender's window shows or uses these.
 _EDITOR = {
     "*": """
-        rna_type bl_* select select_* show_expanded is_expanded color_tag description annotation
+        rna_type bl_* select show_expanded is_expanded color_tag description annotation
         active_index active_item active_*_index open_*_panel
     """,
     "Camera": """
@@ -27,6 +27,7 @@ _EDITOR = {
     "GreasePencilLayer": "lock lock_frame use_onion_skinning channel_color ignore_locked_materials",
     "GreasePencilLayerGroup": "lock use_onion_skinning channel_color",
     "Image": "render_slots",
+    "MaskSplinePoint": "select_*",
     "Material": "preview_render_type use_preview_world texture_paint_* paint_*_slot",
     "Mesh": """
         *remesh_* use_mirror_* radial_symmetry use_paint_* total_*_sel is_editmode uv_layer_clone*
@@ -51,7 +52,7 @@ _EDITOR = {
         show_texture_space *empty_* image_user use_mesh_mirror_* use_shape_key_edit_mode
         use_dynamic_topology_sculpting use_camera_lock_parent animation_visualization motion_path
     """,
-    "ParticleSettings": "active_texture active_instanceweight",
+    "ParticleSettings": "active_texture active_instanceweight trail_count",
     "ParticleSystem": "is_editable active_particle_target",
     "RenderSettings": """
         bake bake_* use_bake_* preview_pixel_size use_lock_interface has_multiple_engines
@@ -65,7 +66,7 @@ _EDITOR = {
     """,
     "SceneCompositorEffect": "is_active enable_for_preview show_node_group_selector",
     "SceneEEVEE": "taa_samples",
-    "Text": "current_* indentation is_dirty is_modified is_in_memory filepath",
+    "Text": "current_* select_* indentation is_dirty is_modified is_in_memory filepath",
     "ViewLayer": "active_aov active_lightgroup active_layer_collection has_export_collections",
 }
 

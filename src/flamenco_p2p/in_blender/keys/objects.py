@@ -10,7 +10,7 @@ import bpy
 from ..protocol.keys import NoKeys
 from ..tables import timeless_types
 from .files import file_digest, path_of
-from .geometry import add_attributes, add_grids, add_weights
+from .geometry import add_attributes, add_grids, add_weights, mesh_of
 from .particles import add_particles, add_smoke
 from .reading import Reading
 from .stored_data import stored_arrays
@@ -33,6 +33,9 @@ def add_object(reading: Reading, obj: Any) -> None:
         if effect.type not in timeless_types.MODIFIERS:
             reading.add_frame_number(f"the effect “{effect.name}” of “{obj.name}”")
     add_particles(reading, obj)
+    # `motion_times` leaves out hidden objects, but nodes can show instances of them.
+    if obj.hide_render and reading.walk.survey.engine == "CYCLES" and obj.cycles.motion_steps > 1:
+        raise NoKeys(f"the motion steps of “{obj.name}”")
     if obj.type == "LIGHT_PROBE" and reading.walk.survey.engine.startswith("BLENDER_EEVEE"):
         _add_baked_light(reading, obj.original)
 
@@ -54,6 +57,8 @@ def _add_modifier(reading: Reading, obj: Any, modifier: Any) -> None:
         owners = modifier, getattr(obj, "cycles", None)  # the switch has moved in 5.0
         if any(getattr(owner, "use_adaptive_subdivision", False) for owner in owners):
             reading.add_struct(modifier)
+            if reading.walk.graph.scene.render.use_persistent_data:  # Cycles keeps the first one
+                raise NoKeys(f"the adaptive subdivision of “{obj.name}” with Persistent Data")
     elif modifier.type == "FLUID":
         domain = modifier.domain_settings
         if domain and domain.domain_type == "GAS":
@@ -81,17 +86,10 @@ def add_data(reading: Reading, obj: Any) -> None:
         reading.add_struct(data)
         if obj.type == "VOLUME":
             add_grids(reading, obj)
-    elif data.is_editmode:  # its arrays are empty
-        _add_mesh(reading, obj, obj.to_mesh())
-        obj.to_mesh_clear()
     else:
-        _add_mesh(reading, obj, data)
-
-
-def _add_mesh(reading: Reading, obj: Any, mesh: Any) -> None:
-    reading.add_struct(mesh)
-    if names := reading.walk.survey.geometry_names:
-        add_weights(reading, obj, mesh, names)
+        with mesh_of(obj) as mesh:
+            reading.add_struct(mesh)
+            add_weights(reading, obj, mesh, reading.walk.survey.geometry_names)
 
 
 def add_instance_attributes(reading: Reading, source: Any) -> None:

@@ -26,6 +26,8 @@ def add_particles(reading: Reading, obj: Any) -> None:
             reading.add_columns(system.particles, "rotation", "velocity", "angular_velocity")
         if system.settings.type == "HAIR":
             _add_forces(reading)
+            # With Persistent Data, uncombed hair grows in the first frame instead of each.
+            reading.add(system.is_edited or reading.walk.graph.scene.render.use_persistent_data)
         if system.settings.render_type == "PATH":
             _add_strands(reading, obj, system)
 

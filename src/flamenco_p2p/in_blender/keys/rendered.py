@@ -6,9 +6,10 @@ import struct
 from typing import Any
 
 from .digests import Digests
+from .geometry import add_uv_maps
 from .nodes import add_asked_properties
 from .objects import add_instance_attributes
-from .reading import Reading
+from .reading import Reading, Walk
 
 _NEVER_SHOWN = frozenset(("ARMATURE", "CAMERA", "EMPTY", "LATTICE", "SPEAKER"))
 _PLACE = struct.Struct("i2?16f")
@@ -94,10 +95,19 @@ def _add_look(reading: Reading, digests: Digests, instance: Any, source: Any) ->
     """Add all that the instances of one object and its data have in common."""
     shown = instance.object
     reading.add_bytes(digests.of_object(source) + digests.of_data(shown, source))
-    for slot in shown.material_slots:
-        reading.add_pointer(slot.material)
+    materials = [slot.material for slot in shown.material_slots] or [None]
+    for material in materials:
+        reading.add_pointer(material)
+    if shown.type == "MESH" and (source.particle_systems or _may_read_uv(digests.walk, materials)):
+        reading.add_bytes(digests.of_data(shown, source, add_uv_maps))
     add_asked_properties(reading, source, shown.data)
     if parent := instance.parent:  # instances inherit its colour, visibility and links to lights
         system = instance.particle_system
         reading.add_bytes(digests.of_object(parent))
         add_asked_properties(reading, parent, parent.data, system and system.settings)
+
+
+def _may_read_uv(walk: Walk, materials: list[Any]) -> bool:
+    originals = {material and material.original for material in materials}
+    is_unread = originals <= walk.survey.materials_without_uv
+    return not is_unread or bool(walk.graph.view_layer_eval.use_pass_uv)

@@ -1,6 +1,6 @@
 """Read the bakes that an object stores in the .blend, and that Blender does not show to Python.
 
-Blender writes the object into a temporary file, in which arrays and texts are blocks without a type.
+Blender writes the object into a temporary file, where arrays and texts are blocks without a type.
 """
 
 from __future__ import annotations

@@ -8,6 +8,7 @@ from typing import Any
 import bpy
 
 from .files import colour_configuration
+from .uv_uses import materials_without_uv
 
 
 class Survey:
@@ -24,6 +25,7 @@ class Survey:
         trees = (block for block in self.blocks if isinstance(block, bpy.types.ShaderNodeTree))
         nodes = [node for tree in trees for node in tree.nodes if is_in_use(node)]
         self.reads_particles = any(node.bl_idname == "ShaderNodeParticleInfo" for node in nodes)
+        self.materials_without_uv = materials_without_uv(scene, self.blocks, nodes)
         asked = {
             (node.attribute_name, node.attribute_type)
             for node in nodes
