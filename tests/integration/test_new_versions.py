@@ -250,7 +250,7 @@ def test_a_version_is_comparable_after_a_kill_without_its_blobs(
     started.start()
     assert shot.check("--changed-frames")["frames"] == "10,11"
     shutil.rmtree(started.data_dir / "job-sources/fingerprints")
-    assert shot.check("--changed-frames")["notice"]["code"] == "renders-all"
+    assert shot.check("--changed-frames")["kept"] == 0
     assert shot.out_of_date() == ["shot.blend changed"]
 
 

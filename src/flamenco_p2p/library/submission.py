@@ -244,7 +244,8 @@ class Submitter:
         if others := await old.release(node):  # also without old files, for the preview video
             self.ask(old.question(others), abort=True)
             await old.release(node, keep=set(others))
-        return others, old.note(len(others)) if old.paths else ""
+        is_certain = others or not (planned.changes and planned.changes.is_estimate)
+        return others, old.note(len(others)) if old.paths and is_certain else ""
 
     async def submit_files(self, wanted: SubmissionWanted, *, may_lack_files: bool) -> Submission:
         """Submit a .blend with its files; return the completed submission. Raises `Refused`.
