@@ -407,6 +407,8 @@ _PATTERNS: Final = (
     _warning(r"Invalid path template in File Output node", remarks.NODE_SAVES_NOTHING),
     _warning(f"^(?P<text>{lines.node_not_delivered('(?P<what>.+)', '.+')})", ""),
     _warning(f"^{lines.SIMULATION_MAY_DIFFER}", remarks.SIMULATION_MAY_DIFFER),
+    _warning(f"^{lines.BAKE_INCOMPLETE}stopped (?P<what>.+)", remarks.BAKE_STOPPED),
+    _warning(f"^{lines.BAKE_INCOMPLETE}excluded (?P<what>.+)", remarks.BAKE_EXCLUDED),
     _warning(f"^{lines.NAME_IN_NOTE}", remarks.NAME_IN_NOTE),
     _missing_file(r"Image file '?(.+?)'? does not exist", "A texture"),
     _missing_file(f"^{lines.SEQUENCE_GAP}(.+)", "A picture of a sequence"),
