@@ -54,6 +54,11 @@ def new_job_id(milliseconds: int, random_bytes: bytes) -> JobId:
     return JobId(uuid7(milliseconds, random_bytes)[:13] + b"\0\0\0")
 
 
+def job_id_for(request: bytes) -> JobId:
+    """Return the id of the job that a request submits; a retried request gets the same id."""
+    return JobId(request[:13] + b"\0\0\0")
+
+
 def format_id(some_id: bytes) -> str:
     h = some_id.hex()
     return f"{h[:8]}-{h[8:12]}-{h[12:16]}-{h[16:20]}-{h[20:]}"

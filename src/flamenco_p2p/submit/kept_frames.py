@@ -27,6 +27,8 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob, OutputFile
 from flamenco_p2p.farm.kept import MAX_LIST_BYTES, FinishedFrame, FrameFiles, Keep, Origin
+from flamenco_p2p.farm.levels import CHECK_FOLDERS
+from flamenco_p2p.files.check_copies import copies_folder, places_of_copies
 from flamenco_p2p.files.output_mark import has_output_mark, set_output_mark
 from flamenco_p2p.in_blender.formats.image_metadata import edited_header
 from flamenco_p2p.rules.files.transfer_mode import (
@@ -69,6 +71,8 @@ class KeptFrameFiles:
     _stored: Mapping[str, Blob]
     _context: SubmissionContext
     _temporary: Path  # a folder that lasts as long as the submission
+    _job_id: str
+    _level: int = 0  # of the farm
 
     async def add_to_job(self) -> list[int]:
         """Complete the job's `keep`; return its frames that cannot be kept.
@@ -121,6 +125,7 @@ class KeptFrameFiles:
         async with FarmClient(context.url()) as farm:
             earlier = await farm.call(routes.FETCH_FINISHED_FRAMES, job_id, fresh=True)
             made = {one["path"]: one async for one in farm.job_outputs(job_id)}
+        self._level = earlier.level
         folder = await asyncio.to_thread(self._earlier_folder, job_id)
         old = _absolute(earlier.settings, folder or OUTPUTS_REFERENCE)
         if not earlier.frames or not rules.has_same_files(old, new):
@@ -244,9 +249,9 @@ class KeptFrameFiles:
         self, kept: Mapping[int, list[_OldFile]], compared: list[_OldFile]
     ) -> list[FrameFiles]:
         """Copy the files within a shared folder. Blocks."""
+        places = self._places_of_copies([Path(one.target) for one in compared]) if compared else {}
         for file in compared:
-            target = Path(file.target)
-            _copy(file, target.with_name(rules.name_to_compare(target.name)))
+            _copy(file, places[Path(file.target)])
         for file in (one for some in kept.values() for one in some if not _is_in_place(one)):
             _copy(file, Path(file.target))
             if not file.is_retouched:
@@ -254,6 +259,16 @@ class KeptFrameFiles:
         return [
             FrameFiles(at, paths=tuple(one.target for one in some)) for at, some in kept.items()
         ]
+
+    def _places_of_copies(self, pictures: list[Path]) -> dict[Path, Path]:
+        """Older workers only look for the copies beside the new pictures. Blocks."""
+        blendfile = self._job["settings"].get("blendfile")
+        if blendfile and self._level >= CHECK_FOLDERS:
+            folder = copies_folder(blendfile, self._job_id)
+            with suppress(OSError):  # the scene's folder may be read-only
+                folder.mkdir(exist_ok=True)
+                return {one: folder / place for one, place in places_of_copies(pictures).items()}
+        return {one: one.with_name(rules.name_to_compare(one.name)) for one in pictures}
 
 
 def _absolute(settings: Mapping[str, Any], folder: str) -> AnyJson:

@@ -24,7 +24,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.devices import IMAGE_FORMATS, NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import FarmError, Refused, unexpected
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.ids import TagId, parse_id
+from flamenco_p2p.farm.ids import TagId, format_id, job_id_for, parse_id
 from flamenco_p2p.farm.notices import warnings
 from flamenco_p2p.farm.text import join_names, truncate
 from flamenco_p2p.files.folders import temporary_folder
@@ -232,7 +232,8 @@ class SubmissionRun:
 
     async def _keep_frames(self, job: AnyJson) -> None:
         """Add the files of kept frames to the job. It renders the others, and says why."""
-        files = KeptFrameFiles(job, self._output, self._stored, self._context, self._folder)
+        job_id = format_id(job_id_for(parse_id(self.key) or b""))
+        files = KeptFrameFiles(job, self._output, self._stored, self._context, self._folder, job_id)
         found = self._scan_result.problems
         try:
             if rendered := await self._retry(files.add_to_job):

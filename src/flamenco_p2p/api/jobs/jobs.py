@@ -20,7 +20,15 @@ from flamenco_p2p.compiler.messages import CompileRequest, JobType
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm import ids
 from flamenco_p2p.farm.errors import Refused, Unknown
-from flamenco_p2p.farm.ids import JobId, RequestId, TagId, format_id, format_task_id, parse_id
+from flamenco_p2p.farm.ids import (
+    JobId,
+    RequestId,
+    TagId,
+    format_id,
+    format_task_id,
+    job_id_for,
+    parse_id,
+)
 from flamenco_p2p.farm.job_views import JobView
 from flamenco_p2p.farm.jobs import Job, JobEdit, JobSpec
 from flamenco_p2p.farm.statuses import DesiredState
@@ -124,7 +132,7 @@ async def _read_submission(request: web.Request) -> Submission:
         holds=(submitted.holds and submitted.type in holds.JOB_TYPES) or UNSET,
         shared_files=submitted.shared_files or UNSET,
     )
-    job = JobId(request_id(request)[:13] + b"\0\0\0")  # a retried request gets the same id
+    job = job_id_for(request_id(request))
     return Submission(
         job=job, spec=spec, type_etag=submitted.type_etag,
         conditions=wire.read_conditions(submitted.conditions), keep=submitted.keep or None,

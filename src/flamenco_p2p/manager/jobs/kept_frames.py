@@ -60,6 +60,7 @@ class Keeping(ManagerPart):
             settings={
                 key: here(one) if isinstance(one, str) else one for key, one in settings.items()
             },
+            level=await self._reads.level(),
             lacks_blender=chosen is not None and same_blender(job, workers) is None,
             blender=f"{chosen.major}.{chosen.minor}" if chosen else "",
         )

@@ -22,6 +22,7 @@ from flamenco_p2p.farm.holds import HoldReport
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.notices import Notice, errors, remarks, said
 from flamenco_p2p.files.artifacts.previews import ShownRange
+from flamenco_p2p.files.check_copies import copies_folder
 from flamenco_p2p.files.images import name_artists_file
 from flamenco_p2p.in_blender.protocol import lines
 from flamenco_p2p.in_blender.protocol.frames import NO_REQUESTS_STATUS, JumpFacts, RenderRequest
@@ -432,7 +433,9 @@ class BlenderRun:
         context = self._context
         if context.is_repeated or not self._may_be_check:
             return
-        if await differs_from_earlier(self._output.saved, context.folders, context.programs):
+        saved, folders = self._output.saved, context.folders
+        copies = None if folders else copies_folder(self._blendfile, context.job_id)
+        if await differs_from_earlier(saved, folders, context.programs, copies):
             await self._remark(Notice(remarks.KEPT_DIFFERS))
 
     async def _report_reads(self, of_frame: Sequence[str] = ()) -> None:

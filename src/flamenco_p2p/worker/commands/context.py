@@ -83,6 +83,7 @@ class TaskSetup(Struct, frozen=True, kw_only=True):
     measured: Callable[[FrameCost | None], None]  # takes what a frame has cost; None: unknown
     hold_order: HoldOrder | None = None
     is_repeated: bool = False  # the farm may show pictures of earlier results
+    job_id: str = ""
 
 
 class CommandContext:
@@ -118,7 +119,7 @@ class CommandContext:
         self.oom_score_adjust, self.measured = setup.oom_score_adjust, setup.measured
         self.resident_blender, self.shared_card = setup.slot.resident_blender, setup.shared_card
         self.on_start, self.on_end = setup.slot.add, setup.slot.remove  # with a process id
-        self.stopwatch = stopwatch
+        self.stopwatch, self.job_id = stopwatch, setup.job_id
         self.hold_order, self.is_repeated = setup.hold_order, setup.is_repeated
         self.holds = HoldReport()  # commands add to it
 

@@ -173,6 +173,7 @@ class TaskRun:
             device_need=task.device,
             oom_score_adjust=self.oom_score_adjust,
             measured=self._add_cost,
+            job_id=task.job,
             hold_order=task.holds,
             is_repeated=max([task.epoch or 0, *(one.epoch for one in task.batch)]) > FIRST_EPOCH,
         )
