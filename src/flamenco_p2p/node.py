@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import shutil
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, asynccontextmanager
 from functools import partial
@@ -67,8 +67,6 @@ from flamenco_p2p.system.firewall.watch import FirewallWatch
 from flamenco_p2p.system.networks import Networks, host_names, url_for_others
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.transfer_service import TransferService, TransferSettings
-from flamenco_p2p.worker.own_blenders import blender_for_keys
-from flamenco_p2p.worker.service import runs_scripts
 
 if TYPE_CHECKING:
     from flamenco_p2p.worker.service import WorkerService
@@ -268,8 +266,10 @@ class _Node:
                 outlasts=True,
                 blob_path=self.blobs.path,
                 workspaces=self.transfers.workspaces,
-                blender_for_keys=partial(blender_for_keys, folder),
-                runs_scripts=lambda: bool(self.worker) and runs_scripts(self.settings.variables),
+                blender_for_keys=self._blender_for_keys,
+                runs_scripts=lambda: (
+                    self.worker is not None and self.worker.runs_scripts(self.settings.variables)
+                ),
                 folder=await asyncio.to_thread(_emptied_folder, folder / "submitting"),
                 start_blender=self._start_blender,
                 waiting_blender=lambda argv: (
@@ -278,6 +278,11 @@ class _Node:
                 head_start=partial(self.transfers.head_start.offering, self.management.would_begin),
             )
         )
+
+    async def _blender_for_keys(self, named: str, saved_by: tuple[int, int]) -> Sequence[str]:
+        from flamenco_p2p.worker.own_blenders import blender_for_keys
+
+        return await blender_for_keys(self.folder.path, named, saved_by)
 
     async def _start_blender(self, version: tuple[int, int], need: DeviceNeed) -> None:
         if self.worker is not None:

@@ -123,6 +123,11 @@ class WorkerService:
         else:
             await self._worker.start_blender_early(argv, is_own=is_own)
 
+    def runs_scripts(self, variables: VariableTable) -> bool:
+        """Return whether its Blenders run the scripts of .blend files. `variables`: the farm's."""
+        command = variables.expand_parameters(BLENDER_COMMAND, platform=os_name())
+        return not {"-y", "--enable-autoexec"}.isdisjoint(str(command["exeArgs"]).split())
+
     def waiting_blender(self, program: Sequence[str]) -> AskBlender | None:
         """Return `OpenBlender.ask` of that Blender, if it is this program."""
         blender = None if self._worker is None else self._worker.early_blender.waiting(program)
@@ -254,9 +259,3 @@ async def _ask_for_devices(programs: Programs, worker: WorkerLoop) -> None:
     answered = await devices.ask_for_devices(programs)
     if answered != programs and worker.programs is programs:  # else more have arrived meanwhile
         worker.update_programs(answered)
-
-
-def runs_scripts(variables: VariableTable) -> bool:
-    """Return whether workers on this system let Blender run the scripts of .blend files."""
-    command = variables.expand_parameters(BLENDER_COMMAND, platform=os_name())
-    return not {"-y", "--enable-autoexec"}.isdisjoint(str(command["exeArgs"]).split())
