@@ -35,8 +35,8 @@ _ARITHMETIC = (
     ast.cmpop,
 )
 _OF_TRANSFORMS = ("TRANSFORMS", "LOC_DIFF", "ROTATION_DIFF")
-# A key pass changes the first two. Blender does not evaluate a driver again for the others.
-_UNRELIABLE = ("engine", "use_grease_pencil", "frame_float", "frame_subframe")
+# A key pass changes the first three. Blender does not evaluate a driver again for the others.
+_UNRELIABLE = ("engine", "use_freestyle", "use_grease_pencil", "frame_float", "frame_subframe")
 
 
 def check_drivers(block: Any) -> None:
@@ -49,7 +49,26 @@ def check_drivers(block: Any) -> None:
             for variable in curve.driver.variables
         )
         if not is_safe:
-            raise NoKeys(f"the driver of {curve.data_path} in “{block.name}”")
+            raise NoKeys(_title(curve))
+
+
+def check_failures(graph: Any, blocks: list[Any]) -> None:
+    """Raise `NoKeys` if a driver has failed in a graph, as by a division by zero in one frame.
+
+    That graph never evaluates it again, but Cycles makes a new one for each frame.
+    """
+    for block in blocks:
+        if animation := getattr(block, "animation_data", None):
+            copies = getattr(block.evaluated_get(graph).animation_data, "drivers", ())
+            for curve, copy in zip(animation.drivers, copies, strict=False):
+                driver = curve.driver
+                calculates = driver.type == "SCRIPTED" or len(driver.variables) > 1
+                if calculates and driver.is_valid and not copy.driver.is_valid:
+                    raise NoKeys(_title(curve))
+
+
+def _title(curve: Any) -> str:
+    return f"the driver of {curve.data_path} in “{curve.id_data.name}”"
 
 
 def _is_pure(driver: Any) -> bool:

@@ -12,7 +12,8 @@ from ..handlers import handling, muted
 from ..rendering.render_calls import changed, set_frame_unnoticed, switch_camera
 from .obstacles import render_handlers
 
-_NO_PICTURE = "A key pass makes no picture."
+# Blender would leave out view layers, save a cache, and crash in Freestyle without a picture.
+_SWITCHED_OFF = ("use_single_layer", "use_render_cache", "use_freestyle")
 
 
 class _KeyEngine(bpy.types.RenderEngine):  # type: ignore[misc]
@@ -26,7 +27,6 @@ class _KeyEngine(bpy.types.RenderEngine):  # type: ignore[misc]
 
     def render(self, depsgraph: Any) -> None:
         self.visitors[-1](self, depsgraph)
-        self.report({"ERROR"}, _NO_PICTURE)  # else Blender would draw Freestyle and stamps
 
 
 def visit_layers(scene: Any, visit: Callable[[Any, Any], None]) -> None:
@@ -61,7 +61,8 @@ def visit_layers(scene: Any, visit: Callable[[Any, Any], None]) -> None:
         # After these events Blender evaluates the viewport's scene, which must stay in its frame.
         stack.enter_context(handling(handlers.render_cancel, go_back))
         stack.enter_context(handling(handlers.render_complete, go_back))
-        _render(scene)
+        # The open scene is not named, as a linked one may have the same name.
+        bpy.ops.render.render(**({} if scene == bpy.context.scene else {"scene": scene.name}))
     if errors:
         raise errors[0]
 
@@ -82,18 +83,9 @@ def _use_engine(stack: ExitStack, scene: Any) -> None:
     with suppress(ValueError):  # the engine is registered already
         bpy.utils.register_class(_KeyEngine)
     stack.enter_context(changed(scene.render, engine=_KeyEngine.bl_idname))
-    switches = [(scene.render, "use_single_layer"), (scene.render, "use_render_cache")]
+    switches = [(scene.render, name) for name in _SWITCHED_OFF]
     # Blender draws Grease Pencil over the picture of any engine.
     switches += ((layer, "use_grease_pencil") for layer in scene.view_layers)
     for owner, name in switches:
         if getattr(owner, name, False):
             stack.enter_context(changed(owner, **{name: False}))
-
-
-def _render(scene: Any) -> None:
-    # The open scene is not named, as a linked one may have the same name.
-    try:
-        bpy.ops.render.render(**({} if scene == bpy.context.scene else {"scene": scene.name}))
-    except RuntimeError as error:
-        if _NO_PICTURE not in str(error):
-            raise

@@ -35,7 +35,7 @@ def add_mesh(reading: Reading, mesh: Any) -> None:
     colours = mesh.color_attributes
     reading.add(getattr(colours, "default_color_name", colours.render_color_index))
     reading.add(getattr(colours, "active_color_name", colours.active_color_index))
-    if reading.walk.graph.scene.render.use_freestyle:  # the marks are attributes since 5.0
+    if reading.walk.survey.has_freestyle:  # the marks are attributes since 5.0
         reading.add_columns(mesh.edges, "use_freestyle_mark")
         reading.add_columns(mesh.polygons, "use_freestyle_mark")
     if ".corner_vert" not in attributes or hasattr(mesh, "calc_normals_split"):

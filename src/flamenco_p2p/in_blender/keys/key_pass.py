@@ -16,6 +16,7 @@ from ..console import silence
 from ..protocol.keys import FrameKey, NoKeys
 from ..scene import compositor
 from . import obstacles
+from .driver_obstacles import check_failures
 from .engine import visit_layers
 from .layer_keys import LayerKey, LayerKeys
 from .survey import Survey
@@ -84,6 +85,7 @@ def _keys_of_layer(
         keys[frame] = maker.key_of(frame)
         if time.perf_counter() >= end_s:
             break
+    check_failures(graph, survey.blocks)
     return keys
 
 

@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 
 from ..scene.motion_times import motion_times
 from .digests import Digests
+from .driver_obstacles import check_failures
 from .finished import finished_digest
 from .obstacles import check_sampling
 from .rendered import rendered_digest, seed_of
@@ -49,6 +50,7 @@ class LayerKeys:
         return LayerKey(rendered, finished, seed, numbered_by)
 
     def _evaluate(self, frame: int, subframe: float) -> None:
+        check_failures(self._graph, [self._graph.scene])  # a cut makes the scene forget them
         self._engine.frame_set(frame, subframe)
         self._digests.note_evaluation()
 

@@ -36,7 +36,7 @@ def _add_strands(reading: Reading, obj: Any, system: Any) -> None:
     groups = {getattr(system, name) for name in dir(system) if name.startswith("vertex_group_")}
     add_weights(reading, obj, obj.data, groups)
     for particle in system.particles:
-        reading.add_columns(particle.hair_keys, "co")
+        reading.add_columns(particle.hair_keys, "co_local")
     count = len(system.particles) + len(system.child_particles)
     reading.add(count)
     steps = range(2**system.settings.render_step + 1)

@@ -43,7 +43,7 @@ def _add_settings(reading: Reading) -> None:
     reading.add_struct(scene)
     reading.add_struct(layer)
     add_asked_properties(reading, layer, scene, scene.world)
-    if scene.render.use_freestyle:
+    if survey.has_freestyle:
         reading.add_frame_number("Freestyle")
         reading.add_struct(layer.freestyle_settings)
     if survey.engine == "CYCLES":

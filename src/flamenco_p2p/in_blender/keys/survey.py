@@ -16,6 +16,7 @@ class Survey:
 
     def __init__(self, scene: Any) -> None:
         self.engine: str = scene.render.engine
+        self.has_freestyle: bool = scene.render.use_freestyle
         self.colours = colour_configuration()
         self.layers_with_drawings = [
             layer for layer in scene.view_layers if getattr(layer, "use_grease_pencil", False)
