@@ -45,7 +45,9 @@ def check_drivers(block: Any) -> None:
     driven = {curve.data_path for curve in curves}
     for curve in curves:
         is_safe = _is_pure(curve.driver) and all(
-            _is_followed(variable) and not _feeds_back(variable, curve, driven)
+            _is_followed(variable)
+            and not _feeds_back(variable, curve, driven)
+            and not _reads_playhead(variable, curve)
             for variable in curve.driver.variables
         )
         if not is_safe:
@@ -110,6 +112,18 @@ def _is_followed(variable: Any) -> bool:
     if found.is_runtime:  # an add-on may calculate a value that is not stored
         return owner.get(name) == getattr(owner, name)
     return name == "length" or not (found.is_readonly or name in _UNRELIABLE)
+
+
+def _reads_playhead(variable: Any, curve: Any) -> bool:
+    """Return whether a driver reads a moving value as it is in the viewport's frame.
+
+    Blender drives the settings for colours and output once more, in the original scene.
+    """
+    if not curve.data_path.startswith(("view_settings.", "render.")):
+        return False
+    others = {target.id for target in variable.targets} - {None, curve.id_data}
+    is_moving = any(getattr(block, "animation_data", None) for block in others)
+    return is_moving or variable.type in _OF_TRANSFORMS
 
 
 def _property_path(target: Any) -> str:

@@ -18,6 +18,7 @@ def add_image(reading: Reading, image: Any) -> None:
     """Add an image's pixels. Those of a sequence depend on its user; see `add_shown_frame`."""
     if image.source not in _SOURCES or image.use_multiview:
         raise NoKeys(f"the image “{image.name}”")
+    _settle_colour_space(image)
     if image.is_dirty:  # a script has painted it
         pixels = array("f", [0]) * len(image.pixels)
         image.pixels.foreach_get(pixels)
@@ -28,6 +29,12 @@ def add_image(reading: Reading, image: Any) -> None:
         reading.add([file_digest(_tile_path(path, tile.number)) for tile in image.tiles])
     elif image.source == "MOVIE" or (image.source == "FILE" and not image.packed_file):
         reading.add(file_digest(path))
+
+
+def _settle_colour_space(image: Any) -> None:
+    """Load an image whose colour space Blender would only choose in the first render."""
+    if not image.colorspace_settings.name:
+        image.size[:]
 
 
 def _tile_path(path: Path, number: int) -> Path:

@@ -1,0 +1,1 @@
+"""Keys of frames against real pictures: if the pixels differ, so must the key."""

@@ -1,0 +1,119 @@
+"""What must not change keys, and what a key pass must not change. Each case checks by itself."""
+
+import os
+import shutil
+from contextlib import contextmanager
+from pathlib import Path
+
+import bpy
+
+from tests.frame_keys import stage
+from tests.frame_keys.stage import add, animate, assign, cube, make_keys, of_farm
+from tests.projects.in_blender import add_compositor, add_file_output
+
+_FRAMES = range(1, 6)
+
+
+@contextmanager
+def _same_keys(scene):
+    """Give the cube a texture and a way to go, and compare the keys around a context."""
+    stage.shade(cube(), "TexImage", image=bpy.data.images.load(stage.save_image("wall.png", 0.5)))
+    animate(cube(), "location", {1: (0, 0, 0), 5: (1, 0, 0)})
+    before = make_keys(scene, _FRAMES)
+    assert len(set(before.values())) == len(_FRAMES)
+    yield
+    assert make_keys(bpy.context.scene, _FRAMES) == before
+
+
+def state_of_the_editor(scene):
+    with _same_keys(scene):
+        scene.frame_set(4)
+        assign(scene, frame_start=2, frame_end=300, audio_volume=0.5).cursor.location = 1, 2, 3
+        scene.timeline_markers.new("note", frame=2)
+        bpy.ops.object.mode_set(mode="EDIT")
+        bpy.ops.mesh.select_all(action="DESELECT")
+        bpy.ops.object.mode_set(mode="OBJECT")
+        cube().select_set(False)
+        cube().hide_set(True)
+        assign(cube().active_material.node_tree.nodes[0], location=(9, 9), select=False, hide=True)
+
+
+def settings_of_a_worker(scene):
+    node = add_file_output(*add_compositor(scene), "//passes/", "colour")
+    with _same_keys(scene):
+        of_farm("rendering.scene_settings").prepare_scenes("", "", has_output=True)
+        assign(scene.render, use_overwrite=False, use_placeholder=True, use_persistent_data=True)
+        assign(scene.render, filepath="//other/", threads_mode="FIXED", threads=1)
+        setattr(node, "directory" if hasattr(node, "directory") else "base_path", "//other/")
+        stage.pixels(3)
+        scene.cycles.device = "GPU"
+        scene.render.ffmpeg.gopsize = 3
+        scene["baked_from"] = "//shot.blend"
+
+
+def uv_map_that_nothing_reads(scene):
+    other = stage.add_cube("other")
+    stage.shade(other, "TexCoord", "Object")
+    with _same_keys(scene):
+        other.data.uv_layers[0].data.foreach_set("uv", [0.5] * 48)
+
+
+def properties_of_an_addon(scene):
+    with _same_keys(scene):
+        bpy.types.Object.rating = bpy.props.IntProperty()
+        cube().rating = 3
+    del bpy.types.Object.rating
+
+
+def name_and_folder_of_the_file(scene):
+    with _same_keys(scene):
+        bpy.ops.wm.save_mainfile()
+        old = Path(bpy.data.filepath)
+        folder = shutil.move(old.parent, old.parent.with_name("elsewhere"))
+        bpy.ops.wm.open_mainfile(filepath=str((folder / old.name).rename(folder / "shot1.blend")))
+
+
+def number_of_the_frame(scene):
+    scene.render.use_motion_blur = True
+    stage.drive(scene.camera.data, "lens", "40 + fmod(frame, 4)")
+    keys = make_keys(scene, [2, 3, 6])
+    assert keys[2] == keys[6] != keys[3]
+
+
+def time_for_one_frame(scene):
+    scene.view_layers.new("second")
+    assert make_keys(scene, [4, 2, 3], limit_s=0) == make_keys(scene, [4])
+
+
+def override_after_a_cut(scene):
+    close = add("close", bpy.data.cameras.new("close"))
+    scene.timeline_markers.new("wide", frame=1).camera = scene.camera
+    scene.timeline_markers.new("close", frame=3).camera = close
+    of_farm("overrides.enforcement").hold(
+        "scene.camera.data.lens = 20\nscene.render.engine = 'CYCLES'"
+    )
+    held = make_keys(scene, _FRAMES)
+    stage.pixels(3)
+    close.data.lens = 20
+    assert make_keys(scene, _FRAMES) == held
+
+
+def no_trace_of_a_pass(scene):
+    scene.view_layers[0].use_pass_diffuse_color = True
+    tree, picture = add_compositor(scene)
+    colour = next(one for one in picture.node.outputs if one.enabled and "Diff" in one.name)
+    add_file_output(tree, colour, "//pictures/", "colour")
+    scene.timeline_markers.new("wide", frame=1).camera = scene.camera
+    scene.timeline_markers.new("close", frame=7).camera = add("close", scene.camera.data)
+    scene.frame_set(7)
+    before = stage.pixels(2)
+    folder = Path(bpy.path.abspath("//"))
+    shutil.rmtree(folder / "pictures")
+    of_farm("console").flush_output()
+    printed = os.fstat(1).st_size
+    make_keys(scene, _FRAMES)
+    of_farm("console").flush_output()
+    assert os.fstat(1).st_size == printed
+    assert [path.name for path in folder.iterdir()] == ["shot.blend"]
+    assert (scene.frame_current, scene.camera.name, scene.render.engine) == (7, "close", "CYCLES")
+    assert stage.pixels(2) == before

@@ -1,0 +1,145 @@
+"""Scenes whose frames 2 and 3 differ. A case returns True if its frames 4 and 5 must be held."""
+
+import bpy
+
+from tests.frame_keys import stage
+from tests.frame_keys.stage import add, animate, assign, compose, cube, drive, needs, shade
+
+_STEP = {2: (0, 0, 0), 3: (1, 0, 0)}
+
+
+def cut(scene):
+    scene.timeline_markers.new("wide", frame=1).camera = scene.camera
+    close = add("close", scene.camera.data, location=(0, 0, 5))
+    scene.timeline_markers.new("close", frame=3).camera = close
+    scene.render.use_motion_blur = True
+    return True
+
+
+def driven_material(scene):
+    strength = shade(cube(), "Emission").inputs["Strength"]
+    drive(strength, "default_value", "clamp(var, 0, 3) ** 2 / 10", scene, "frame_current")
+    return True
+
+
+def shape_that_changes_while_hidden(_):
+    animate(cube().modifiers.new("grow", "DISPLACE"), "strength", {1: 0, 2: 1})
+    animate(cube(), "hide_render", {1: False, 2: True, 3: False})
+    return True
+
+
+def deformed_instance(_):
+    animate(cube().modifiers.new("grow", "DISPLACE"), "strength", {2: 0, 3: 1})
+    add("copy", instance_type="COLLECTION", instance_collection=stage.collect(cube()))
+    return True
+
+
+def moving_hair(_):
+    system = stage.add_hair(cube())
+    assign(system.settings, child_type="INTERPOLATED", rendered_child_count=3)
+    animate(cube(), "location", _STEP)
+    return True
+
+
+def moving_object_of_a_node(_):
+    animate(shade(cube(), "TexCoord", "Object", object=add("empty")).object, "location", _STEP)
+    return True
+
+
+def image_sequence(_):
+    paths = [stage.save_image(f"wall{number}.png", min(number, 3) / 4) for number in range(1, 6)]
+    image = assign(bpy.data.images.load(paths[0]), source="SEQUENCE")
+    shade(cube(), "TexImage", image=image).image_user.frame_duration = 5
+    return True
+
+
+def keys_in_the_compositor(scene):
+    colour = compose(scene, "RGB").outputs[0]
+    animate(colour, "default_value", {2: (1, 0, 0, 1), 3: (0, 1, 0, 1)})
+    return True
+
+
+def keys_of_the_exposure(scene):
+    animate(scene.view_settings, "exposure", {2: 0, 3: 1})
+    return True
+
+
+def movie(scene):
+    animate(cube(), "location", _STEP)
+    stage.of_farm("rendering.scene_settings").set_format("FFMPEG")
+    assign(scene, frame_end=3).render.filepath = "//movie"
+    bpy.ops.render.render(animation=True)
+    image = bpy.data.images.load(scene.render.frame_path())
+    stage.of_farm("rendering.scene_settings").set_format("PNG")
+    cube().animation_data_clear()
+    shade(cube(), "TexImage", image=image).image_user.frame_duration = 3
+    return True
+
+
+def stretched_time(scene):
+    scene.render.frame_map_old = 200
+    animate(cube(), "location", {4: (0, 0, 0), 6: (1, 0, 0)})
+    return True
+
+
+def time_in_the_compositor(scene):
+    compose(scene, "SceneTime")
+
+
+def frame_as_an_attribute(scene):
+    shade(cube(), "Attribute", attribute_type="VIEW_LAYER", attribute_name="frame_current")
+    scene.view_settings.exposure = -4
+
+
+def animated_seed(scene):
+    scene.cycles.use_animated_seed = True
+    keys = stage.make_keys(scene, [2, 3])
+    assert keys[2].without_seed == keys[3].without_seed
+
+
+def burnt_in_frame(scene):
+    for name in dir(scene.render):
+        if name.startswith("use_stamp"):
+            setattr(scene.render, name, name in ("use_stamp", "use_stamp_frame"))
+    assert stage.make_keys(scene, [2])[2].numbered_by == "the burnt-in metadata"
+
+
+def age_of_baked_particles(scene):
+    grain = stage.add_cube("grain", location=(50, 0, 0))
+    shade(grain, "ParticleInfo", "Age")
+    assign(scene, use_gravity=False).view_settings.exposure = -4
+    system = stage.add_particles(cube(), count=9, frame_end=1, normal_factor=0, particle_size=0.5)
+    assign(system.settings, render_type="OBJECT", instance_object=grain)
+    bpy.ops.ptcache.bake_all()
+
+
+def baked_rigid_body(scene):
+    bpy.ops.rigidbody.object_add()
+    scene.gravity = 90, 0, 0
+    bpy.ops.ptcache.bake_all()
+
+
+def _bake_zone(target):
+    nodes = stage.add_geometry_nodes(cube(), "SimulationInput", "SetPosition", "SimulationOutput")
+    nodes[1].inputs["Offset"].default_value = 0.3, 0, 0
+    cube().modifiers[0].bake_target = target
+    bpy.ops.object.simulation_nodes_cache_bake()
+
+
+@needs(4, 5)
+def zone_baked_on_disk(_):
+    _bake_zone("DISK")
+
+
+@needs(4, 5)
+def zone_baked_into_the_file(_):
+    _bake_zone("PACKED")
+
+
+@needs(4, 5, draws=True)
+def drawings_with_a_time_offset(scene):
+    scene.frame_end = 20
+    drawing = stage.add_drawing()
+    drawing.data.layers[0].frames.new(7)
+    drawing.modifiers.new("later", "GREASE_PENCIL_TIME").offset = 4
+    return True

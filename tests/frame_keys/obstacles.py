@@ -1,0 +1,93 @@
+"""Scenes that have no keys. Each case returns the words that name the reason."""
+
+import bpy
+
+from tests.frame_keys import stage
+from tests.frame_keys.stage import add, animate, assign, cube, drive, needs
+from tests.projects.in_blender import strips
+
+
+def other_engine(scene):
+    class Other(bpy.types.RenderEngine):
+        bl_idname = bl_label = "OTHER"
+
+    bpy.utils.register_class(Other)
+    scene.render.engine = "OTHER"
+    return "the render engine OTHER"
+
+
+def handler(_):
+    def count_frames(*_):
+        pass
+
+    bpy.app.handlers.frame_change_pre.append(count_frames)
+    return "the Python handler count_frames"
+
+
+def cloth(_):
+    cube().modifiers.new("cloth", "CLOTH")
+    return "the simulation of “cube”"
+
+
+def cloth_that_is_switched_on_later(_):
+    animate(cube().modifiers.new("cloth", "CLOTH"), "show_render", {3: True, 1: False})
+    return "the simulation of “cube”"
+
+
+def rigid_body(_):
+    bpy.ops.rigidbody.object_add()
+    return "the rigid body simulation"
+
+
+@needs(4, 5)
+def second_zone_without_a_bake(_):
+    stage.add_geometry_nodes(cube(), "SimulationInput", "SimulationOutput")
+    bpy.ops.object.simulation_nodes_cache_bake()
+    stage.add_geometry_nodes(cube(), "SimulationInput", "SimulationOutput")
+    return "the simulation zone of “cube”"
+
+
+def random_driver(_):
+    drive(cube(), "pass_index", "noise.random()")
+    return "the driver of pass_index in “cube”"
+
+
+def driver_that_reads_itself(_):
+    drive(cube(), "pass_index", "var + 1", cube(), "pass_index")
+    return "the driver of pass_index in “cube”"
+
+
+def driver_that_fails_in_one_frame(_):
+    drive(cube(), "pass_index", "6 / (3 - frame)")
+    return "the driver of pass_index in “cube”"
+
+
+def failing_driver_of_a_material(_):
+    drive(stage.shade(cube(), "Emission").inputs[1], "default_value", "6 / (3 - frame)")
+    return 'the driver of nodes["Emission"].inputs[1].default_value in “Shader Nodetree”'
+
+
+def exposure_that_follows_the_playhead(scene):
+    animate(cube(), "location", {2: (0, 0, 0), 3: (1, 0, 0)})
+    drive(scene.view_settings, "exposure", "var", cube(), "location.x")
+    return "the driver of view_settings.exposure in “Scene”"
+
+
+def dependency_cycle(_):
+    cube().constraints.new("COPY_LOCATION").target = add("child", parent=cube())
+    return "a dependency cycle"
+
+
+def time_limit_in_a_later_frame(scene):
+    animate(scene.cycles, "time_limit", {3: 5, 2: 0})
+    return "the time limit"
+
+
+def strip(scene):
+    strips(scene).new_image("logo", stage.save_image("logo.png", 1), 1, 1)
+    return "the strip “logo”"
+
+
+def random_texture(_):
+    assign(cube().modifiers.new("rough", "DISPLACE"), texture=bpy.data.textures.new("t", "NOISE"))
+    return "the texture “t”"
