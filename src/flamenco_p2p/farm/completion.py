@@ -73,7 +73,7 @@ class Completion(Struct, frozen=True, omit_defaults=True):
     """`peak_bytes`: 0 if unknown; `times`: None if unknown; `notices`: what the result lacks.
 
     `remarks`: the same for older versions; only `rules/released_sentences` reads and writes it.
-    `holds`: without its frames; from the level `HOLDS` on. `skipped`: how many of its frames existed
+    `holds`: without its lists; from the level `HOLDS` on. `skipped`: how many of its frames existed
     already, as after an interruption; from the level `SKIPPED_FRAMES` on. `undivided`: its
     slices have made nothing, as their image cannot be divided; from `UNDIVIDED_IMAGES` on.
     `reads`: what its scripts have looked for besides the copied files; from `SCRIPT_READS` on.

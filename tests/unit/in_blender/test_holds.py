@@ -39,4 +39,5 @@ def test_the_seed_is_named_only_where_nothing_else_is_in_the_way(results):
 
 
 def test_a_node_that_reads_the_time_is_named(results):
-    assert [one for one in results if "the node “Scene Time”" in one["obstacle"]]
+    (found,) = (one for one in results if one["parts"] == ["time_in_the_compositor"])
+    assert found["obstacle"].startswith(("the node “Scene Time”", "the node “Time Curve”"))

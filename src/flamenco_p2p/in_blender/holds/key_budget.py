@@ -14,7 +14,9 @@ FIRST_FRAMES = 12
 _ALLOWANCE_S = 0.3  # with this, a light scene finds its holds at once
 _SHARE_OF_RENDERS = 0.01
 _SHARE_OF_SAVINGS = 0.5
-_SHARE_IF_LIKELY = 0.03  # of the whole job, for a first pass over frames that seem held
+# The first frames of a job that seems held may take the greater one of these.
+_LIKELY_ALLOWANCE_S = 1.5
+_LIKELY_SHARE_OF_JOB = 0.03
 _MOST_COPIES_AHEAD = 8  # so many count before they are made; other machines may get the rest
 _LEAST_KEY_SHARE = 0.1  # of a pass's time, as the time of its start is only an estimate
 
@@ -22,7 +24,7 @@ _LEAST_KEY_SHARE = 0.1  # of a pass's time, as the time of its start is only an 
 class PassCost(NamedTuple):
     """What a key pass costs besides its frames."""
 
-    start_s: float  # it evaluates the set
+    start_s: float  # it evaluates and reads the set
     interruption_s: float  # the open animation ends, and the next frame prepares the set anew
 
 
@@ -41,7 +43,7 @@ class KeyBudget:
     _renders: int = 0
     _frame_s: float = 0.0  # of the last render
     _balance_s: float = _ALLOWANCE_S
-    _first_pass_s: float = 0.0
+    _first_frames_s: float = 0.0  # what the first keys have cost
     _key_s: float = 0.0  # for each frame of the last pass
     _keyed: int = 0
     _held: int = 0
@@ -57,7 +59,8 @@ class KeyBudget:
     def add_pass(self, cost: PassCost, seconds: float, *, keyed: int, held: int) -> None:
         """Pay for a pass. `held`: how many of its `keyed` frames can be copies."""
         self._balance_s -= seconds + cost.interruption_s
-        self._first_pass_s = self._first_pass_s or seconds + cost.interruption_s
+        if self._keyed < FIRST_FRAMES:
+            self._first_frames_s += seconds + cost.interruption_s
         self._key_s = max(seconds - cost.start_s, _LEAST_KEY_SHARE * seconds, 1e-6) / keyed
         self._keyed += keyed
         self._held += held
@@ -71,18 +74,22 @@ class KeyBudget:
         limit_s = self._available_s(seems_held=seems_held) - cost.interruption_s
         if left < 1 or limit_s <= cost.start_s:
             return None
-        if not self._keyed:
-            return KeyPass(min(left, FIRST_FRAMES), limit_s)
+        if self._keyed < FIRST_FRAMES:
+            # A hold shows only in two keys, and each may take as long as the start.
+            is_enough = limit_s >= 2 * cost.start_s + self._keyed * self._key_s
+            return KeyPass(min(left, FIRST_FRAMES), limit_s) if is_enough else None
         # A pass doubles the keys, so that few are needed, unless copies are lost meanwhile.
-        fewest = min(FIRST_FRAMES, self._keyed) if self._held and not has_key else self._keyed
+        fewest = FIRST_FRAMES if self._held and not has_key else self._keyed
         frames = min(left, int((limit_s - cost.start_s) / self._key_s))
         return KeyPass(frames, limit_s) if frames >= min(left, fewest) else None
 
     def _available_s(self, *, seems_held: bool) -> float:
+        available_s = self._balance_s
         if self._held:
-            ahead_s = _SHARE_OF_SAVINGS * min(self._held, _MOST_COPIES_AHEAD) * self._frame_s
-            return self._balance_s + self._first_pass_s + ahead_s
+            available_s += _SHARE_OF_SAVINGS * min(self._held, _MOST_COPIES_AHEAD) * self._frame_s
+        if self._keyed >= FIRST_FRAMES:  # the first keys are free if they have found holds
+            return available_s + (self._first_frames_s if self._held else 0.0)
         # The first render says little about the job, as it also compiles shaders.
-        if seems_held and not self._keyed and self._renders > 1:
-            return max(self._balance_s, _SHARE_IF_LIKELY * self.frames * self._frame_s)
-        return self._balance_s
+        job_s = self.frames * self._frame_s if self._renders > 1 else 0.0
+        likely_s = max(_LIKELY_ALLOWANCE_S, _LIKELY_SHARE_OF_JOB * job_s) if seems_held else 0.0
+        return max(available_s, likely_s - self._first_frames_s)

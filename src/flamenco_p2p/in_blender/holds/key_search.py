@@ -56,10 +56,11 @@ class KeySearch:
         )
 
     def _frames_after(self, frame: int, most: int) -> list[int]:
-        """Return the frames for a pass. The first one also looks where holds are likely."""
+        """Return the frames for a pass. The first ones look where holds are likely."""
         frames = self._equal.without_key(frame, most)
         resting = self._resting_frame
-        if self._equal.keys or resting is None or resting in frames[: FIRST_FRAMES // 2]:
+        has_looked = len(self._equal.keys) >= FIRST_FRAMES
+        if has_looked or resting is None or resting in frames[: FIRST_FRAMES // 2]:
             return frames
         likely = self._equal.without_key(resting, most)
         return list(dict.fromkeys([frames[0], *likely]))[:most]

@@ -4,14 +4,20 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from pathlib import Path
 from typing import Any
 
 import bpy
 
-from ..handlers import handling
+from ..handlers import handling, is_ours
 from ..tables.engines import DRAWING_ENGINES
 from .key_budget import PassCost
+
+# Python reads the evaluated scene about this fast.
+_PER_BLOCK_S = 5e-4
+_PER_INSTANCE_S = 8e-6
+_PER_IMAGE_BYTE_S = 1e-9
 
 
 class WorkClock:
@@ -31,6 +37,7 @@ class SetTimer:
 
     def __init__(self) -> None:
         self._evaluation_s = 0.0
+        self._reading_s: dict[str, float] = {}  # by view layer
         self._preparation_s: float | None = None  # until the first sample
 
     @contextmanager
@@ -45,8 +52,12 @@ class SetTimer:
             nonlocal evaluation
             evaluation = WorkClock()
 
-        def end_evaluation(*_: Any) -> None:
+        def end_evaluation(_: Any, graph: Any) -> None:
             self._evaluation_s += evaluation.seconds()
+            # A script may have removed something that the graph still lists.
+            is_safe = graph.mode == "RENDER" and all(map(is_ours, handlers.frame_change_post))
+            if is_safe and graph.view_layer.name not in self._reading_s:
+                self._reading_s[graph.view_layer.name] = _reading_s(graph)
 
         def on_statistics(text: object, *_: Any) -> None:
             if self._preparation_s is None and "Sample " in str(text):
@@ -69,4 +80,24 @@ class SetTimer:
             again_s = self._evaluation_s
         elif render.use_persistent_data:
             again_s = self._preparation_s or 0.0
-        return PassCost(self._evaluation_s, self._evaluation_s + again_s)
+        start_s = self._evaluation_s + sum(self._reading_s.values())
+        return PassCost(start_s, self._evaluation_s + again_s)
+
+
+def _reading_s(graph: Any) -> float:
+    """Estimate how long the first key of a view layer takes after its evaluation."""
+    blocks = list(graph.ids)
+    images = (block.original for block in blocks if isinstance(block, bpy.types.Image))
+    return (
+        _PER_BLOCK_S * len(blocks)
+        + _PER_INSTANCE_S * len(graph.object_instances)
+        + _PER_IMAGE_BYTE_S * sum(map(_size_of, images))
+    )
+
+
+def _size_of(image: Any) -> int:
+    if image.packed_file:
+        return int(image.packed_file.size)
+    with suppress(OSError, ValueError):
+        return Path(bpy.path.abspath(image.filepath, library=image.library)).stat().st_size
+    return 0

@@ -22,8 +22,8 @@ DENOISED = "Denoised by the processor in at most "
 PREVIEW = "Preview: "
 EMPTY_SLICES = "The slices stay empty: "
 NO_HOLDS = "Every frame is rendered, even if it is held: "
-KEY_PASS_BEGINS = "The keys of frames are being made."
-KEY_PASS_ENDS = "The keys of frames are made."
+KEYS_BEGIN = "The keys of frames are being made."
+KEYS_END = "The keys of frames are made."
 
 # JSON follows these.
 FRAME_FINISHED = "This frame of the batch is finished: "  # the paths of its files

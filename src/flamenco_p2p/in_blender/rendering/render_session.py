@@ -233,14 +233,14 @@ class RenderSession:
             return
         flush_output()
         if holds.add_render(frame, seconds):
-            end_answer(lines.KEY_PASS_BEGINS)
+            end_answer(lines.KEYS_BEGIN)
             if batch is not None:  # the node must have that line if Blender crashes
                 batch.pass_on()
             await sequence.interrupt()
             holds.make_keys(frame, _LONGEST_KEYS_S if batch is None else _LONGEST_KEYS_IN_BATCH_S)
             if self._files and self._files != files_on_disk():  # keys have read the new content
                 holds.give_up("a file has changed during the render")
-            end_answer(lines.KEY_PASS_ENDS)
+            end_answer(lines.KEYS_END)
         holds.end_render()
 
 

@@ -23,8 +23,8 @@ class FrameSources:
 
     def add(self, line: str) -> bool:
         """Return whether the line was one for this class."""
-        if line.endswith(marks := (lines.KEY_PASS_BEGINS, lines.KEY_PASS_ENDS)):
-            self.is_making_keys = line.endswith(lines.KEY_PASS_BEGINS)
+        if line.endswith(marks := (lines.KEYS_BEGIN, lines.KEYS_END)):
+            self.is_making_keys = line.endswith(lines.KEYS_BEGIN)
             return line in marks  # else it begins with a message without a line end
         with suppress(msgspec.DecodeError):  # a script of the file may print anything
             if line.startswith(lines.FRAME_KEY):

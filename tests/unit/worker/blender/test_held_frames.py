@@ -57,8 +57,8 @@ r.image_settings.use_preview = True
 """
 
 
-def save(program: BlenderProgram, folder: Path, change: str) -> None:
-    change += FREE_KEYS
+def save(program: BlenderProgram, folder: Path, change: str, *, has_budget: bool = False) -> None:
+    change += "" if has_budget else FREE_KEYS
     script = f"{SCENE}{change}\nbpy.ops.wm.save_as_mainfile(filepath={str(folder / 'a.blend')!r})"
     argv = [*program.argv, *OPTIONS, "--python-exit-code", "3", "--python-expr", script]
     subprocess.run(argv, check=True, timeout=60)
@@ -151,6 +151,19 @@ def test_hair_grows_as_before_after_keys_were_made(
     assert len(render(program, tmp_path / "keyed").keys) == 4
     render(program, tmp_path / "rendered", holds=False)
     assert contents(tmp_path / "keyed") == contents(tmp_path / "rendered")
+
+
+@pytest.mark.parametrize(("side", "has_keys"), [(2, True), (400, False)])
+def test_short_frames_get_keys_unless_they_have_many_instances(
+    forked_embedded: BlenderProgram, tmp_path: Path, side: int, *, has_keys: bool
+) -> None:
+    crowd = f"""
+bpy.ops.mesh.primitive_grid_add(x_subdivisions={side}, y_subdivisions={side}, size=900)
+bpy.context.object.instance_type, scene.objects["Cube"].parent = "VERTS", bpy.context.object"""
+    save(forked_embedded, tmp_path, crowd, has_budget=True)
+    context = RecordingContext(Programs((forked_embedded,)), hold_order=ORDER)
+    run_tasks(context, tmp_path / "held", ["8"])
+    assert bool(context.keys) == has_keys
 
 
 def test_a_blender_that_dies_while_it_makes_keys_fails_no_frame(
