@@ -25,6 +25,8 @@ def add_object(reading: Reading, obj: Any) -> None:
     while root.parent:
         root = root.parent
     reading.add(obj.name, root.name)  # for random numbers in shaders, and for Cryptomatte
+    # An evaluated slot that is empty names the material of the data, but engines tell them apart.
+    reading.add([(slot.link, slot.material is None) for slot in obj.original.material_slots])
     _add_layer_flags(reading, obj.original)
     for modifier in obj.modifiers:
         if modifier.show_render:
