@@ -43,6 +43,13 @@ def hair(_):
     bpy.ops.object.effector_add(type="WIND", rotation=(0, 1.5, 0))
 
 
+def empty_material_slot(_):
+    shade(cube(), "Emission")
+    stage.add_hair(cube())
+    yield
+    cube().material_slots[0].link = "OBJECT"
+
+
 def particle_values(_):
     grain = stage.add_cube("grain", location=(50, 0, 0))
     shade(grain, "ParticleInfo", "Random")
@@ -362,7 +369,7 @@ def input_of_an_effect(scene):
     getattr(scene.compositor_effects[0].properties.inputs, socket.identifier).value = 2
 
 
-@needs(4, 5, draws=True)
+@needs(draws=True)
 def grease_pencil(_):
     drawing = stage.add_drawing()
     drawing.data.layers[0].parent = add("empty")

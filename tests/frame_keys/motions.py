@@ -136,6 +136,12 @@ def zone_baked_into_the_file(_):
     _bake_zone("PACKED")
 
 
+@needs(draws=True)
+def drawings(_):
+    stage.add_drawing().data.layers[0].frames.new(3)
+    return True
+
+
 @needs(4, 5, draws=True)
 def drawings_with_a_time_offset(scene):
     scene.frame_end = 20

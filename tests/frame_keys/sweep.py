@@ -10,6 +10,7 @@ from tests.frame_keys.stage import NoKeys, add, assign, cube, key, make_keys, pi
 from tests.projects.in_blender import add_compositor
 
 _FRAME = 2
+_CHANGES_PER_DRAWN_PICTURE = 25  # without a graphics card, such a picture takes seconds
 _ITEMS = 2  # of each collection but those in `_WHOLE`
 _WHOLE = ("nodes", "attributes")
 _DATA = "scenes objects meshes curves hair_curves lights cameras materials worlds images particles"
@@ -98,8 +99,10 @@ def _other_value(definition, value, chance):
     return value + step if value + step <= definition.soft_max else value - step
 
 
-def _change(path, name, chance, *, is_animated):
+def _change(path, name, seed, *, is_animated=False):
     """Change a property, at once or from the first frame to the next; return whether it can be."""
+    print("Changing", path, name, flush=True)  # noqa: T201 -- in case Blender crashes
+    chance = random.Random(f"{seed} {path} {name}")
     with suppress(AttributeError, IndexError, RuntimeError, TypeError, ValueError):
         owner = bpy.data.path_resolve(path)
         value = getattr(owner, name)
@@ -110,30 +113,59 @@ def _change(path, name, chance, *, is_animated):
     return False
 
 
-def _is_noticed_within_a_pass():
-    """Return whether a frame has the same key after another one, whose digests are remembered."""
-    return make_keys(bpy.context.scene, [_FRAME - 1, _FRAME])[_FRAME].key == key(_FRAME)
+def _revert():
+    bpy.ops.wm.open_mainfile(filepath=bpy.data.filepath)
+
+
+def _key_if_any():
+    with suppress(NoKeys):
+        return key(_FRAME)
+    return None
+
+
+def _try_animated(properties, seed):
+    """Check that a frame has the same key after another one, whose digests are remembered."""
+    for one in properties:
+        _revert()
+        if _change(*one, seed, is_animated=True):
+            with suppress(NoKeys):
+                later = make_keys(bpy.context.scene, [_FRAME - 1, _FRAME])[_FRAME].key
+                yield ".".join(one), "" if later == key(_FRAME) else "an old digest is used"
+
+
+def _try_changed(properties, seed, per_picture):
+    """Check the pixels after the changes that keep the key. Some may share one picture."""
+    _revert()
+    first_key, first_pixels = key(_FRAME), pixels(_FRAME)
+
+    def keep_pixels(changes):
+        _revert()
+        return all(_change(*one, seed) for one in changes) and pixels(_FRAME) == first_pixels
+
+    unnoticed = []
+    for one in properties:
+        _revert()
+        if not _change(*one, seed):
+            continue
+        if _key_if_any() == first_key:
+            unnoticed.append(one)
+        else:
+            yield ".".join(one), ""
+    for start in range(0, len(unnoticed), per_picture):
+        changes = unnoticed[start : start + per_picture]
+        are_harmless = keep_pixels(changes)
+        for one in changes:
+            is_harmless = are_harmless or keep_pixels([one])
+            yield ".".join(one), "" if is_harmless else "the pixels have changed, but not the key"
 
 
 def sweep(folder, engine, *, count=None, seed=0, animated=False, drawn=False, only=""):
     """Yield the path of each changed property with its failure, or with ""."""
     _build(folder, engine, drawn=drawn)
-    file = bpy.data.filepath
-    bpy.ops.wm.open_mainfile(filepath=file)
+    _revert()
     properties = [one for one in _all_properties() if only in ".".join(one)]
-    chance = random.Random(seed)
-    chance.shuffle(properties)
-    bpy.ops.wm.open_mainfile(filepath=file)
-    first_key, first_pixels = key(_FRAME), pixels(_FRAME)
-    for path, name in properties[:count]:
-        bpy.ops.wm.open_mainfile(filepath=file)
-        print("Changing", path, name, flush=True)  # noqa: T201 -- in case Blender crashes
-        if not _change(path, name, chance, is_animated=animated):
-            continue
-        failure = ""
-        with suppress(NoKeys):
-            if animated and not _is_noticed_within_a_pass():
-                failure = "an earlier frame's digest is used"
-            elif not animated and key(_FRAME) == first_key and pixels(_FRAME) != first_pixels:
-                failure = "the pixels have changed, but not the key"
-        yield f"{path}.{name}", failure
+    random.Random(seed).shuffle(properties)
+    if animated:
+        return _try_animated(properties[:count], seed)
+    is_slow = drawn or engine != "CYCLES"
+    return _try_changed(properties[:count], seed, _CHANGES_PER_DRAWN_PICTURE if is_slow else 1)

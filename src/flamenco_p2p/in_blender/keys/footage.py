@@ -25,7 +25,7 @@ def add_image(reading: Reading, image: Any) -> None:
         reading.add(image.size[:])
         reading.add_bytes(pixels)
     path = path_of(image, image.filepath)
-    if image.source == "TILED":
+    if image.source == "TILED" and len(image.packed_files) < len(image.tiles):
         reading.add([file_digest(_tile_path(path, tile.number)) for tile in image.tiles])
     elif image.source == "MOVIE" or (image.source == "FILE" and not image.packed_file):
         reading.add(file_digest(path))

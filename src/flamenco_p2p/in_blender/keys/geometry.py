@@ -20,7 +20,8 @@ _VDB_HEADER_BYTES = 57  # it ends with a random identifier
 
 def add_attributes(reading: Reading, attributes: Iterable[Any]) -> None:
     for attribute in sorted(attributes, key=lambda one: one.name):
-        if not attribute.name.startswith(_UNREAD_ATTRIBUTES):
+        is_asked = attribute.name in reading.walk.survey.geometry_names
+        if is_asked or not attribute.name.startswith(_UNREAD_ATTRIBUTES):
             reading.add(attribute.name, attribute.domain, attribute.data_type)
             names = attribute.bl_rna.properties["data"].fixed_type.properties.keys()
             reading.add_columns(attribute.data, *(one for one in names if one not in _NO_VALUES))
