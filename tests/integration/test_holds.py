@@ -19,6 +19,7 @@ from tests.unit.worker.blender.held_scenes import (
     FREE_KEYS,
     LOOP,
     file_outputs,
+    in_workers,
     stepped,
     unnoticed_motion,
 )
@@ -63,8 +64,10 @@ def test_a_shot_on_twos_is_rendered_once_for_each_picture(
 
 
 def completions(node: Path) -> list[Completion]:
+    """Return what the tasks have recorded. No attempt may have failed."""
     (path,) = node.rglob("farm.db")
     with closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True)) as db:
+        assert not db.execute("SELECT message FROM attempts WHERE outcome = 'failed'").fetchall()
         rows = db.execute("SELECT completion FROM attempts WHERE outcome = 'completed'")
         return [msgspec.json.decode(text, type=Completion) for (text,) in rows]
 
@@ -98,6 +101,21 @@ scene.collection.objects.link(linked.objects[0])"""
     said = " ".join(farm.run("jobs", "shot").split())
     assert "set.blend since the submission, and that version was rendered in frames 2,3." in said
     assert "take it back" in said
+
+
+def test_a_batch_whose_blender_dies_while_it_makes_keys_fails_no_task(
+    farm: Studio, tmp_path: Path
+) -> None:
+    deaths = tmp_path / "deaths"
+    script = f"""key_search.KeySearch.is_due = lambda _, frame: frame >= 12
+    def die(*_, **__):
+        open({str(deaths)!r}, "ab", 0).write(b"x")
+        os._exit(11)
+    key_search.KeySearch.run = die"""
+    save_scene(tmp_path / "shot.blend", LOOP + in_workers(script))
+    submit(farm, tmp_path, 20, "--in-order")
+    assert deaths.exists()
+    assert len(completions(tmp_path)) == 20
 
 
 def test_the_switch_renders_every_frame(farm: Studio, tmp_path: Path) -> None:

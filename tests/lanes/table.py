@@ -78,7 +78,7 @@ ON_EACH_WHEEL = (
     "tests/unit/submit/blend/test_simulation_zones.py",
     "tests/unit/in_blender/test_embedded_blender.py::test_arguments_are_executed_in_order",
     "tests/unit/in_blender/test_file_output_nodes.py",
-    "tests/unit/in_blender/test_hold_proof.py",
+    "tests/unit/in_blender/test_holds.py",
     "tests/unit/in_blender/test_judged_settings.py",
     "tests/unit/in_blender/test_loader.py",
     "tests/unit/in_blender/test_motion_times.py",

@@ -35,6 +35,7 @@ class RecordingContext:
     reads: tuple = ()
     keys: tuple = ()
     opened: tuple = ()
+    job_id: str = ""
     oom_score_adjust: int | None = None
     frame_finished: None = None
     hold_order: HoldOrder | None = None
