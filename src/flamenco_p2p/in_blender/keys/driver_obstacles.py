@@ -110,7 +110,7 @@ def _is_followed(variable: Any) -> bool:
         return bool(variable.type == "SINGLE_PROP")  # a broken path never gives a value
     found = owner.bl_rna.properties[name]
     if found.is_runtime:  # an add-on may calculate a value that is not stored
-        return owner.get(name) == getattr(owner, name)
+        return bool(owner.get(name) == getattr(owner, name))
     return name == "length" or not (found.is_readonly or name in _UNRELIABLE)
 
 
