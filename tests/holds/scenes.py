@@ -1,6 +1,6 @@
 """Runs inside Blender: the parts of random scenes.
 
-`PLAIN` parts hold their pictures in ways that the proof should find. `TIMED` parts change the
+`PLAIN` parts hold their pictures in ways that keys should find. `TIMED` parts change the
 picture although no key does. `DRAWN` parts need a graphics driver.
 """
 

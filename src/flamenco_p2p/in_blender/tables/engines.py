@@ -1,4 +1,4 @@
-"""The render engines that come with Blender, and what the proofs know of their denoisers."""
+"""The render engines that come with Blender, and what is known of their denoisers."""
 
 DRAWING_ENGINES = frozenset({"BLENDER_EEVEE", "BLENDER_EEVEE_NEXT", "BLENDER_WORKBENCH"})
 """These engines draw with the graphics card."""

@@ -1,6 +1,6 @@
 """The geometry nodes that do not read the time.
 
-Simulation zones are listed because a switch may leave them out; both proofs check them separately.
+Simulation zones are listed because a switch may leave them out; they are checked separately.
 """
 
 GEOMETRY_NODES = {
