@@ -67,7 +67,7 @@ def apply_job_type(scene):
     if wanted != _type:
         _register_properties(wanted)
         _fill_from_scene(scene, wanted)
-    mark_stale()
+        mark_stale()
     return wanted
 
 

@@ -28,7 +28,7 @@ from .new_version import new_version, with_edits
 from .saved_file import saved_file
 from .scene_properties import chosen_conditions, draw_conditions
 from .session import session
-from .timer import panel_drawn
+from .timer import panel_drawn, panel_opens
 from .widgets import draw_button, draw_field, draw_text, panel_width
 
 SMALL_BUTTON = 50  # pixels
@@ -36,7 +36,7 @@ STATUS_BAR_WIDTH = 80  # characters; more would push the button out of the windo
 MAX_WITHOUT_TEST = 4  # jobs with so few frames need no test frames
 
 PATIENCE_S = 10.0  # a node that has just started compiles its job types first
-CHECKS_S = 3.0  # a large scene is not checked to its end
+CHECKS_S = 3.0  # a large scene is not checked, nor compared with its job, to the end
 FILES_S = 1.0  # submitting finds missing files, too
 POLL_S = 0.05
 
@@ -335,12 +335,10 @@ class FLAMENCO_P2P_OT_open_panel(bpy.types.Operator):
     def invoke(self, context, _event):
         if self.output:
             context.scene.flamenco_p2p.output = self.output
-        job_settings.mark_stale()  # nothing is evaluated while no panel is visible
-        checks.restart()
         self._began_s = time.monotonic()
         self._timer = context.window_manager.event_timer_add(POLL_S, window=context.window)
         context.window_manager.modal_handler_add(self)
-        panel_drawn()
+        panel_opens()
         return {"RUNNING_MODAL"}
 
     def modal(self, context, event):
@@ -358,10 +356,11 @@ class FLAMENCO_P2P_OT_open_panel(bpy.types.Operator):
 
 def _is_complete(scene, waited_s):
     view = session().watch.view
-    if view.looking or session().watch.age_s > waited_s + VIEWED_PAUSE_S:
+    if view.looking:
         return False
+    is_fresh = session().watch.age_s <= waited_s + VIEWED_PAUSE_S
     has_files = not (saved_file.is_due or new_version.is_due(scene)) or waited_s > FILES_S
-    is_checked = (checks.is_done and has_files) or waited_s > CHECKS_S
+    is_checked = (is_fresh and checks.is_done and has_files) or waited_s > CHECKS_S
     return view.node is None or (job_settings.are_known(scene) and is_checked)
 
 

@@ -40,6 +40,15 @@ def panel_drawn():
     session().watch.keep_fresh()
 
 
+def panel_opens():
+    """Evaluate the settings again, without the pause after slow ones: the artist waits for it."""
+    global _evaluation_s
+    _evaluation_s = 0.0
+    job_settings.mark_stale()  # nothing is evaluated while no panel is visible
+    checks.restart()
+    panel_drawn()
+
+
 def _is_panel_visible():
     """Return whether the panel is still visible: Blender does not draw unchanged panels again."""
     global _is_drawn

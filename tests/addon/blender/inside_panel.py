@@ -302,3 +302,17 @@ def test_start_at_login_stands_beside_the_button_and_then_follows_the_node():
         stored.start_at_login = False
         until(lambda: not module("timer")._finish_calls(current))
         assert (changes, stored.start_at_login) == ([True, False], False)
+
+
+def test_a_slow_scene_and_a_slow_comparison_do_not_keep_the_panel_closed():
+    saved_scene()
+    panel()
+    scene, current = bpy.context.scene, module("session").session()
+    panels, timer = module("panels"), module("timer")
+    timer._evaluated_s, timer._evaluation_s = time.monotonic() - 1, 60.0
+    with patch.object(current.watch, "keep_fresh"):  # its thread would outlast this test
+        timer.panel_opens()
+    timer._check_scene(current)
+    with patch.object(type(current.watch), "age_s", 60.0):
+        assert not panels._is_complete(scene, 0.0)
+        assert panels._is_complete(scene, panels.CHECKS_S + 1)
