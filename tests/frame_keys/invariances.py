@@ -51,6 +51,27 @@ def settings_of_a_worker(scene):
         scene["baked_from"] = "//shot.blend"
 
 
+def nodes_without_an_effect(scene):
+    tree, picture = add_compositor(scene)
+    with _same_keys(scene):
+        tree.nodes.new("NodeFrame")
+        tree.links.new(picture, tree.nodes.new("CompositorNodeViewer").inputs[0])
+        cube().active_material.node_tree.nodes.new("ShaderNodeTexNoise")
+
+
+def which_node_saves_which_pass(scene):
+    tree, picture = add_compositor(scene)
+    first, second = (add_file_output(tree, picture, f"//{name}/", "pass") for name in "ab")
+    name = "directory" if hasattr(first, "directory") else "base_path"
+
+    def key_with(*folders):
+        for node, folder in zip((first, second), folders, strict=True):
+            setattr(node, name, folder)
+        return stage.key(2)
+
+    assert key_with("//a/", "//b/") == key_with("//v2/a/", "//v2/b/") != key_with("//b/", "//a/")
+
+
 def uv_map_that_nothing_reads(scene):
     other = stage.add_cube("other")
     stage.shade(other, "TexCoord", "Object")

@@ -7,6 +7,7 @@ from typing import Any
 import bpy
 
 from ..scene import compositor
+from ..scene.saved_files import node_files, node_path
 from ..scene.sequencer import top_strips
 from .digests import Digests
 from .left_out import FINISH
@@ -32,11 +33,21 @@ def finished_digest(digests: Digests) -> bytes:
     if compositor.trees(original):
         reading.add_value(getattr(scene, "compositor_effects", None) or compositor.trees(scene))
         reading.add_pointer(scene.camera)
+        _add_order_of_files(reading, original)
     # With strips that are all muted, old Blenders save an empty picture.
     reading.add(any(strip.type != "SOUND" for strip in top_strips(original)))
     if scene.render.use_stamp:
         _add_burnt_in_text(reading, original, scene.render)
     return digests.of_reading(reading)
+
+
+def _add_order_of_files(reading: Reading, scene: Any) -> None:
+    """Add which node saves which pass. Paths do not count, but kept passes follow their order."""
+    savers = (node for node in compositor.nodes(scene) if node.type == "OUTPUT_FILE")
+    files = [
+        (file.stem, node.name) for node in savers for file in node_files(node, node_path(node))
+    ]
+    reading.add([name for _, name in sorted(files)])
 
 
 def _add_burnt_in_text(reading: Reading, scene: Any, render: Any) -> None:

@@ -161,6 +161,7 @@ _READ_APART = {
     "Mesh": "attributes vertices edges loops polygons uv_layers",
     "MovieClip": "filepath",
     "Node": "show_texture",
+    "NodeTree": "nodes links",
     "Object": "data material_slots modifiers particle_systems vertex_groups face_maps field",
     "PackedFile": "data",
     "ParticleSystem": "particles child_particles",

@@ -14,9 +14,28 @@ from .footage import add_shown_frame
 from .reading import Reading
 from .survey import is_in_use
 
+_ONLY_IN_EDITOR = ("NodeFrame", "CompositorNodeViewer")
 _OSL_READS_FILES = re.compile(
     rb"^\s+(texture|gettextureinfo|environment|pointcloud|dict_find|getattribute)", re.MULTILINE
 )
+
+
+def add_tree(reading: Reading, tree: Any) -> None:
+    """Add nodes and links, without those that artists only keep at hand."""
+    shows_texture = reading.walk.survey.engine == "BLENDER_WORKBENCH"
+    idle = {
+        node for node in tree.nodes if _is_idle(node) and not (shows_texture and node.show_texture)
+    }
+    reading.add_value([node for node in tree.nodes if node not in idle])
+    reading.add_value([link for link in tree.links if link.to_node not in idle])
+
+
+def _is_idle(node: Any) -> bool:
+    if node.bl_idname in _ONLY_IN_EDITOR:
+        return True
+    if hasattr(node, "node_tree") or node.type == "R_LAYERS":  # they act without a link, too
+        return False
+    return bool(node.outputs) and not any(socket.is_linked for socket in node.outputs)
 
 
 def add_node(reading: Reading, node: Any) -> None:

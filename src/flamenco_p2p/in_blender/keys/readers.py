@@ -54,6 +54,7 @@ READERS: dict[str, Callable[[Reading, Any], None]] = {
     "MovieClip": footage.add_clip,
     "Node": nodes.add_node,
     "NodeSocketImage": footage.check_still_images,
+    "NodeTree": nodes.add_tree,
     "NodeTreeInterfaceSocket": nodes.add_group_input,
     "PackedFile": footage.add_packed_file,
     "PointCloud": geometry.add_own_attributes,

@@ -62,13 +62,22 @@ def name_to_compare(name: str) -> str:
 
 
 def has_same_files(old: Settings, new: Settings) -> bool:
-    """Return whether two jobs save as many files for each frame, in the same format."""
+    """Return whether two jobs save the same views and passes for each frame, in the same format."""
 
     def files(settings: Settings) -> list[object]:
-        counts = map(len, _expected(settings, 1))
-        return [*counts, *(settings.get(key) or None for key in _SAME_FILES)]
+        views, passes = _expected(settings, 1)
+        formats = (settings.get(key) or None for key in _SAME_FILES)
+        return [len(views), _distinguishing_parts(passes), *formats]
 
     return OUTPUT_PATH_SETTING in old.keys() & new.keys() and files(old) == files(new)
+
+
+def _distinguishing_parts(paths: Sequence[str]) -> list[str]:
+    """Return paths without the start and the end that all share. Only these tell a pass."""
+    start = len(posixpath.commonprefix(paths))
+    backwards = [path[start:][::-1] for path in paths]
+    end = len(posixpath.commonprefix(backwards))
+    return [path[end:][::-1] for path in backwards]
 
 
 def new_paths(paths: Iterable[str], origin: Origin, old: Settings, new: Settings) -> list[str]:

@@ -62,6 +62,19 @@ def test_frames_of_another_format_or_without_a_pass_do_not_fit(other: dict) -> N
     assert not kept.has_same_files(job("/p/#"), {"script": "a.py"})
 
 
+@pytest.mark.parametrize(
+    ("passes", "fits"),
+    [
+        ("v2/beauty_#.exr\nv2/normal_#.exr", True),
+        ("beauty_v2_#.exr\nnormal_v2_#.exr", True),
+        ("v1/normal_#.exr\nv1/rgb_#.exr", False),
+    ],
+)
+def test_passes_only_follow_a_change_that_all_their_paths_share(passes: str, *, fits: bool) -> None:
+    old = job("/p/#", other_files="v1/beauty_#.exr\nv1/normal_#.exr")
+    assert kept.has_same_files(old, job("/p/#", other_files=passes)) == fits
+
+
 def test_the_files_of_a_retimed_frame_get_its_new_number() -> None:
     old, new = ({"render_output_path": f"/out/{job}/s7_##"} for job in "ab")
     paths = ["/out/a/s7_07_L.png", "/out/a/7/mist0007.exr"]
