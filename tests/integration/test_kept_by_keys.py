@@ -62,6 +62,15 @@ def test_an_undone_fix_gets_the_pictures_of_the_version_before(shot):
     assert (shot.kept(third)["count"], pictures(third)) == (9, before)
 
 
+def test_frames_whose_files_are_gone_are_not_called_kept(shot):
+    first = shot.render(*SHORT)
+    (lost,) = Path(first["settings"]["render_output_path"]).parent.glob("*14.png")
+    lost.unlink()
+    said = shot.farm.run(*SUBMIT, *SHORT, "--changed-frames", "--paused")
+    assert "Frames to render: 14." in said.stdout + said.stderr
+    assert "All frames are kept" not in said.stdout + said.stderr
+
+
 def test_a_numbered_file_keeps_frames_but_one_with_another_name_does_not(shot, versions):
     shot.render(*SHORT)
 

@@ -69,7 +69,7 @@ async def submit_set(
     if any(one.request.only_frames or one.request.changed_frames for one in planned):
         from flamenco_p2p.library.versions import compare_with_earlier
 
-        versions = await compare_with_earlier(submitter, planned, says_estimates=False)
+        versions = await compare_with_earlier(submitter, planned, will_submit=True)
         done, planned = SubmittedSet(name, [], versions.failed, versions.current), versions.due
         is_part |= bool(done.current)
     shared = {"id": str(uuid4()), "name": name, "size": len(planned)}

@@ -156,7 +156,7 @@ class Submitter:
                 done = await self.submit_files(wanted, may_lack_files=request.missing_ok is None)
             if note:
                 self.inform(note)
-            if done.changes and done.changes != planned.changes:
+            if done.changes:
                 self.show_changes(done.changes, job["name"] if job.get("set") else "")
             data = await self.call(lambda farm: farm.job_now(done.job_id or ""))
             why = "" if done.is_usual_way else done.why

@@ -24,9 +24,9 @@ class NewVersions:
 
 
 async def compare_with_earlier(
-    submitter: Submitter, planned: Sequence[Planned], *, says_estimates: bool = True
+    submitter: Submitter, planned: Sequence[Planned], *, will_submit: bool = False
 ) -> NewVersions:
-    """Say what each job would render. Raises `FarmError`."""
+    """Say what each job would render, unless its submission will. Raises `FarmError`."""
     found = NewVersions()
     for one in planned:
         name, request = one.job["name"], one.request
@@ -47,7 +47,7 @@ async def compare_with_earlier(
             found.failed.append((name, error))
             continue
         found.changes[name] = changes
-        if says_estimates or not changes.is_estimate:
+        if changes.is_current or not will_submit:
             submitter.show_changes(changes, name if len(planned) > 1 else "")
         if changes.is_current:
             data = await submitter.call(methodcaller("job_now", changes.job_id))

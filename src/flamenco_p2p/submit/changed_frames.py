@@ -144,6 +144,15 @@ async def by_keys(
     return _decided(search, estimate, files.source.frames)
 
 
+def without_lost(
+    changes: ChangedFrames, kept: set[int], lost: Collection[int], stale_frames: str
+) -> ChangedFrames:
+    """Return a new version's changes, once the files of some `kept` frames turn out to be lost."""
+    due, left = {*listed_frames(changes.frames), *lost}, kept.difference(lost)
+    stale = left.intersection(listed_frames(stale_frames))
+    return _described(changes.job_id, due, left, _Proof(left, [*changes.causes]), stale)
+
+
 async def _was_saved(wanted: SubmissionWanted, scan: ScanResult) -> bool:
     return not await drives.run(wanted.blendfile, all, map(is_unchanged, scan.files))
 
@@ -156,7 +165,8 @@ def _decided(search: KeySearch, estimate: NewVersion, frames: set[int]) -> NewVe
             origins.setdefault(frame, Origin(frame, same["job_id"], frame))
     counts = Counter(one.job_id for one in origins.values())
     job_id = max(counts, key=counts.__getitem__, default=estimate.changes.job_id)
-    causes = [*estimate.changes.causes] if job_id == estimate.changes.job_id else []
+    has_causes = job_id == estimate.changes.job_id and frames - origins.keys()
+    causes = [*estimate.changes.causes] if has_causes else []
     obstacle = search.obstacle and f"Frames cannot be compared because of {search.obstacle}."
     kept = {*origins}
     changes = _described(job_id, frames - kept, kept, _Proof(kept, causes, obstacle))

@@ -31,7 +31,7 @@ from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.files import transfer_mode
 from flamenco_p2p.rules.files.checkout_layout import blender_relative_path
 from flamenco_p2p.rules.files.placement import ExpectedJob
-from flamenco_p2p.rules.frames.frame_ranges import count_frames, format_frames
+from flamenco_p2p.rules.frames.frame_ranges import count_frames, format_frames, listed_frames
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, with_overridden_engine
 from flamenco_p2p.rules.released_sentences import warning_sentence
 from flamenco_p2p.submit import job_sources, preflight, problems
@@ -234,14 +234,22 @@ class SubmissionRun:
         """Add the files of kept frames to the job. It renders the others, and says why."""
         job_id = format_id(job_id_for(parse_id(self.key) or b""))
         files = KeptFrameFiles(job, self._output, self._stored, self._context, self._folder, job_id)
-        found = self._scan_result.problems
+        found, changes = self._scan_result.problems, self._view.changes
+        kept = listed_frames(job["keep"]["frames"]) if changes else ()
         try:
-            if rendered := await self._retry(files.add_to_job):
-                frames = truncate(format_frames(rendered))
+            if lost := await self._retry(files.add_to_job):
+                frames = truncate(format_frames(lost))
                 found.append(problems.problem(warnings.SOME_NOT_KEPT, frames=frames))
         except (FarmError, OSError) as error:
             del job["keep"]
+            lost = [*kept]
             found.append(problems.problem(warnings.NOT_KEPT, why=str(error)))
+        if lost and changes:
+            from flamenco_p2p.submit.changed_frames import without_lost
+
+            self._set_state(
+                self.state, changes=without_lost(changes, {*kept}, lost, self._stale_frames)
+            )
 
     async def _submit_job(self, job: AnyJson) -> str:
         if job.get("keep"):
