@@ -33,7 +33,7 @@ def test_a_changed_texture_is_named_and_its_job_is_rendered_again(
     paint(film / "wood.png", "red")
     expect(changes).to_contain_text("Out of date: wood.png changed.")
     assert serious_violations(page) == []
-    changes.get_by_role("button", name="Render all from the new scene").dblclick()
+    changes.get_by_role("button", name="Render changed frames").dblclick()
     expect(page.get_by_text("Submitted again.")).to_be_visible(timeout=60_000)
     _, new = node.do(farm.jobs())
     expect(page).to_have_url(f"{node.url}/jobs/{new.id}")

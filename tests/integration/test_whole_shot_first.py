@@ -11,7 +11,6 @@ import flamenco_p2p
 from blender_addon.core.answers import read_job
 from tests.integration.studio import save_scene
 from tests.integration.terminal import Farm
-from tests.unit.worker.blender.held_scenes import FREE_KEYS
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_nodes")]
 
@@ -49,7 +48,7 @@ def test_frames_and_video_are_the_same_as_in_order(farm: Farm, tmp_path: Path) -
 
 
 def test_the_jobs_of_a_set_copy_holds_in_both_directions(farm: Farm, tmp_path: Path) -> None:
-    save_scene(tmp_path / "shot.blend", ON_THREES + FREE_KEYS)
+    save_scene(tmp_path / "shot.blend", ON_THREES)
     options = ("--frames", "15-26", "--each", "camera=all", "--set", "fps=0", "--holds", "--wait")
     farm.run("submit", "shot.blend", "--whole-shot-first", *options)
     job = farm.answer("jobs", "last")
