@@ -44,7 +44,8 @@ class Result:
             return f"frames {sorted(wrong)} are wrongly kept"
         if self.wrong_by_keys:
             return f"frames {sorted(self.wrong_by_keys)} have the key of another picture"
-        if self.kind == "harmless" and self.kept & self.kept_by_keys != {*FRAMES}:
+        keeps_all = self.kept == {*FRAMES} and self.equal <= self.kept_by_keys
+        if self.kind == "harmless" and not keeps_all:
             return "a harmless edit has cost frames"
         if self.kind in ("traps", "files", "drawn") and self.equal and not self.different:
             return "the edit does not show, so this pair cannot fail"

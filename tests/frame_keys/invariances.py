@@ -38,6 +38,12 @@ def state_of_the_editor(scene):
         assign(cube().active_material.node_tree.nodes[0], location=(9, 9), select=False, hide=True)
 
 
+def playhead_with_a_keyed_holdout(scene):
+    animate(cube(), "is_holdout", {3: True, 1: False})
+    with _same_keys(scene):
+        scene.frame_set(4)
+
+
 def settings_of_a_worker(scene):
     node = add_file_output(*add_compositor(scene), "//passes/", "colour")
     with _same_keys(scene):

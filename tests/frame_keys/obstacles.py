@@ -24,6 +24,17 @@ def handler(_):
     return "the Python handler count_frames"
 
 
+def burnt_in_date(scene):
+    scene.render.use_stamp = True
+    return "the burnt-in date"
+
+
+@needs(5, 2)
+def pixel_jitter(scene):
+    scene.cycles.use_pixel_jitter = True
+    return "pixel jitter"
+
+
 def cloth(_):
     cube().modifiers.new("cloth", "CLOTH")
     return "the simulation of “cube”"

@@ -6,6 +6,7 @@ from typing import Any
 
 import bpy
 
+from ..protocol.keys import NoKeys
 from ..scene import compositor
 from ..scene.saved_files import node_files, node_path
 from ..scene.sequencer import top_strips
@@ -16,8 +17,10 @@ from .reading import Reading
 
 # A compositor only counts if it runs.
 _OF_COMPOSITOR = ("compositor_effects", "compositing_node_group", "node_tree", "use_nodes")
-# These texts show settings, or what `_add_burnt_in_text` adds. Any other may differ in each frame.
+# These texts show settings, or what `_add_burnt_in_text` adds, and the next ones follow the frame.
+# Any other, such as the date, may differ in each render.
 _STEADY_STAMPS = ("camera", "filename", "frame_range", "labels", "lens", "marker", "note", "scene")
+_NUMBERED_STAMPS = ("frame", "sequencer_strip", "time")
 
 
 def finished_digest(digests: Digests) -> bytes:
@@ -69,5 +72,7 @@ def _add_burnt_in_text(reading: Reading, scene: Any, render: Any) -> None:
         if name.startswith("use_stamp_") and getattr(render, name):
             stamp = name.removeprefix("use_stamp_")
             reading.add(texts.get(stamp))
-            if stamp not in _STEADY_STAMPS:
+            if stamp in _NUMBERED_STAMPS:
                 reading.add_frame_number("the burnt-in metadata")
+            elif stamp not in _STEADY_STAMPS:
+                raise NoKeys(f"the burnt-in {stamp.replace('_', ' ')}")

@@ -27,7 +27,7 @@ def add_object(reading: Reading, obj: Any) -> None:
     reading.add(obj.name, root.name)  # for random numbers in shaders, and for Cryptomatte
     # An evaluated slot that is empty names the material of the data, but engines tell them apart.
     reading.add([(slot.link, slot.material is None) for slot in obj.original.material_slots])
-    _add_layer_flags(reading, obj.original)
+    _add_layer_flags(reading, obj)
     for modifier in obj.modifiers:
         if modifier.show_render:
             _add_modifier(reading, obj, modifier)
@@ -44,8 +44,8 @@ def add_object(reading: Reading, obj: Any) -> None:
 
 def _add_layer_flags(reading: Reading, obj: Any) -> None:
     """Add whether an object's collections make it a holdout, or only indirectly visible."""
-    layers = [reading.walk.graph.view_layer]
-    scene = reading.walk.graph.scene
+    layers = [reading.walk.graph.view_layer_eval]
+    scene = reading.walk.graph.scene_eval
     while scene := scene.background_set:
         layers += scene.view_layers
     for layer in layers:

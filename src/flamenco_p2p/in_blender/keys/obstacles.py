@@ -87,6 +87,7 @@ def check_sampling(scene: Any, engine: str) -> None:
     cycles = scene.cycles
     _require(not cycles.time_limit, "the time limit")
     _require(not getattr(cycles, "use_guiding", False), "path guiding")
+    _require(not getattr(cycles, "use_pixel_jitter", False), "pixel jitter")
     _require(cycles.get("denoiser", 0) <= NEWEST_DENOISER, "the denoiser")
     for layer in scene.view_layers:
         _require(not getattr(layer.cycles, "pass_render_time", False), "the pass Render Time")

@@ -49,8 +49,6 @@ def _add_settings(reading: Reading) -> None:
     if survey.engine == "CYCLES":
         # The number is read, as Cycles would start the cards' drivers to tell the name.
         reading.add(scene.cycles.get("denoiser"))
-        if getattr(scene.cycles, "use_pixel_jitter", False):
-            reading.add_frame_number("pixel jitter")
 
 
 def _cameras(graph: Any, camera: Any) -> list[Any]:
