@@ -158,7 +158,7 @@ def _draw_buttons(top, row, width, scene, due):
         text, arguments = offer
         others = {"Alone" if "only_frames" in arguments else "All": {}} | others
     draw_button(row, SUBMIT, text + due, icon, missing_ok=False, **arguments)
-    is_beside = len(widgets.wrap(text, width - SMALL_BUTTON * len(others))) == 1
+    is_beside = len(text) <= widgets.letters_in(width - SMALL_BUTTON * len(others))
     small = (row if is_beside else top).row(align=True)
     small.alignment = "RIGHT" if is_beside else "EXPAND"
     for label, more in others.items():

@@ -70,7 +70,12 @@ def draw_progress(layout, text, share):
 
 def wrap(text, width):
     """Return a text in lines that fit beside an icon into a panel of this width, in pixels."""
-    return textwrap.wrap(text, max(1, int((width - MARGINS - ICON) / LETTER)))
+    return textwrap.wrap(text, letters_in(width))
+
+
+def letters_in(width):
+    """Return how many letters fit into such a line."""
+    return max(1, int((width - MARGINS - ICON) / LETTER))
 
 
 def set_picture(picture):
