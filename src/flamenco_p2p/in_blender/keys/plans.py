@@ -5,6 +5,7 @@ from __future__ import annotations
 import fnmatch
 import re
 from collections.abc import Iterable, Mapping
+from functools import cache
 from typing import Any, NamedTuple
 
 import bpy
@@ -42,9 +43,14 @@ def plan_for(owner: Any) -> Plan:
 def listed_properties(owner: Any, tables: Iterable[Mapping[str, str]]) -> list[str]:
     """Return the owner's properties that some tables of `left_out` name."""
     kinds = ("*", *_lineage(owner.bl_rna))
-    patterns = " ".join(table.get(kind, "") for table in tables for kind in kinds).split()
-    expression = re.compile("|".join(map(fnmatch.translate, patterns)))
-    return list(filter(expression.fullmatch, owner.bl_rna.properties.keys()))
+    entries = [_expression(table[kind]) for table in tables for kind in kinds if kind in table]
+    names = owner.bl_rna.properties.keys()
+    return [name for name in names if any(entry.fullmatch(name) for entry in entries)]
+
+
+@cache
+def _expression(patterns: str) -> re.Pattern[str]:
+    return re.compile("|".join(map(fnmatch.translate, patterns.split())))
 
 
 def _lineage(struct: Any) -> list[str]:
