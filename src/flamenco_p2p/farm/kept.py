@@ -30,6 +30,7 @@ class FinishedFrame(FrameFiles, frozen=True):
     ended_ms: int = 0
     is_proved: bool = False
     took_ms: int = 0
+    peak_bytes: int = 0
     key: RecordedKey | None = None
     opened: tuple[OpenedFile, ...] = ()
 

@@ -10,6 +10,7 @@ KEYS_SINCE: Final = (4, 5)  # the version of Blender
 
 _SHARE_FOR_NOTHING: Final = 0.03  # of the render time
 _SHARE_OF_SAVINGS: Final = 0.5
+_SHARE_OF_MEMORY: Final = 0.5  # the artist goes on working, and the scene may have grown
 _LEAST_S: Final = 20.0  # Blender must open two files, however short their frames are
 _LEAST_FOR_OLDER_S: Final = 3.0
 
@@ -64,6 +65,11 @@ def comparable_keys(recorded: Mapping[int, str], keys: Collection[str]) -> Mappi
     Another processor may round differently. Only an equal key shows that it does not.
     """
     return {} if {*keys}.isdisjoint(recorded.values()) else recorded
+
+
+def has_room_for_two(peak_bytes: int, available_bytes: int) -> bool:
+    """Return whether two versions may be open at once. `peak_bytes`: of a render; 0 if unknown."""
+    return 0 < 2 * peak_bytes <= _SHARE_OF_MEMORY * available_bytes
 
 
 def time_for_keys_s(frames: int, found: int, frame_s: float) -> float:

@@ -55,6 +55,7 @@ class KeptReads(Reads):
                 ended_ms=state.ended_ms,
                 is_proved=completion.kept.proved if completion.kept else bool(state.worker),
                 took_ms=state.took_ms // max(1, state.steps),
+                peak_bytes=completion.peak_bytes,
                 key=next((one for one in completion.keys if one.frame == frame), None),
                 opened=completion.opened,
             )

@@ -9,12 +9,14 @@ from statistics import fmean
 from typing import Final
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.errors import single_error
 from flamenco_p2p.farm.kept import Origin
 from flamenco_p2p.rules.frames import keys as rules
 from flamenco_p2p.submit.keys.key_blender import KeyBlender, ShotFiles
 from flamenco_p2p.submit.keys.stored_keys import StoredKeys, read_keys, save_keys
 from flamenco_p2p.submit.keys.versions import Version, files_of
 from flamenco_p2p.submit.out_of_date import Comparison
+from flamenco_p2p.system.resources import memory
 
 _FAILED: Final = "a missing or failing Blender on the submitting machine"
 
@@ -31,16 +33,21 @@ class KeySearch:
     maker: str = ""
     obstacle: str = ""
     _stamps: dict[int, dict[str, str]] = field(default_factory=dict)
-    _made: dict[str, dict[int, str]] = field(default_factory=dict)  # on this machine, by job
+    _made: dict[str, StoredKeys] = field(default_factory=dict)  # on this machine, by job
     _given_up: set[str] = field(default_factory=set)  # jobs that get no more keys
 
     async def run(self) -> None:
         """Raises `FarmError`."""
         if not self._versions:
             return
+        for job_id in (one.source.job_id for one in self._versions):
+            self._made[job_id] = await asyncio.to_thread(
+                read_keys, self._comparison.sources, job_id
+            )
         last, *older = self._versions
         count, frame_s = len(self._new.source.frames), self._frame_s()
         left_s = _countdown(lambda: rules.time_for_keys_s(count, len(self._found()), frame_s))
+        await self._begin_side_by_side(last, left_s())
         while not self.obstacle and (limit_s := left_s() / 2) > 0:
             has_new = await self._add_new_keys(limit_s)
             if not (await self._add_keys_of(last, limit_s) or has_new):
@@ -81,7 +88,7 @@ class KeySearch:
         """The key that a worker has recorded is that of the file which it has really opened."""
         own = (one.key for one in version.finished.frames if one.key)
         recorded = {one.frame: one.key for one in own if one.maker == self.maker}
-        made = self._made.get(version.source.job_id, {})
+        made = self._made[version.source.job_id].of_maker(self.maker)
         usable = {frame: key for frame, key in made.items() if frame in version.as_submitted}
         return {**usable, **rules.comparable_keys(recorded, self.keys.values())}
 
@@ -96,22 +103,34 @@ class KeySearch:
         self.maker = answer["maker"]
         self.keys |= answer["keys"]
         self._stamps |= answer["stamps"]
-        for job_id in {one.source.job_id for one in self._versions} - self._made.keys():
-            sources = self._comparison.sources
-            self._made[job_id] = await asyncio.to_thread(read_keys, sources, job_id, self.maker)
         return True
+
+    async def _begin_side_by_side(self, last: Version, limit_s: float) -> None:
+        """Make keys of both versions at once if that is needed: evaluation mostly uses one core."""
+        finished = last.finished.frames
+        known = {*self._made[last.source.job_id].keys, *(one.frame for one in finished if one.key)}
+        peak_bytes = max(one.peak_bytes for one in finished)
+        available = (await asyncio.to_thread(memory)).available
+        if (frames := last.as_submitted - known) and rules.has_room_for_two(peak_bytes, available):
+            with single_error():
+                async with asyncio.TaskGroup() as group:
+                    group.create_task(self._add_new_keys(limit_s))
+                    group.create_task(self._make_keys_of(last, frames, limit_s))
 
     async def _add_keys_of(self, version: Version, limit_s: float) -> bool:
         """Make keys that an earlier version lacks, if they can help; return whether any came."""
         job_id, frames = version.source.job_id, version.as_submitted - self._keys_of(version).keys()
         if not frames or job_id in self._given_up or len(self._found()) == len(self.keys):
             return False
-        has_store = self._blender.opens_stored_files
+        return await self._make_keys_of(version, frames, limit_s)
+
+    async def _make_keys_of(self, version: Version, frames: set[int], limit_s: float) -> bool:
+        job_id, has_store = version.source.job_id, self._blender.opens_stored_files
         for files in await files_of(self._comparison, version.source, has_store=has_store):
             answer = await self._blender.ask(files, rules.spread_order(frames), limit_s)
             if answer and answer["keys"] and await self._is_unchanged(files):
-                self._made[job_id] |= answer["keys"]
-                stored = StoredKeys(self.maker, self._made[job_id])
+                keys = self._made[job_id].of_maker(answer["maker"]) | answer["keys"]
+                stored = self._made[job_id] = StoredKeys(answer["maker"], keys)
                 await asyncio.to_thread(save_keys, self._comparison.sources, job_id, stored)
                 return True
         self._given_up.add(job_id)

@@ -21,10 +21,12 @@ class StoredKeys(Struct, frozen=True):
     maker: str
     keys: dict[int, str]
 
+    def of_maker(self, maker: str) -> dict[int, str]:
+        return self.keys if maker == self.maker else {}
 
-def read_keys(sources: JobSources, job_id: str, maker: str) -> dict[int, str]:
-    stored = read_json(sources.folder / _FOLDER / f"{job_id}.json", StoredKeys)
-    return stored.keys if stored and stored.maker == maker else {}
+
+def read_keys(sources: JobSources, job_id: str) -> StoredKeys:
+    return read_json(sources.folder / _FOLDER / f"{job_id}.json", StoredKeys) or StoredKeys("", {})
 
 
 def save_keys(sources: JobSources, job_id: str, stored: StoredKeys) -> None:

@@ -45,3 +45,9 @@ def test_keys_get_a_small_share_of_the_render_time_and_less_than_they_save():
     assert keys.time_for_keys_s(100, 0, 60) == pytest.approx(180)
     assert 180 < keys.time_for_keys_s(100, 10, 60) < 600
     assert keys.time_for_older_keys_s(10, 0, 60) == pytest.approx(18)
+
+
+def test_two_versions_are_only_opened_at_once_if_they_surely_fit_into_memory():
+    assert keys.has_room_for_two(2, 8)
+    assert not keys.has_room_for_two(3, 8)
+    assert not keys.has_room_for_two(0, 8)
