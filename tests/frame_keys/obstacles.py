@@ -35,6 +35,11 @@ def pixel_jitter(scene):
     return "pixel jitter"
 
 
+def animated_shutter(scene):
+    animate(scene.render, "motion_blur_shutter", {1: 0.1, 3: 6})
+    return "the animated setting motion_blur_shutter"
+
+
 def cloth(_):
     cube().modifiers.new("cloth", "CLOTH")
     return "the simulation of “cube”"

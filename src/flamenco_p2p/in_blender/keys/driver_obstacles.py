@@ -117,9 +117,9 @@ def _is_followed(variable: Any) -> bool:
 def _reads_playhead(variable: Any, curve: Any) -> bool:
     """Return whether a driver reads a moving value as it is in the viewport's frame.
 
-    Blender drives the settings for colours and output once more, in the original scene.
+    Blender drives the settings for colours once more, in the original scene.
     """
-    if not curve.data_path.startswith(("view_settings.", "render.")):
+    if not curve.data_path.startswith("view_settings."):
         return False
     others = {target.id for target in variable.targets} - {None, curve.id_data}
     is_moving = any(getattr(block, "animation_data", None) for block in others)

@@ -39,9 +39,8 @@ _EVENTS_OUTSIDE_RENDERS = (
 )
 # Blender reads these before it evaluates a frame, or a key pass reads them only once.
 _READ_EARLY = re.compile(
-    r"animation_data|^(nodes|links)\[.*muted?$|^view_layers\[.*\]\.use$"
-    r"|\b(attribute_type|enable_for_render|ik_solver|use_compositing|use_freestyle"
-    r"|use_grease_pencil|use_multiview|use_nodes|use_sequencer)$"
+    r"animation_data|^render\.|^(nodes|links)\[.*muted?$|^view_layers\[.*\]\.use$"
+    r"|\b(attribute_type|enable_for_render|ik_solver|use_grease_pencil|use_nodes)$"
 )
 
 
