@@ -7,7 +7,7 @@ import re
 import socket
 from collections.abc import Iterator
 from contextlib import closing, suppress
-from http.client import HTTPConnection
+from http.client import HTTPConnection, HTTPException
 
 import pytest
 
@@ -47,7 +47,7 @@ class Travel:
                 http.request(method, path, headers=headers or {})
                 response = http.getresponse()
                 return Answer(response.status, response.read())
-        except OSError as error:
+        except (OSError, HTTPException) as error:  # a laptop that moves cuts a running answer
             raise NoAnswer(repr(error)) from None
 
     def first_status(self) -> int:
