@@ -123,6 +123,11 @@ class Disk:
         if not self._syncing:
             self._sync()
 
+    @property
+    def is_installing(self) -> bool:
+        """Whether a snapshot waits for its sync."""
+        return any(isinstance(write, InstallSnapshot) for write, _ in self._queue)
+
     def _sync(self) -> None:
         self._syncing = len(self._queue)
         self._world.after(self._latency_s(), self._synced, self._crashes)

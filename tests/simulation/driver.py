@@ -235,6 +235,11 @@ class Driver:
         self._machine.later(self._rng.uniform(0.0001, 0.003), answer)
 
     def _fetch(self, effect: FetchSnapshot) -> None:
+        if self._machine.disk.is_installing:
+            raise Violation(
+                "one snapshot at a time",
+                f"{self._machine.name} would delete the snapshot that it installs",
+            )
         number = self._env.names.number(effect.source)
         source = self._env.machines[number] if number is not None else None
         if (

@@ -118,7 +118,9 @@ class Follower:
         match = min(s.commit_index, s.persisted_index)  # committed entries are the same everywhere
         self._accept(sender, match, offer.heartbeat_round)
         s.leader_commit = max(s.leader_commit, offer.index)
-        if offer.index > s.commit_index and not self.is_fetching_snapshot:
+        # A download deletes the previous one, which the disk may not have taken yet.
+        is_busy = self.is_fetching_snapshot or s.is_installing_snapshot
+        if offer.index > s.commit_index and not is_busy:
             self._fetch_started = s.now
             s.add_effect(FetchSnapshot(node_id_of(sender), s.generation_id, offer.index))
 

@@ -87,6 +87,7 @@ class State:
         self._token = 0
         self._persisted_token = 0
         self._hard_token = 0
+        self._snapshot_token = 0
         self.persisted_index = self.log.last_index
         self._unpersisted: deque[tuple[int, int]] = deque()
         self._hard_changed = False
@@ -229,7 +230,7 @@ class State:
         if hard_state is not None:  # another generation, whose indexes mean something else
             self.hard_state, self.commit_index, self.leader_commit = hard_state, 0, 0
         self._token += 1
-        self._hard_token = self._token
+        self._hard_token = self._snapshot_token = self._token
         self.log.reset_to(snapshot, keep_tail=keep_tail)
         self.commit_index = max(self.commit_index, snapshot.index)
         kept_index = min(self.persisted_index, self.log.last_index) if keep_tail else 0
@@ -238,6 +239,10 @@ class State:
         self._effects.append(
             InstallSnapshot(self._token, self.hard_state, snapshot, snapshot_path, keep_tail)
         )
+
+    @property
+    def is_installing_snapshot(self) -> bool:
+        return self._snapshot_token > self._persisted_token
 
     def is_hard_state_persisted(self) -> bool:
         return not self._hard_changed and self._hard_token <= self._persisted_token

@@ -352,6 +352,21 @@ def test_a_snapshot_is_acknowledged_once_it_is_durable(cluster: SmallCluster) ->
     assert receive(cluster, append(8, 3, round_=3)) == [accepted(8, 3)]
 
 
+def test_the_next_snapshot_is_fetched_only_once_the_last_one_is_installed(
+    cluster: SmallCluster,
+) -> None:
+    """A download deletes earlier ones, and a busy leader offers newer entries all the time."""
+    cluster.add("bert", term=5)
+    cluster.receive("bert", "anna", m.SnapshotOffer(8, 1), term=5)
+    cluster.slow_disk("bert")
+    cluster.do("bert", e.SnapshotFetched(_snapshot(8, 3), "x"))
+    cluster.receive("bert", "anna", m.SnapshotOffer(9, 2), term=5)
+    assert [fetch.min_index for _, fetch in cluster.fetches] == [8]
+    cluster.sync("bert")
+    cluster.receive("bert", "anna", m.SnapshotOffer(10, 3), term=5)
+    assert [fetch.min_index for _, fetch in cluster.fetches] == [8, 10]
+
+
 def test_a_snapshot_behind_the_commit_index_is_ignored(cluster: SmallCluster) -> None:
     cluster.add("bert", terms="1 1 1 1", applied=4)
     cluster.do("bert", e.SnapshotFetched(_snapshot(3, 1), "x"))
