@@ -25,11 +25,12 @@ class Quorum:
         self._state = state
         self._replication = replication
         self._elected_at = 0.0
+        self._disk_was_fast_at = 0.0
         self._reviewed = float("-inf")
         self._transfer_target: tuple[MemberId, float] | None = None
 
     def start(self) -> None:
-        self._elected_at = self._state.now
+        self._elected_at = self._disk_was_fast_at = self._state.now
         self._reviewed = float("-inf")
         self._transfer_target = None
         self.update_missing_voters()
@@ -50,6 +51,8 @@ class Quorum:
 
     def tick(self) -> None:
         s = self._state
+        if not s.health.slow_disk:
+            self._disk_was_fast_at = s.now
         if s.now >= self.review_due:
             self._reviewed = s.now
             self._review_voters()
@@ -105,7 +108,10 @@ class Quorum:
         change = voter_selection.next_voter_change(own, voters, others)
         if change is not None:
             self._change_voters(change)
-        elif (better := voter_selection.better_leader(own, voters, others)) is not None:
+            return
+        slow_disk_s = s.now - self._disk_was_fast_at
+        better = voter_selection.better_leader(own, voters, others, slow_disk_s=slow_disk_s)
+        if better is not None:
             self._start_leader_transfer(better)
 
     def _change_voters(self, voters: tuple[MemberId, ...]) -> None:

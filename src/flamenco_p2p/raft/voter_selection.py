@@ -168,9 +168,18 @@ def _preference(
 
 
 def better_leader(
-    leader: VoterCandidate, voters: Sequence[MemberId], others: Sequence[VoterCandidate]
+    leader: VoterCandidate,
+    voters: Sequence[MemberId],
+    others: Sequence[VoterCandidate],
+    *,
+    slow_disk_s: float,
 ) -> MemberId | None:
-    """Return a voter that has been a clearly better leader for a while, if any."""
+    """Return a clearly better voter that has been reachable for a while, if any.
+
+    `slow_disk_s`: how long the leader's disk has been slow. Any disk stalls now and then.
+    """
+    if leader.slow_disk and slow_disk_s < SLOW_LEADER_REPLACED_S:
+        return None
     patience = SLOW_LEADER_REPLACED_S if leader.slow_disk else BETTER_LEADER_S
     better = [
         c

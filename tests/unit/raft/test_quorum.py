@@ -274,6 +274,17 @@ def test_a_leader_with_a_slow_disk_hands_over(led: SmallCluster) -> None:
     assert led.leader() in ("bert", "carl")
 
 
+def test_a_leader_whose_disk_stalls_now_and_then_stays(led: SmallCluster) -> None:
+    for _ in range(5):
+        led.do("anna", e.Health())
+        led.wait(10.0)
+        led.do("anna", e.Health(slow_disk=True))
+        led.wait(3.0)
+        assert led.leader() == "anna"
+    led.wait(4.0)
+    assert led.leader() in ("bert", "carl")
+
+
 def test_answers_are_delayed_until_the_second_voter_has_every_entry(
     cluster: SmallCluster,
 ) -> None:

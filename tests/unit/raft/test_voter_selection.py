@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 from hypothesis import assume, given
 from hypothesis import strategies as st
@@ -275,7 +277,7 @@ def test_a_better_machine_becomes_a_voter_after_ten_minutes() -> None:
 
 def test_a_clearly_better_voter_leads_after_a_minute() -> None:
     leader, carl = candidate("anna"), candidate("carl", weight=3, reachable_s=BETTER_LEADER_S)
-    voters = mids("anna bert carl")
-    assert better_leader(leader, voters, [candidate("bert"), carl]) == mid("carl")
-    assert better_leader(leader, voters, [candidate("bert"), carl._replace(leaving=True)]) is None
-    assert better_leader(leader, mids("anna bert"), [candidate("bert"), carl]) is None
+    voters, better = mids("anna bert carl"), partial(better_leader, leader, slow_disk_s=0.0)
+    assert better(voters, [candidate("bert"), carl]) == mid("carl")
+    assert better(voters, [candidate("bert"), carl._replace(leaving=True)]) is None
+    assert better(mids("anna bert"), [candidate("bert"), carl]) is None
