@@ -7,7 +7,7 @@ import re
 import socket
 from collections.abc import Iterator
 from contextlib import closing, suppress
-from http.client import HTTPConnection, HTTPException
+from http.client import HTTPConnection, IncompleteRead
 
 import pytest
 
@@ -47,7 +47,9 @@ class Travel:
                 http.request(method, path, headers=headers or {})
                 response = http.getresponse()
                 return Answer(response.status, response.read())
-        except (OSError, HTTPException) as error:  # a laptop that moves cuts a running answer
+        except IncompleteRead as cut:  # a laptop that moves cuts a running answer
+            return Answer(response.status, cut.partial)
+        except OSError as error:
             raise NoAnswer(repr(error)) from None
 
     def first_status(self) -> int:
