@@ -222,6 +222,7 @@ class _Node:
             jobs=self.own_storage / "jobs", url=lambda: self.server.url,
             percent=self.config.disk_percent, shared_folders=lambda: self.settings.named_folders,
             job_title=management.live_state.title,
+            keeps_raw_passes=lambda: self.settings.now.raw_passes,
         )  # fmt: skip
         self.transfers = TransferService(
             settings, self.blobs, self.output_folders, self.management.context.files,

@@ -25,6 +25,7 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.files.blobs.workspaces import Workspaces, manifest_files
 from flamenco_p2p.files.folders import delete_folder
+from flamenco_p2p.files.raw_passes import RawPassFolder
 from flamenco_p2p.rules.files.placement import ExpectedJob
 from flamenco_p2p.store.local import DigestCache
 from flamenco_p2p.store.reads.files import FileReads
@@ -85,6 +86,7 @@ class ProjectNode(Node):
             self.blobs, self.workspaces,
             RetentionFinder(self.id, cast("FileReads", None), self.blobs, tuple),
             LocationReporter(self.id, str), self.fetching, 100, folder / "jobs",
+            RawPassFolder(folder / "raw-passes"),
         )  # fmt: skip
         self.head_start = HeadStart(
             self.blobs, self.fetching, self.disk_cache, self.peers, self.members

@@ -81,6 +81,7 @@ ON_EACH_WHEEL = (
     "tests/unit/in_blender/test_holds.py",
     "tests/unit/in_blender/test_judged_settings.py",
     "tests/unit/in_blender/test_loader.py",
+    "tests/unit/in_blender/test_looks.py",
     "tests/unit/in_blender/test_motion_times.py",
     "tests/unit/in_blender/test_render_devices.py::test_a_scene_set_to_gpu_gets_the_best_cards[embedded]",
     "tests/unit/in_blender/test_render_devices.py::test_denoising_by_the_processor_is_timed_beside_a_card",

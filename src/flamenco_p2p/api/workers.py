@@ -173,9 +173,12 @@ async def _assignment_response(
     job = farm.manager.live_state.jobs.get(job_id) or await farm.reads.job(job_id)
     is_own = job is not None and farm.manager.live_state.is_own(worker, job)
     holds = farm.manager.held_frames.order_for(worker, assignment)
-    return json_response(
-        wire_tasks.render_assigned_task(assignment, commands, steps, is_own=is_own, holds=holds)
+    queue = farm.manager.ready_tasks.queue_of(job_id)
+    passes = await farm.manager.raw_passes.order_for(worker, assignment, queue)
+    task = wire_tasks.render_assigned_task(
+        assignment, commands, steps, is_own=is_own, holds=holds, raw_passes=passes
     )
+    return json_response(task)
 
 
 async def task_update(request: web.Request, farm: Farm, worker: WorkerId) -> None:

@@ -9,6 +9,9 @@ from msgspec import Meta, Struct
 from flamenco_p2p.farm.holds import HoldReport
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.notices import Notice
+from flamenco_p2p.farm.raw_passes import PassReport
+from flamenco_p2p.in_blender.protocol.keys import KeySet
+from flamenco_p2p.in_blender.protocol.shared_files import FileVersion
 
 _Seconds = Annotated[float, Meta(ge=0)]
 
@@ -50,10 +53,10 @@ class KeptSource(Struct, frozen=True):
 
 
 class RecordedKey(Struct, frozen=True, array_like=True):
-    """The key of a finished frame. Only keys of the same `maker` can be compared."""
+    """The keys of a finished frame. Only keys of the same `maker` can be compared."""
 
     frame: int
-    key: str
+    keys: KeySet
     maker: str
 
 
@@ -68,6 +71,10 @@ class OpenedFile(Struct, frozen=True, array_like=True):
     size: int
     mtime_ms: int
 
+    @property
+    def version(self) -> FileVersion:
+        return FileVersion(self.name, self.size, self.mtime_ms)
+
 
 class Completion(Struct, frozen=True, omit_defaults=True):
     """`peak_bytes`: 0 if unknown; `times`: None if unknown; `notices`: what the result lacks.
@@ -79,7 +86,7 @@ class Completion(Struct, frozen=True, omit_defaults=True):
     `reads`: what its scripts have looked for besides the copied files; from `SCRIPT_READS` on.
     `kept`: its only frame is that of an earlier version; from `KEPT_FRAMES` on.
     `keys`: those of its frames that are known. `opened`: in a shared folder, the .blend and then
-    its libraries. Both exist from `FRAME_KEYS` on.
+    its libraries. Both exist from `FRAME_KEYS` on, like `raw_passes`.
     """
 
     peak_bytes: int = 0
@@ -93,8 +100,14 @@ class Completion(Struct, frozen=True, omit_defaults=True):
     kept: KeptSource | None = None
     keys: tuple[RecordedKey, ...] = ()
     opened: tuple[OpenedFile, ...] = ()
+    raw_passes: PassReport | None = None
+
+    @property
+    def finished_again(self) -> int:
+        return self.raw_passes.finished_again if self.raw_passes else 0
 
     @property
     def reused(self) -> int:
         """How many of its frames were not rendered; `reused` in `store/sql/shared` is the same."""
-        return self.skipped + (self.holds.copied if self.holds else 0) + bool(self.kept)
+        copied = self.holds.copied if self.holds else 0
+        return self.skipped + copied + self.finished_again + bool(self.kept)

@@ -170,6 +170,9 @@ class TaskFileProvider(Protocol):
     async def require_free_disk(self) -> None:
         """Raise `FarmError` if the disk is full, so that a failure may not be the task's fault."""
 
+    async def room_for_raw_passes(self) -> tuple[str, int]:
+        """Return their folder, and how many more bytes fit into it."""
+
     async def require_shared(self, paths: Iterable[str]) -> None:
         """Raise `FarmError` if other machines see other folders at these paths of a shared job."""
 

@@ -15,6 +15,7 @@ from flamenco_p2p.farm.files import Checkout
 from flamenco_p2p.farm.holds import HoldFinding
 from flamenco_p2p.farm.ids import AttemptId, JobId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.notices import Notice
+from flamenco_p2p.farm.raw_passes import PassName, PassSource
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus
 from flamenco_p2p.farm.tasks import TaskRole
 
@@ -125,6 +126,23 @@ class SetMember(Struct, frozen=True, kw_only=True):
     labels: dict[str, str] = {}
 
 
+class FinishAgain(Struct, frozen=True, kw_only=True):
+    """The frames that a job may finish from raw passes, for as long as it has these `overrides`."""
+
+    sources: tuple[PassSource, ...]
+    overrides: Overrides
+
+
+class PassOrder(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """Allows a worker to save raw passes, and to finish frames from those that it `names`.
+
+    `submitted`: in a shared folder, the files for which these passes fit.
+    """
+
+    names: tuple[tuple[int, PassName], ...] = ()
+    submitted: tuple[OpenedFile, ...] = ()
+
+
 class JobSpec(Struct, frozen=True, kw_only=True):
     """What was submitted. `settings`: a JSON object as text.
 
@@ -158,6 +176,7 @@ class JobSpec(Struct, frozen=True, kw_only=True):
     notices: tuple[Notice, ...] | UnsetType = UNSET
     keeps: bool | UnsetType = UNSET  # it began with frames of an earlier version
     shared_files: tuple[OpenedFile, ...] | UnsetType = UNSET  # its .blend and libraries
+    finish_again: FinishAgain | UnsetType = UNSET
 
     @property
     def blender_of_frames(self) -> BlenderNeed | None:

@@ -25,6 +25,8 @@ class FinishedFrame(FrameFiles, frozen=True):
     """`is_proved`: the job's own file gives this picture; it was not merely kept on request.
 
     `key`: if its worker has made one. `opened`: the shared files that it was rendered from.
+    `has_raw_passes`: its machine has saved them, and may still have them. `is_finished_again`: it
+    was made from them.
     """
 
     ended_ms: int = 0
@@ -33,6 +35,8 @@ class FinishedFrame(FrameFiles, frozen=True):
     peak_bytes: int = 0
     key: RecordedKey | None = None
     opened: tuple[OpenedFile, ...] = ()
+    has_raw_passes: bool = False
+    is_finished_again: bool = False
 
 
 class FinishedFrames(Struct, frozen=True, kw_only=True):

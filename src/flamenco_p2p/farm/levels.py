@@ -63,4 +63,5 @@ KEPT_FRAMES = RESTARTED_HOLDS  # a job can take frames from an earlier version
 FRAME_KEYS: Final = 16
 """A completed attempt records the keys of its frames, and the state of its shared files."""
 SHARED_FILES = FRAME_KEYS  # a job records the state in which they were submitted
+RAW_PASSES = FRAME_KEYS  # an attempt records them, and a job can finish frames again from them
 CHECK_FOLDERS = FRAME_KEYS  # the copies for the check of kept frames are not among the frames

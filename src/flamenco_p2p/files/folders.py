@@ -23,9 +23,10 @@ from flamenco_p2p.system.node_search import ADDRESS_FILE
 log = logging.getLogger(__name__)
 
 OWN_STORAGE: Final = "shared-storage"
+RAW_PASSES: Final = "raw-passes"
 
 _PUBLIC_FILES: Final = (ADDRESS_FILE,)
-_LASTING_FOLDERS: Final = ("hooks", "job-files", "logs", "work", "worker")
+_LASTING_FOLDERS: Final = ("hooks", "job-files", "logs", RAW_PASSES, "work", "worker")
 _PRIVATE_FOLDERS: Final = (*_LASTING_FOLDERS, "attic", "incoming", "snapshots", "submitting")
 """Other folders hold programs or the shared storage, or people have made them, as for frames."""
 

@@ -335,7 +335,8 @@ class Submitter:
 
     def show_changes(self, changes: ChangedFrames, name: str = "") -> None:
         """Say which frames a new version renders. `name`: of its job, if there are several."""
-        is_usual = changes.notice.concerns(versions.SOME, versions.NONE, versions.BY_KEYS)
+        usual = versions.SOME, versions.NONE, versions.NEW_LOOK, versions.BY_KEYS
+        is_usual = changes.notice.concerns(*usual)
         say = self.show_count if is_usual else self.warn
         say(f"{name}: {changes.sentence}" if name else changes.sentence)
 

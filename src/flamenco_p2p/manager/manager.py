@@ -56,6 +56,7 @@ from flamenco_p2p.manager.work.held_frames import HeldFrames
 from flamenco_p2p.manager.work.images import Images
 from flamenco_p2p.manager.work.lost_attempts import LostAttempts
 from flamenco_p2p.manager.work.one_blender import OneBlender
+from flamenco_p2p.manager.work.raw_passes import RawPasses
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.work.second_attempts import SecondAttempts
 from flamenco_p2p.manager.work.timeouts import TaskTimeouts
@@ -254,7 +255,10 @@ class Manager:
         images, thumbnails = Images(context, workers), node.thumbnails
         self._one_blender = OneBlender(context, workers)
         self._log_notes = TaskLogNotes(context)
-        self.ready_tasks = ReadyTasks(context, workers, images, queue, FrameGates(context))
+        self.raw_passes = RawPasses(context, workers)
+        self.ready_tasks = ReadyTasks(
+            context, workers, images, queue, FrameGates(context), self.raw_passes
+        )
         self.failures = Failures(context, workers, self.ready_tasks)
         self.task_updates = TaskUpdates(context, workers, self.failures)
         self.task_timeouts = TaskTimeouts(context, workers, self.failures, queue)
@@ -329,6 +333,7 @@ class Manager:
             Check(self.second_attempts.check),
             Check(self.comparisons.check),
             Check(self.held_frames.check),
+            Check(self.ready_tasks.check_pass_owners),
             Check(self.frame_segments.check),
             Check(self.workers.probation.check, every_s=5),
             Check(self.pause_tasks.check),

@@ -22,7 +22,14 @@ from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.files import Checkout
 from flamenco_p2p.farm.holds import HoldFinding
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TagId, WorkerId
-from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, JobDependency, Overrides, SetMember
+from flamenco_p2p.farm.jobs import (
+    BlenderNeed,
+    ChosenBlender,
+    FinishAgain,
+    JobDependency,
+    Overrides,
+    SetMember,
+)
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, WorkerStatus
 from flamenco_p2p.farm.tasks import TaskRole
@@ -211,6 +218,9 @@ class Jobs(Table, table="jobs"):
     keeps: bool | UnsetType = f.merged(f.json_text(bool, UNSET), greatest, level=15)
     shared_files: tuple[OpenedFile, ...] | UnsetType = f.merged(
         f.json_text(tuple[OpenedFile, ...], UNSET), greatest, level=16
+    )
+    finish_again: FinishAgain | UnsetType = f.merged(
+        f.json_text(FinishAgain, UNSET), greatest, level=16
     )
     complete = f.merged(FLAG, greatest)  # all its tasks are stored
     delete_requested_ms = f.merged(f.optional(TIME), smallest)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -19,10 +19,11 @@ from flamenco_p2p import routes
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import short_id
-from flamenco_p2p.farm.kept import Keep, Origin
+from flamenco_p2p.farm.kept import FinishedFrame, Keep, Origin
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices import versions as codes
 from flamenco_p2p.farm.text import join_names
+from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.submit.blend.scan import scan_blend
@@ -64,6 +65,8 @@ class NewVersion(NamedTuple):
     stale_frames: str = ""  # see `JobSource`
     keys: StoredKeys | None = None
     obstacle: str = ""  # a sentence on why the scene has no keys
+    for_video: Mapping[int, PixelFormat] = {}  # kept frames whose files must prove to be this good
+    raw_passes: Mapping[int, tuple[str, FinishedFrame]] = {}  # see `KeySearch`
 
 
 class Submitted(NamedTuple):
@@ -153,6 +156,18 @@ def without_lost(
     return _described(changes.job_id, due, left, _Proof(left, [*changes.causes]), stale)
 
 
+def with_new_look(changes: ChangedFrames, finished_again: Collection[int]) -> ChangedFrames:
+    """Return a new version's changes, if some of its frames are finished from raw passes."""
+    rendered = {*listed_frames(changes.frames)}.difference(finished_again)
+    notice = Notice(codes.NEW_LOOK, {
+        "finished": _some(finished_again),
+        "rendered": f" Frames to render: {_some(rendered)}." if rendered else "",
+        "kept": f" The others are kept from job {short_id(changes.job_id)}." * bool(changes.kept),
+    })  # fmt: skip
+    listed = format_frames(finished_again)
+    return structs.replace(changes, finished_again=listed, notice=notice, sentence=str(notice))
+
+
 async def _was_saved(wanted: SubmissionWanted, scan: ScanResult) -> bool:
     return not await drives.run(wanted.blendfile, all, map(is_unchanged, scan.files))
 
@@ -178,6 +193,8 @@ def _decided(search: KeySearch, estimate: NewVersion, frames: set[int]) -> NewVe
         keep=msgspec.to_builtins(keep) if kept else None,
         keys=StoredKeys(search.maker, search.keys) if search.keys else None,
         obstacle=obstacle,
+        for_video=dict.fromkeys(search.for_video(), search.pixels) if search.pixels else {},
+        raw_passes=search.raw_passes(),
     )
 
 

@@ -13,7 +13,7 @@ import re
 import shutil
 from collections.abc import Container, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import timedelta
 from itertools import count
 from pathlib import Path
@@ -30,7 +30,9 @@ from flamenco_p2p.farm.kept import MAX_LIST_BYTES, FinishedFrame, FrameFiles, Ke
 from flamenco_p2p.farm.levels import CHECK_FOLDERS
 from flamenco_p2p.files.check_copies import copies_folder, places_of_copies
 from flamenco_p2p.files.output_mark import has_output_mark, set_output_mark
+from flamenco_p2p.files.video_frames import pixel_format, suits_video
 from flamenco_p2p.in_blender.formats.image_metadata import edited_header
+from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUTS_REFERENCE,
@@ -40,6 +42,7 @@ from flamenco_p2p.rules.files.transfer_mode import (
 from flamenco_p2p.rules.frames import kept as rules
 from flamenco_p2p.rules.frames.blender_arguments import backup_path, is_image
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
+from flamenco_p2p.rules.frames.output_files import renders_video
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.file_upload import Progress
@@ -64,7 +67,11 @@ class _OldFile(NamedTuple):
 
 @dataclass(eq=False)
 class KeptFrameFiles:
-    """`job`: about to be submitted. `stored`: its copied files by place, if it has any."""
+    """`job`: about to be submitted. `stored`: its copied files by place, if it has any.
+
+    `for_video`: frames whose old pictures have another pixel format than the one that they need.
+    `unsuited`: those of them whose pictures have turned out to be worse.
+    """
 
     _job: AnyJson
     _output: str
@@ -72,6 +79,9 @@ class KeptFrameFiles:
     _context: SubmissionContext
     _temporary: Path  # a folder that lasts as long as the submission
     _job_id: str
+    _for_video: Mapping[int, PixelFormat] = field(default_factory=dict)
+    unsuited: set[int] = field(default_factory=set)
+    _deeper: set[int] = field(default_factory=set)  # the check cannot compare their pictures
     _level: int = 0  # of the farm
 
     async def add_to_job(self) -> list[int]:
@@ -87,9 +97,12 @@ class KeptFrameFiles:
         found: dict[int, list[_OldFile]] = {}
         for job_id, origins in keep.origins_of(wanted).items():
             of_job = await self._find(job_id, origins, _absolute(settings, output))
+            of_job = await drives.run(output, self._suited, of_job, _absolute(settings, output))
             found |= await self._restamped(of_job, origins)
         is_checked = keep.proved and os.environ.get("FLAMENCO_P2P_CHECK_KEPT") != "0"
+        is_checked &= not (renders_video(settings) and found.keys() == {*frames})
         checked = rules.checked_frames(frames, wanted, found.keys()) if is_checked else set()
+        checked -= self._deeper
         kept = {frame: files for frame, files in found.items() if frame not in checked}
         if kept:
             files = (one for frame in checked for one in found[frame])
@@ -98,8 +111,7 @@ class KeptFrameFiles:
             listed = await drives.run(output, place, kept, compared)
             if len(msgspec.json.encode(listed)) > MAX_LIST_BYTES:
                 raise Refused("They have too many files.")
-            # Each frame needs a task of its own. The farm joins short ones by itself.
-            job["settings"] = settings | ({"chunk_size": 1} if "chunk_size" in settings else {})
+            job["settings"] = rules.with_task_for_each_frame(settings)
             job["keep"] |= {"files": listed, "node": self._context.target.node}
         else:
             del job["keep"]
@@ -197,13 +209,27 @@ class KeptFrameFiles:
         unchanged = {frame: files for frame, files in found.items() if not origins[frame].stamps}
         return unchanged | await self._compared(await drives.run(self._output, copy_all))
 
+    def _suited(self, found: dict[int, list[_OldFile]], new: AnyJson) -> dict[int, list[_OldFile]]:
+        """Leave out the frames whose pictures are not good enough for the video. Blocks."""
+        for frame in drives.each(found.keys() & self._for_video.keys()):
+            own = (one for one in found[frame] if rules.is_picture_of(one.target, frame, new))
+            paths, needed = [*map(self._path_of, own)], self._for_video[frame]
+            if not (paths and all(at and suits_video(at, needed) for at in paths)):
+                self.unsuited.add(frame)
+            elif any(at and pixel_format(at)["depth"] > needed["depth"] for at in paths):
+                self._deeper.add(frame)
+        return {frame: files for frame, files in found.items() if frame not in self.unsuited}
+
+    def _path_of(self, file: _OldFile) -> Path | None:
+        """Return where this machine can read a file, if anywhere."""
+        if file.source is not None:
+            return Path(os.fsdecode(file.source.path))
+        blob_path = self._context.blob_path
+        return Path(blob_path(file.blob)) if file.blob and blob_path else None
+
     def _with_stamps(self, file: _OldFile, stamps: Mapping[str, str]) -> _OldFile:
         """Return a temporary copy. Raises `ValueError` if the file cannot be read here. Blocks."""
-        if file.source is not None:
-            original = Path(os.fsdecode(file.source.path))
-        elif file.blob and self._context.blob_path:
-            original = Path(self._context.blob_path(file.blob))
-        else:
+        if (original := self._path_of(file)) is None:
             raise ValueError("only another machine has the file")
         texts = {name.encode(): text.encode() for name, text in stamps.items()}
         copy = self._temporary / rules.place_to_compare(file.target)

@@ -25,13 +25,17 @@ from flamenco_p2p.farm.devices import IMAGE_FORMATS, NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import FarmError, Refused, unexpected
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import TagId, format_id, job_id_for, parse_id
+from flamenco_p2p.farm.kept import FinishedFrame
 from flamenco_p2p.farm.notices import warnings
 from flamenco_p2p.farm.text import join_names, truncate
 from flamenco_p2p.files.folders import temporary_folder
+from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
 from flamenco_p2p.rules.files import transfer_mode
 from flamenco_p2p.rules.files.checkout_layout import blender_relative_path
 from flamenco_p2p.rules.files.placement import ExpectedJob
 from flamenco_p2p.rules.frames.frame_ranges import count_frames, format_frames, listed_frames
+from flamenco_p2p.rules.frames.kept import with_task_for_each_frame
+from flamenco_p2p.rules.frames.raw_passes import pass_sources
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, with_overridden_engine
 from flamenco_p2p.rules.released_sentences import warning_sentence
 from flamenco_p2p.submit import job_sources, preflight, problems
@@ -97,6 +101,8 @@ class SubmissionRun:
         self._output = self._stale_frames = ""
         self._stored: Mapping[str, Blob] = {}
         self._keys: StoredKeys | None = None
+        self._for_video: Mapping[int, PixelFormat] = {}
+        self._raw_passes: Mapping[int, tuple[str, FinishedFrame]] = {}
         self._began_ms = clock.now_ms()
         self._source: job_sources.JobSource | None = None
 
@@ -154,7 +160,8 @@ class SubmissionRun:
                 self._keys = None
             if self.is_over:
                 source = self._source
-                self._source, self._stored = None, {}  # the node remembers many submissions
+                self._source = None  # the node remembers many submissions
+                self._stored, self._for_video, self._raw_passes = {}, {}, {}
                 await asyncio.to_thread(sources.forget_oldest)
                 if source.has_fingerprints:
                     from flamenco_p2p.submit import fingerprints
@@ -211,7 +218,8 @@ class SubmissionRun:
             job["keep"], self._stale_frames = found.keep, found.stale_frames
         elif found.obstacle:
             scan.problems.append(problems.problem(warnings.NOT_KEPT, why=found.obstacle))
-        self._keys = found.keys
+        self._keys, self._for_video = found.keys, found.for_video
+        self._raw_passes = found.raw_passes
         self._set_state(self.state, changes=found.changes)
 
     async def _separate_passes(self, settings: AnyJson) -> None:
@@ -233,12 +241,15 @@ class SubmissionRun:
     async def _keep_frames(self, job: AnyJson) -> None:
         """Add the files of kept frames to the job. It renders the others, and says why."""
         job_id = format_id(job_id_for(parse_id(self.key) or b""))
-        files = KeptFrameFiles(job, self._output, self._stored, self._context, self._folder, job_id)
+        files = KeptFrameFiles(
+            job, self._output, self._stored, self._context, self._folder, job_id, self._for_video
+        )
         found, changes = self._scan_result.problems, self._view.changes
         kept = listed_frames(job["keep"]["frames"]) if changes else ()
         try:
-            if lost := await self._retry(files.add_to_job):
-                frames = truncate(format_frames(lost))
+            lost = await self._retry(files.add_to_job)
+            if unexpected_frames := {*lost} - files.unsuited - self._raw_passes.keys():
+                frames = truncate(format_frames(unexpected_frames))
                 found.append(problems.problem(warnings.SOME_NOT_KEPT, frames=frames))
         except (FarmError, OSError) as error:
             del job["keep"]
@@ -251,9 +262,23 @@ class SubmissionRun:
                 self.state, changes=without_lost(changes, {*kept}, lost, self._stale_frames)
             )
 
+    def _finish_again(self, job: AnyJson) -> None:
+        """Name the raw passes of the frames that are not kept. Those of the check are rendered."""
+        changes = self._view.changes
+        due = listed_frames(changes.frames) if changes else ()
+        frames = {frame: self._raw_passes[frame] for frame in due if frame in self._raw_passes}
+        if changes and (sources := pass_sources(frames)):
+            from flamenco_p2p.submit.changed_frames import with_new_look
+
+            job["finish_again"] = msgspec.to_builtins(sources)
+            job["settings"] = with_task_for_each_frame(job["settings"])
+            finished = [frame for one in sources for frame in listed_frames(one.frames)]
+            self._set_state(self.state, changes=with_new_look(changes, finished))
+
     async def _submit_job(self, job: AnyJson) -> str:
         if job.get("keep"):
             await self._keep_frames(job)
+        self._finish_again(job)
         scan, need = self._scan_result, self._scan_result.device
         if isinstance(name := job["settings"].get("format"), str) and name in IMAGE_FORMATS:
             need = join_device_needs(need, DeviceNeed(features=(name,)))  # to save the frames

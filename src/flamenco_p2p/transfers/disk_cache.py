@@ -1,8 +1,9 @@
 """Keep this node's files of jobs within their share of the disk.
 
-If space is needed, idle work folders are deleted first, then unneeded blobs, longest unused first.
-Then come files that enough other nodes have, once the farm knows that this node gives them up.
-Needed files (`retention`) stay: a node without space for a task's files does not take the task.
+If space is needed, raw passes are deleted first, then idle work folders, then unneeded blobs,
+longest unused first. Then come files that enough other nodes have, once the farm knows that this
+node gives them up. Needed files (`retention`) stay: a node without space for a task's files does
+not take the task.
 
 A need is urgent if a task or a person waits for it. Then recently used files and second copies go,
 too. Replicas and downloads in advance are not urgent, or they would displace each other in turns.
@@ -30,6 +31,7 @@ from flamenco_p2p.files.blobs.checkouts import UsedBlobs, find_used_blobs, itera
 from flamenco_p2p.files.blobs.staging import delete_old_partials
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import Workspaces
+from flamenco_p2p.files.raw_passes import RawPassFolder
 from flamenco_p2p.rules.files.placement import DISK_FULL_BYTES, REPLICAS, DiskQuota, disk_quota
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.system.background import repeat
@@ -47,6 +49,7 @@ RETENTION_CACHE_S: Final = 5.0
 CLEANUP_RETRY_S: Final = 60.0  # a failed cleanup would soon fail again
 URGENT_RETRY_S: Final = 1.0  # a thousand results may fail alike
 LEFTOVER_AGE_S: Final = 3600.0  # attempts and transfers may continue after a restart
+RAW_PASSES_PERCENT: Final = 2  # of the share; older passes leave this much to the next task's
 
 PAUSE_S: Final = 1.0
 SYNC_WITHIN_S: Final = 5.0
@@ -104,6 +107,8 @@ class DiskCache:
     _downloader: Downloader
     _percent: int
     _checkouts: Path  # Shaman's, which use blobs, too
+    raw_passes: RawPassFolder
+    _keeps_raw_passes: Callable[[], bool] = lambda: True
 
     def __post_init__(self) -> None:
         self.keep_incoming = self._blobs.holds.hold
@@ -126,10 +131,12 @@ class DiskCache:
             sizes = (blob.size for blob in iterate_blobs(self._blobs))
             self._before_bytes = await self._blobs.in_thread(lambda: sum(sizes)) - kept_bytes
             self._counted_s = clock.steady_s()
-        total_bytes, free_bytes = await self._blobs.in_thread(self._disk)
+        passes_bytes, (total_bytes, free_bytes) = await self._blobs.in_thread(
+            lambda: (self.raw_passes.size_bytes(), self._disk())
+        )
         return disk_quota(
             total_bytes=total_bytes, free_bytes=free_bytes - self._blobs.staging.reserved_bytes,
-            used_bytes=self._before_bytes + self._blobs.staging.committed_bytes,
+            used_bytes=self._before_bytes + self._blobs.staging.committed_bytes + passes_bytes,
             percent=self._percent,
         )  # fmt: skip
 
@@ -193,6 +200,18 @@ class DiskCache:
     def _missing_bytes(self, *groups: Collection[Blob]) -> int:
         return sum(blob.size for blob in filterfalse(self._blobs.has, set[Blob]().union(*groups)))
 
+    async def room_for_raw_passes(self) -> int:
+        """Return how many bytes of new passes fit. They displace only older passes."""
+        try:
+            share = await self.share()
+            if share.available_bytes < (wanted := share.quota_bytes * RAW_PASSES_PERCENT // 100):
+                # With twice as much, not each frame has to look at all files.
+                await asyncio.to_thread(self.raw_passes.free, 2 * wanted - share.available_bytes)
+                share = await self.share()
+        except FarmError:
+            return 0
+        return max(0, share.available_bytes)
+
     async def free_disk(self, size: int) -> None:
         """Delete files, if that lets a task write `size` bytes without filling the disk."""
         now = await self.share()
@@ -212,6 +231,8 @@ class DiskCache:
 
     async def _clean_up(self) -> None:
         await asyncio.to_thread(self._delete_leftovers, LEFTOVER_AGE_S)
+        if not self._keeps_raw_passes():
+            await asyncio.to_thread(self.raw_passes.free)
         if await self.spare_bytes() < 0:
             await self._free_space(0)
         now = await self.share()
@@ -222,6 +243,7 @@ class DiskCache:
         now_s = clock.now_ms() / 1000
         self._blobs.staging.remove_leftovers(now_s)
         delete_old_partials(self._blobs.root, now_s - age_s)
+        self.raw_passes.delete_leftovers(now_s - age_s)
         for attempt in self._workspaces.idle_attempts():
             if attempt.name.endswith(BATCH_SUFFIX) or attempt.used_s < now_s - LEFTOVER_AGE_S:
                 self._workspaces.delete_outputs(attempt.name)
@@ -232,6 +254,8 @@ class DiskCache:
         If that cannot be reached, only delete what exceeds the share: the rest may be needed again.
         """
         async with self._cleanup_lock:
+            if await asyncio.to_thread(self.raw_passes.size_bytes):
+                await asyncio.to_thread(self.raw_passes.free, size - await self.spare_bytes())
             failed_s, most_bytes = self._failed_cleanup
             has_just_failed = clock.steady_s() - failed_s < CLEANUP_RETRY_S
             if not is_urgent and has_just_failed and size > most_bytes:

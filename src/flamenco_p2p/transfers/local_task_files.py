@@ -125,6 +125,9 @@ class LocalTaskFiles(TransferPart):
         # A cleanup now would hide whether the disk was full for the task.
         await self._disk_cache.require_free_disk(tidied=False)
 
+    async def room_for_raw_passes(self) -> tuple[str, int]:
+        return str(self._disk_cache.raw_passes.path), await self._disk_cache.room_for_raw_passes()
+
     async def _open(self, request: TaskFilesRequest, on_progress: ReportProgress) -> TaskFolders:
         await self._fetch_inputs(request, on_progress)
         inputs = await self._add_awaited_results(request, on_progress)

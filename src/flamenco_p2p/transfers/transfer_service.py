@@ -20,6 +20,8 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.files.blobs.checkouts import collect_garbage
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import Workspaces
+from flamenco_p2p.files.folders import RAW_PASSES
+from flamenco_p2p.files.raw_passes import RawPassFolder
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.store.reads.files import FileReads
@@ -45,6 +47,7 @@ log = logging.getLogger(__name__)
 FIRST_AFTER_S: Final = 600.0  # by then the farm's data has arrived, and the clock is set
 DAY_S: Final = 86_400.0
 KEEP_UNUSED_S: Final = 31 * DAY_S
+KEEP_RAW_PASSES_S: Final = 14 * DAY_S  # since their last use
 
 
 class TransferSettings(Struct, frozen=True, kw_only=True):
@@ -56,6 +59,7 @@ class TransferSettings(Struct, frozen=True, kw_only=True):
     percent: int  # the share of the disk for files of jobs
     job_title: Callable[[JobId, str], str]  # a job's name with its version
     shared_folders: Callable[[], Mapping[str, str]] = dict  # by name, as paths here
+    keeps_raw_passes: Callable[[], bool] = lambda: True
 
 
 class TransferService:
@@ -90,7 +94,8 @@ class TransferService:
         retention = RetentionFinder(node, files, blobs, lambda: up() - temporary())
         self.disk_cache = DiskCache(
             blobs, workspaces, retention, self.location_reporter, self.downloader,
-            settings.percent, settings.jobs,
+            settings.percent, settings.jobs, RawPassFolder(settings.folder.parent / RAW_PASSES),
+            settings.keeps_raw_passes,
         )  # fmt: skip
         self.head_start = HeadStart(blobs, self.downloader, self.disk_cache, self.peers, members)
         context = TransferContext(
@@ -160,7 +165,9 @@ class DeletedJobs(TransferPart):
         await repeat(lambda: self.clean_up(clock.now_ms() / 1000), DAY_S, "deleting files of jobs")
 
     async def clean_up(self, now_s: float) -> None:
-        """Delete idle work folders, unused blobs, and the records of files that are gone."""
+        """Delete idle work folders, unused passes and blobs, and records of files that are gone."""
+        passes = self._disk_cache.raw_passes
+        await asyncio.to_thread(passes.free, unused_since_s=now_s - KEEP_RAW_PASSES_S)
         await asyncio.to_thread(self._delete_idle_inputs, now_s - DAY_S)
         before_s = min(now_s - KEEP_UNUSED_S, self._retention.keep_since_s())
         named = await self._retention.find_of_all_jobs()

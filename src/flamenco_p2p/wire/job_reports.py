@@ -52,6 +52,7 @@ class JobDetails(jobs.Job, frozen=True, kw_only=True, omit_defaults=True):
     warnings: tuple[str, ...] = ()
     holds: HoldSummary | UnsetType = UNSET
     kept: KeptFrames | UnsetType = UNSET
+    finished_again: int | UnsetType = UNSET  # frames that are made from raw passes
     earlier_results: job_reports.EarlierResults | UnsetType = UNSET
     frame: farm_jobs.FrameProgress | UnsetType = UNSET
 

@@ -27,6 +27,7 @@ from flamenco_p2p.farm.jobs import (
 )
 from flamenco_p2p.farm.kept import Keep
 from flamenco_p2p.farm.notices import Notice
+from flamenco_p2p.farm.raw_passes import MOST_PASS_SOURCES, PassSource
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import normalize_name, truncate
 from flamenco_p2p.wire import json
@@ -157,6 +158,7 @@ class SubmittedJob(Struct, frozen=True, kw_only=True):
     set: SetMember | UnsetType = UNSET
     holds: bool = False
     keep: Keep | UnsetType = UNSET
+    finish_again: Annotated[tuple[PassSource, ...], Meta(max_length=MOST_PASS_SOURCES)] = ()
     shared_files: Annotated[tuple[OpenedFile, ...], Meta(max_length=MAX_AT_ONCE)] = ()
 
     @property

@@ -191,6 +191,7 @@ class ChangedFrames(Struct, frozen=True, kw_only=True):
     `count`: those to render. `kept`: the number of the others. `causes`: what has changed.
     `is_current`: that version is what the new one would be. `sentence`: the `notice`, for people.
     `is_estimate`: only files were compared; at the submission, the keys of the frames decide.
+    `finished_again`: those of `frames` that need no render, if their machines have raw passes.
     """
 
     job_id: str = ""
@@ -200,6 +201,7 @@ class ChangedFrames(Struct, frozen=True, kw_only=True):
     causes: tuple[str, ...] = ()
     is_current: bool = False
     is_estimate: bool = False
+    finished_again: str = ""
     notice: Notice = Notice()
     sentence: str = ""
 

@@ -20,6 +20,7 @@ from flamenco_p2p.farm.ids import AttemptId, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.job_reports import JumpCost, Preparation
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.notices import Notice
+from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.wire import json
 from flamenco_p2p.wire.blender_versions import BlenderNeed, render_need
@@ -87,6 +88,7 @@ class BatchResult(Struct, frozen=True, kw_only=True):
     notices: tuple[Notice, ...] = ()
     holds: HoldReport | UnsetType = UNSET
     keys: Annotated[tuple[RecordedKey, ...], Meta(max_length=MAX_AT_ONCE)] = ()
+    raw_passes: PassReport | UnsetType = UNSET
 
 
 class BatchLog(Struct, frozen=True, kw_only=True):
@@ -114,7 +116,8 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     scripts have looked for, also in its batch. `notices`: the `remarks`, and `error`:
     the `activity` of a failed task, each as a code and its values. `jump`: what it has cost that
     its Blender left out the frames before. `keys`: those of its frames that are known. `opened`: in
-    a shared folder, the .blend and its libraries as Blender has opened them.
+    a shared folder, the .blend and its libraries as Blender has opened them. `raw_passes`: those
+    that its machine has of its frames.
     """
 
     task_status: TaskStatus | UnsetType = UNSET
@@ -144,6 +147,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     reads: Annotated[tuple[Read, ...], Meta(max_length=MAX_AT_ONCE)] = ()
     keys: Annotated[tuple[RecordedKey, ...], Meta(max_length=MAX_AT_ONCE)] = ()
     opened: Annotated[tuple[OpenedFile, ...], Meta(max_length=MAX_AT_ONCE)] = ()
+    raw_passes: PassReport | UnsetType = UNSET
 
     @property
     def attempt_id(self) -> AttemptId | None:
@@ -238,6 +242,7 @@ class AssignedTask(Struct, frozen=True, kw_only=True):
     compared_frames: list[int] | UnsetType = UNSET
     compared_setting: str | UnsetType = UNSET
     holds: HoldOrder | UnsetType = UNSET
+    raw_passes: farm_jobs.PassOrder | UnsetType = UNSET
 
 
 class MayKeepRunning(Struct, frozen=True, kw_only=True, rename="camel"):
@@ -324,6 +329,7 @@ def render_assigned_task(
     *,
     is_own: bool = True,
     holds: HoldOrder | None = None,
+    raw_passes: farm_jobs.PassOrder | None = None,
 ) -> AssignedTask:
     """Return a task for its worker. `commands`: JSON list text without variables."""
     manifest = None if assignment.checkout is None else assignment.checkout.manifest
@@ -355,6 +361,7 @@ def render_assigned_task(
         is_own=UNSET if is_own else False,
         batch=batch or UNSET,
         holds=holds or UNSET,
+        raw_passes=raw_passes or UNSET,
     )
 
 

@@ -27,7 +27,7 @@ SINGLE_FILES = (
     "worker/processes.json",
 )  # fmt: skip
 FOLDERS = (
-    "attic", "incoming", "job-files", "job-types", "logs", "shared-storage",
+    "attic", "incoming", "job-files", "job-types", "logs", "raw-passes", "shared-storage",
     "shared-storage/file-store", "shared-storage/file-store/partly",
     "shared-storage/file-store/stored",
     "shared-storage/file-store/uploading", "shared-storage/jobs", "snapshots", "submitting", "work",

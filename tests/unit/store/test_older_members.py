@@ -20,8 +20,10 @@ from flamenco_p2p.farm.ids import TagId, TaskKey
 from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS
 from flamenco_p2p.farm.notices import Notice
+from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule, StatusRequest
+from flamenco_p2p.in_blender.protocol.keys import KeySet
 from flamenco_p2p.store.payloads import collect_changes
 from flamenco_p2p.store.reads.history import TaskHistory
 from flamenco_p2p.store.tables import state_hash
@@ -243,7 +245,10 @@ def test_keys_and_opened_files_are_stored_once_all_members_know_them(
         job, anna = farm.job(), farm.worker()
         attempt = farm.assign(job, 1, anna).attempt
         reported = Completion(
-            5, keys=(RecordedKey(1, "c0ffee", "5.2"),), opened=(OpenedFile("shot.blend", 3, 9),)
+            5,
+            keys=(RecordedKey(1, KeySet(*"abc"), "5.2"),),
+            opened=(OpenedFile("shot.blend", 3, 9),),
+            raw_passes=PassReport(names=((1, "0" * 40),)),
         )
         farm.decide(farm.completion(job, 1, anna, attempt, completion=reported))
         (read,) = run_query(farm, lambda reads: TaskHistory(reads).attempts(TaskKey(job, 1)))

@@ -88,7 +88,7 @@ WHOLE_JOBS_ALLOWED = {
     "history.tried_before_overrides": "only after a change of overrides; stops at the first result",
     "history.kept_frames": "only in jobs that keep frames, when a person asks",
     "tasks.kept": "once at the submission, and after their check has failed",
-    "history.tasks_for_holds": "when a worker has found more holds",
+    "history.untried_frame_tasks": "when a worker has found more holds, or a job has raw passes",
     "tasks.may_have_copies": "only after a check of holds has failed",
     "history.failed_attempts": "has a row per failed task, not per task",
     "history.failed_in_a_row": "reads the job's attempts only while a failed task waits",

@@ -9,7 +9,8 @@ from pathlib import Path
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
-from flamenco_p2p.farm.jobs import FrameProgress
+from flamenco_p2p.farm.jobs import FrameProgress, PassOrder
+from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
 from flamenco_p2p.worker.blender.shared_card import SharedCard
 from flamenco_p2p.worker.frames_at_once import FrameCost
@@ -39,6 +40,9 @@ class RecordingContext:
     oom_score_adjust: int | None = None
     frame_finished: None = None
     hold_order: HoldOrder | None = None
+    pass_order: PassOrder | None = None
+    file_provider: object = None
+    raw_passes: PassReport = field(default_factory=PassReport)
     holds: HoldReport = field(default_factory=HoldReport)
     stopwatch: TaskStopwatch = field(default_factory=TaskStopwatch)
     lines: list[str] = field(default_factory=list)

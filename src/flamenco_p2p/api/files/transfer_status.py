@@ -91,6 +91,7 @@ async def fetch_node_files(farm: Farm) -> wire.NodeFiles:
     jobs = {entry.job: await farm.reads.job(entry.job) for entry in retained}
     return wire.NodeFiles(
         used_bytes=share.used_bytes,
+        raw_passes_bytes=await asyncio.to_thread(transfers.disk_cache.raw_passes.size_bytes),
         quota_bytes=share.quota_bytes,
         free_bytes=share.free_bytes,
         kept=[

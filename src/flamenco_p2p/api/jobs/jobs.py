@@ -30,7 +30,7 @@ from flamenco_p2p.farm.ids import (
     parse_id,
 )
 from flamenco_p2p.farm.job_views import JobView
-from flamenco_p2p.farm.jobs import Job, JobEdit, JobSpec
+from flamenco_p2p.farm.jobs import FinishAgain, Job, JobEdit, JobSpec
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.manager.jobs.control import NoSuchTag
 from flamenco_p2p.manager.jobs.rerendering import decode_tasks
@@ -132,6 +132,9 @@ async def _read_submission(request: web.Request) -> Submission:
         holds=(submitted.holds and submitted.type in holds.JOB_TYPES) or UNSET,
         shared_files=submitted.shared_files or UNSET,
     )
+    if submitted.finish_again:
+        plan = FinishAgain(sources=submitted.finish_again, overrides=spec.overrides)
+        spec = msgspec.structs.replace(spec, finish_again=plan)
     job = job_id_for(request_id(request))
     return Submission(
         job=job, spec=spec, type_etag=submitted.type_etag,

@@ -120,6 +120,11 @@ def _print_disk_usage(usage: NodeFiles) -> None:
         f"Job files use {size_text(usage.used_bytes)} of the disk. Their limit is "
         f"{size_text(usage.quota_bytes)}; {size_text(usage.free_bytes)} are free."
     )
+    if usage.raw_passes_bytes:
+        output.print_line(
+            f"Of these, {size_text(usage.raw_passes_bytes)} are raw passes, with which another "
+            "look needs no render. They are deleted first."
+        )
     if downloading := usage.coming_bytes:
         output.print_line(
             f"Downloading {size_text(downloading)}, at {size_text(usage.coming_bytes_per_s)}/s."

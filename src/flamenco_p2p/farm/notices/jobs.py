@@ -73,6 +73,11 @@ WARNINGS = row("warnings", "Submitted with {warnings}")
 HOLDS = row("holds", "Held frames are rendered once", section="holds")
 SPEED_UP = row("speed-up", "Faster with {setting}", section=_FASTER)
 KEPT = row("kept", "{frames} kept from {source}", "It has kept {frames} {why}: {versions}.")
+FINISHED_AGAIN = row(
+    "finished-again", "{frames} only got the new look",
+    "It has given {frames} the new look without rendering, from the raw passes of an earlier "
+    "version.", section="shots#another-look-without-rendering",
+)  # fmt: skip
 SPEED_UP_LATER = row(
     "speed-up-later", "Faster with {setting}", "",
     "For later jobs, switch it on in the file: Render Properties > {place}.", _FASTER,

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from itertools import groupby, islice
 
 from ..protocol.frames import HoldFacts
-from ..protocol.keys import FrameKey
+from ..protocol.keys import FrameKey, KeySet
 
 _MOST_PAIRS = 2000  # so many fit into a line; the farm may split later holds among machines
 
@@ -18,6 +18,7 @@ class EqualFrames:
     def __init__(self, frames: Sequence[int]) -> None:
         self.frames = frames
         self.keys: dict[int, str] = {}
+        self.key_sets: dict[int, KeySet] = {}
         self._without_seed: set[str] = set()
         self._finished: set[int] = set()
         self._unfinished = Counter[str]()  # has every key, even with 0 frames
@@ -25,7 +26,7 @@ class EqualFrames:
     def add(self, keys: Mapping[int, FrameKey]) -> None:
         """Add frames that had no key."""
         for frame, found in keys.items():
-            self.keys[frame] = found.key
+            self.keys[frame], self.key_sets[frame] = found.key, found.keys
             self._without_seed.add(found.without_seed)
             self._unfinished[found.key] += frame not in self._finished
 

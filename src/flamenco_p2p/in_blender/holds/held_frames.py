@@ -104,8 +104,8 @@ class HeldFrames:
     def print_keys(self, frames: Iterable[int]) -> None:
         """Tell the node the keys of saved frames, as far as they are known."""
         for frame in frames:
-            if key := self._equal.keys.get(frame):
-                print_lines(f"{lines.FRAME_KEY}{json.dumps([frame, key, key_maker()])}")
+            if keys := self._equal.key_sets.get(frame):
+                print_lines(f"{lines.FRAME_KEY}{json.dumps([frame, keys, key_maker()])}")
 
     def close(self) -> None:
         """Delete the files that were kept."""

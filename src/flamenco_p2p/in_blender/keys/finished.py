@@ -17,6 +17,8 @@ from .reading import Reading
 
 # A compositor only counts if it runs.
 _OF_COMPOSITOR = ("compositor_effects", "compositing_node_group", "node_tree", "use_nodes")
+# These only say how exactly a frame's own file stores the finished picture.
+_OF_STORAGE = ("color_mode", "color_depth", "compression")
 # These texts show settings, or what `_add_burnt_in_text` adds, and the next ones follow the frame.
 # Any other, such as the date, may differ in each render.
 _STEADY_STAMPS = ("camera", "filename", "frame_range", "labels", "lens", "marker", "note", "scene")
@@ -29,9 +31,10 @@ def finished_digest(digests: Digests) -> bytes:
     original = digests.walk.graph.scene
     scene = digests.walk.graph.scene_eval
     reading.add(digests.walk.survey.colours)
+    reading.add_struct(scene.render.image_settings, without=_OF_STORAGE)
     for owner in (scene, scene.render):
         for name in listed_properties(owner, [FINISH]):
-            if name not in _OF_COMPOSITOR:
+            if name not in (*_OF_COMPOSITOR, "image_settings"):
                 reading.add_value(getattr(owner, name))
     if compositor.trees(original):
         reading.add_value(getattr(scene, "compositor_effects", None) or compositor.trees(scene))
@@ -42,6 +45,11 @@ def finished_digest(digests: Digests) -> bytes:
     if scene.render.use_stamp:
         _add_burnt_in_text(reading, original, scene.render)
     return digests.of_reading(reading)
+
+
+def storage_of(scene: Any) -> list[object]:
+    """Return what `finished_digest` leaves out of a scene's format."""
+    return [getattr(scene.render.image_settings, name) for name in _OF_STORAGE]
 
 
 def _add_order_of_files(reading: Reading, scene: Any) -> None:

@@ -13,7 +13,7 @@ from typing import Any
 import bpy
 
 from ..console import silence
-from ..protocol.keys import FrameKey, NoKeys
+from ..protocol.keys import FrameKey, KeySet, NoKeys
 from ..scene import compositor
 from . import obstacles
 from .driver_obstacles import check_failures
@@ -90,10 +90,12 @@ def _keys_of_layer(
 
 
 def _joined(layers: list[LayerKey]) -> FrameKey:
-    without_seed = _short_digest([(layer.rendered, layer.finished) for layer in layers])
-    key = _short_digest([without_seed, *(layer.seed for layer in layers)])
+    of_render = _short_digest([(layer.rendered, layer.seed) for layer in layers])
+    of_look = _short_digest([of_render, *(layer.finished for layer in layers)])
+    of_file = _short_digest([of_look, *(layer.storage for layer in layers)])
+    without_seed = _short_digest([(one.rendered, one.finished, one.storage) for one in layers])
     reasons = (layer.numbered_by for layer in layers if layer.numbered_by)
-    return FrameKey(key, without_seed, next(reasons, ""))
+    return FrameKey(KeySet(of_render, of_look, of_file), without_seed, next(reasons, ""))
 
 
 def _short_digest(values: object) -> str:

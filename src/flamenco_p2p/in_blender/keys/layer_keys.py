@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from ..scene.motion_times import motion_times
 from .digests import Digests
 from .driver_obstacles import check_failures
-from .finished import finished_digest
+from .finished import finished_digest, storage_of
 from .obstacles import check_sampling
 from .rendered import rendered_digest, seed_of
 from .survey import Survey
@@ -18,6 +18,7 @@ class LayerKey(NamedTuple):
 
     rendered: list[bytes]  # for each moment
     finished: bytes
+    storage: list[object]
     seed: tuple[int, ...]
     numbered_by: str
 
@@ -43,11 +44,12 @@ class LayerKeys:
         seed = seed_of(graph.scene_eval, self._survey.engine)
         rendered = [rendered_digest(digests, camera)]
         finished = finished_digest(digests)
+        storage = storage_of(graph.scene_eval)
         numbered_by = digests.numbered_by
         for moment in self._other_moments(frame):
             self._evaluate(*moment)
             rendered.append(rendered_digest(digests, camera))
-        return LayerKey(rendered, finished, seed, numbered_by)
+        return LayerKey(rendered, finished, storage, seed, numbered_by)
 
     def _evaluate(self, frame: int, subframe: float) -> None:
         check_failures(self._graph, [self._graph.scene])  # a cut makes the scene forget them

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from array import array
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -95,8 +95,11 @@ class Reading:
         else:
             self.add_struct(target)
 
-    def add_struct(self, owner: Any) -> None:
-        """Add all properties that count. A part that was met before counts by its position."""
+    def add_struct(self, owner: Any, without: Container[str] = ()) -> None:
+        """Add all properties that count. A part that was met before counts by its position.
+
+        `without`: plain properties that the caller adds to another digest.
+        """
         kind = type(owner)
         identity = owner.as_pointer(), kind
         if identity in self._seen:
@@ -110,7 +113,7 @@ class Reading:
                 reader(self, owner)
         self.add(
             plan.lineage[0],
-            [getattr(owner, name) for name in plan.plain],
+            [getattr(owner, name) for name in plan.plain if name not in without],
             [getattr(owner, name)[:] for name in plan.arrays],
             [sorted(getattr(owner, name)) for name in plan.sets],
             [file_digest(path_of(owner, getattr(owner, name))) for name in plan.files],

@@ -11,6 +11,7 @@ from enum import IntEnum
 from typing import TYPE_CHECKING, NamedTuple, TypedDict, final
 
 if TYPE_CHECKING:
+    from .raw_passes import PassRequest
     from .scenes import SceneQuestion
 
 FAILED = "failed"
@@ -59,6 +60,7 @@ class RenderRequest(TypedDict):
     node_folders: str
     output_rules: str
     holds: HoldRequest | None
+    raw_passes: PassRequest | None
     image: ImageRequest | None
 
 
@@ -86,7 +88,7 @@ Message = RenderMessage | QuestionMessage
 class RenderAnswer(NamedTuple):
     """What the frames of a request took of the machine."""
 
-    frames: int  # without those that existed already, and without copies
+    frames: int  # that were rendered; others existed already, are copies or are finished again
     seconds: float
     processor_s: float
     cards: int

@@ -5,12 +5,24 @@ from __future__ import annotations
 from typing import NamedTuple
 
 
+class KeySet(NamedTuple):
+    """The keys of one frame. Each covers all that the ones before it cover."""
+
+    of_render: str  # what the engine renders
+    of_look: str  # how that is finished: compositor, colours, burnt-in text and file format
+    of_file: str  # with the channels, the depth and the compression of the frame's own file
+
+
 class FrameKey(NamedTuple):
     """What Blender has found out about one frame."""
 
-    key: str
-    without_seed: str  # the same, but for the seed of Cycles
+    keys: KeySet
+    without_seed: str  # as `key`, but for the seed of Cycles
     numbered_by: str = ""  # names something for which the frame's number counts
+
+    @property
+    def key(self) -> str:
+        return self.keys.of_file
 
 
 class NoKeys(Exception):

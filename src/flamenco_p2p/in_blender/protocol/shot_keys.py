@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TypedDict
 
+from .keys import KeySet
+
 
 class KeyRequest(TypedDict):
     """The frames, and the settings with which a job renders the open file."""
@@ -19,10 +21,19 @@ class KeyRequest(TypedDict):
     answer_path: str
 
 
+class PixelFormat(TypedDict):
+    """How a scene's frames store their pixels."""
+
+    mode: str  # BW, RGB or RGBA
+    depth: int
+
+
 class KeyAnswer(TypedDict):
     """The keys of some frames, or what prevents them."""
 
     maker: str
-    keys: dict[int, str]
+    keys: dict[int, KeySet]
+    pixels: PixelFormat | None
+    can_finish_again: bool  # from raw passes
     stamps: dict[int, dict[str, str]]  # the metadata that depends on the frame, if it is known
     obstacle: str

@@ -7,13 +7,14 @@ a multilayer OpenEXR file, whose name says all that is needed to merge it.
 from __future__ import annotations
 
 import re
-import struct
-from array import array
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import bpy
+
+from ..formats.exr_headers import first_header, size_of
+from ..rendering.pass_pixels import Pixels, transfer
 
 SKETCH = "sketch"
 SAMPLES = "samples"
@@ -105,26 +106,6 @@ def register_passes(engine: Any, scene: Any, layer: Any) -> None:
         engine.register_pass(scene, layer, name, len(channels), channels, kind)
 
 
-class Pixels(array):  # type: ignore[type-arg]
-    """Holds the values of a pass, row by row from the bottom, as not every Blender has NumPy."""
-
-    per_item = 1
-
-    def __len__(self) -> int:
-        """Return the number of values; of pixels, while a Blender that counts those asks."""
-        return super().__len__() // self.per_item
-
-
-def _transfer(render_pass: Any, function: str, pixels: Pixels) -> None:
-    """Call `foreach_get` or `foreach_set` of a pass, whether Blender counts values or pixels."""
-    try:
-        getattr(render_pass.rect, function)(pixels)
-    except TypeError:
-        pixels.per_item = render_pass.channels
-        getattr(render_pass.rect, function)(pixels)
-        pixels.per_item = 1
-
-
 def read_range(
     engine: Any, layer: str, folder: Path, part: Range, names: Iterable[str]
 ) -> dict[str, Pixels]:
@@ -132,9 +113,9 @@ def read_range(
     whole = engine.get_result()
     width = whole.resolution_x
     height = len(part.with_margin) if part.kind == ROWS else whole.resolution_y
-    left, bottom, right, top = struct.unpack("<4i", _header(folder / part.file_name)["dataWindow"])
+    size = size_of(first_header(folder / part.file_name))
     has_other_height = part.kind == ROWS and part.total != whole.resolution_y
-    if (right - left + 1, top - bottom + 1) != (width, height) or has_other_height:
+    if size != (width, height) or has_other_height:
         raise ValueError("it was rendered in another size than the scene has")
     result = engine.begin_result(0, 0, width, height, layer=layer)
     try:
@@ -144,7 +125,7 @@ def read_range(
             source = result.layers[0].passes[name]
             row = width * source.channels
             pixels = found[name] = Pixels("f", bytes(4 * row * height))
-            _transfer(source, "foreach_get", pixels)
+            transfer(source, "foreach_get", pixels)
             if part.kind == ROWS:
                 del pixels[row * (part.end - part.with_margin.start) :]
                 del pixels[: row * (part.first - part.with_margin.start)]
@@ -164,7 +145,7 @@ def write_rows(engine: Any, layer: str, first: int, passes: Mapping[str, Pixels]
         0, first, width, len(passes[_COMBINED]) // (4 * width), layer=layer
     )
     for name, pixels in passes.items():
-        _transfer(result.layers[0].passes[name], "foreach_set", pixels)
+        transfer(result.layers[0].passes[name], "foreach_set", pixels)
     engine.end_result(result)
 
 
@@ -229,27 +210,10 @@ def hand_in_layer(
     file = denoised_file(folder, scene, layer.name)
     denoised = Pixels("f", file.read_bytes()) if file.exists() else None
     hand_in(engine, layer.name, folder, ranges, names, denoised)
-    header = _header(folder / ranges[0].file_name)
+    header = first_header(folder / ranges[0].file_name)
     samples_key = f"cycles.{layer.name}.samples"
     if ranges[0].kind == SAMPLES:
         header[samples_key] = b"%d" % ranges[0].total
     for key, text in header.items():
         if key == samples_key or key.startswith("cryptomatte/"):  # these name the mattes' objects
             engine.get_result().stamp_data_add_field(key, text.decode(errors="replace"))
-
-
-def _header(path: Path) -> dict[str, bytes]:
-    """Return the attributes of an OpenEXR file."""
-    values = {}
-    with path.open("rb") as file:
-
-        def word() -> str:
-            """Read a text up to its zero byte."""
-            return b"".join(iter(lambda: file.read(1).strip(b"\0"), b"")).decode(errors="replace")
-
-        file.seek(8)  # the magic number and the version come first
-        while name := word():
-            word()  # the attribute's type is not needed
-            (size,) = struct.unpack("<i", file.read(4))
-            values[name] = file.read(size)
-    return values

@@ -6,6 +6,7 @@ those before it (`frame_sequence`).
 
 from __future__ import annotations
 
+import json
 import sys
 import time
 from collections.abc import Sequence
@@ -24,6 +25,7 @@ from ..pictures import previews
 from ..pictures.previews import save_preview
 from ..protocol import lines
 from ..protocol.frames import HoldRequest, ImageRequest, RenderRequest
+from ..protocol.shared_files import FileVersion
 from ..ranges.range_rendering import ImageSession
 from ..scene import viewport
 from ..scripts.script_files import watched_files
@@ -34,11 +36,12 @@ from .command_line import CommandLine
 from .frame_sequence import FrameSequence
 from .missing_images import reporting_sequence_gaps
 from .render_calls import skips_existing
-from .shared_files import FileStates, files_on_disk, opened_files_line
+from .shared_files import FileStates, files_on_disk, opened_files
 from .timing import timing_denoising, timing_preparation
 
 if TYPE_CHECKING:
     from ..holds.held_frames import HeldFrames
+    from ..raw_passes.frame_passes import FramePasses
 
 _PROGRESS_EVERY_S = 1.0
 _LONGEST_KEYS_S = 30.0  # a finished frame waits for them
@@ -52,11 +55,12 @@ class RenderSession:
     def __init__(self, *, file_is_open: bool) -> None:
         self._file_is_open = file_is_open
         self._files: FileStates = {}
-        self._opened_files_line = ""
+        self._opened: list[FileVersion] = []
         self._set_timer = SetTimer()
         self._sequence: FrameSequence | None = None
         self._image: ImageSession | None = None
         self._holds: HeldFrames | None = None
+        self._passes: FramePasses | None = None
 
     @property
     def leaves_nothing(self) -> bool:
@@ -77,6 +81,7 @@ class RenderSession:
         await self.end_animation()
         render_outputs.forget_file()
         self._forget_holds()
+        self._forget_passes()
         if self._image is not None:
             self._image.close()
 
@@ -84,7 +89,7 @@ class RenderSession:
         """Render the frames of a request; return how many did not exist already."""
         sequence = await self._open_file(request)
         if request["files_may_change"]:
-            print_lines(self._opened_files_line)
+            print_lines(f"{lines.OPENED_FILES}{json.dumps(self._opened)}")
         if request["frames_before"]:
             sequence.remembers = True
         scene = bpy.context.scene
@@ -102,8 +107,9 @@ class RenderSession:
             self._render_image(scene, sequence, request["frames"][0], request["image"])
             return 0  # its time says nothing about frames
         batch = None if request["batch_limit_s"] is None else Batch(request)
+        finishes_again = await self._begin_passes(scene, sequence, request)
         # Where frames depend on others, one of them tells too little about Persistent Data.
-        is_timed = batch is None and not sequence.needs_earlier_frames
+        is_timed = batch is None and not (sequence.needs_earlier_frames or finishes_again)
         timing = timing_preparation(scene, is_wanted=is_timed)
         holds = self._holds_for(scene, sequence, request["holds"])
         denoising = timing_denoising(scene, is_wanted=is_timed)
@@ -117,6 +123,7 @@ class RenderSession:
             self._file_is_open = True
         if request["image"] is not None:
             await self.end_animation()
+            self._forget_passes()
         elif self._image is not None:
             self._image.close()
         files = files_on_disk() if request["files_may_change"] else {}
@@ -125,12 +132,13 @@ class RenderSession:
             if not is_stale and sequence.can_continue(request["frames"][0]):
                 return sequence
             await sequence.close()
+            self._forget_passes()
             _open_again(request["arguments"])
         self._files = files
         render_outputs.forget_file()
         self._forget_holds()
         may_change = request["files_may_change"]
-        self._opened_files_line = opened_files_line(request["file"]) if may_change else ""
+        self._opened = opened_files(request["file"]) if may_change else []
         self._set_timer = SetTimer()
         self._sequence = FrameSequence(bpy.context.scene, files_may_change=may_change)
         return self._sequence
@@ -155,6 +163,25 @@ class RenderSession:
         if self._holds is not None:
             self._holds.close()
         self._holds = None
+
+    async def _begin_passes(
+        self, scene: Any, sequence: FrameSequence, request: RenderRequest
+    ) -> bool:
+        """Follow a request's permission for raw passes; return whether it names some."""
+        passes = request["raw_passes"]
+        if passes is not None and self._passes is None:
+            from ..raw_passes.frame_passes import FramePasses  # most job types have none
+
+            self._passes = FramePasses(scene, sequence, self._opened)
+        is_named = passes is not None and bool(passes["names"])
+        if self._passes is not None and not is_named:
+            await self._passes.use_own_engine()
+        return is_named
+
+    def _forget_passes(self) -> None:
+        if self._passes is not None:
+            self._passes.close()
+        self._passes = None
 
     def _render_image(
         self, scene: Any, sequence: FrameSequence, frame: int, image: ImageRequest
@@ -185,7 +212,7 @@ class RenderSession:
         batch: Batch | None,
         holds: HeldFrames | None,
     ) -> int:
-        """Render frames; return how many neither existed already nor were copied.
+        """Save frames; return how many of them the engine has rendered.
 
         `batch` is None if the frames are one task. After a frame that has failed, the others of
         such a task are still rendered.
@@ -196,18 +223,25 @@ class RenderSession:
             frames = [frame for frame in request["frames"] if not skips_existing(scene, frame)]
         needs_own_calls = keeps_files and _claims_files(scene)
         stays_open = open_animation.can_stay_open(scene) and not needs_own_calls
-        rendered = 0
+        rendered, passes = 0, self._passes
         for frame in frames:
             is_saved = holds is not None and holds.copy(frame)
             if not is_saved:
-                rendered += 1
+                is_finished_again = passes is not None and await passes.prepare(
+                    frame, request["raw_passes"]
+                )
+                rendered += not is_finished_again
                 began_s = time.perf_counter()
                 is_ready = not stays_open or sequence.is_ready_for(frame)
-                with nullcontext() if sequence.needs_earlier_frames else self._set_timer.timing():
+                is_timed = not (sequence.needs_earlier_frames or is_finished_again)
+                with self._set_timer.timing() if is_timed else nullcontext():
                     is_saved = await sequence.render(frame, stays_open=stays_open)
+                seconds = time.perf_counter() - began_s
                 if is_saved:
-                    seconds = time.perf_counter() - began_s
+                    if passes is not None:
+                        passes.note_saved(frame, request["raw_passes"], seconds)
                     save_preview(scene, frame)
+                if is_saved and not is_finished_again:
                     await self._offer_for_holds(sequence, frame, seconds, batch, holds)
                 if batch is not None and frame == frames[0] and not is_ready:
                     batch.restart_clock()

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 
 import bpy
 
-from ..protocol import lines
+from ..protocol.shared_files import FileVersion
 
 FileStates = dict[str, tuple[int, int] | None]
 
@@ -25,13 +24,13 @@ def files_on_disk() -> FileStates:
     return {path: _state(path) for path in bpy.utils.blend_paths(absolute=True)}
 
 
-def opened_files_line(blend: str) -> str:
-    """Return the line that tells the node of the present states of a .blend and its libraries."""
+def opened_files(blend: str) -> list[FileVersion]:
+    """Return the present states of a .blend and its libraries."""
     libraries = {
         bpy.path.abspath(one.filepath) for one in bpy.data.libraries if not one.packed_file
     }
     files = []
     for path in (blend, *sorted(libraries)):
         size, mtime_ns = _state(path) or (0, 0)
-        files.append((Path(path).name, size, mtime_ns // 10**6))
-    return f"{lines.OPENED_FILES}{json.dumps(files)}"
+        files.append(FileVersion(Path(path).name, size, mtime_ns // 10**6))
+    return files

@@ -14,7 +14,8 @@ import bpy
 from ..keys.key_pass import key_maker, make_keys
 from ..overrides import enforcement
 from ..protocol.keys import NoKeys
-from ..protocol.shot_keys import KeyAnswer, KeyRequest
+from ..protocol.shot_keys import KeyAnswer, KeyRequest, PixelFormat
+from ..raw_passes.limits import why_no_passes
 from ..rendering.scene_settings import set_format
 from ..scene.stamps import frame_stamps
 
@@ -23,12 +24,17 @@ def answer_and_end(request_path: str) -> None:
     """Write the answer to a request, and end Blender without the time for freeing the scene."""
     request: KeyRequest = json.loads(Path(request_path).read_bytes())
     _end_with_submission()
-    answer = KeyAnswer(maker=key_maker(), keys={}, stamps={}, obstacle="")
+    answer = KeyAnswer(
+        maker=key_maker(), keys={}, pixels=None, can_finish_again=False, stamps={}, obstacle=""
+    )
     try:
         _require_code_of_workers(request)
         scene = _set_up(request)
+        image = scene.render.image_settings
+        answer["pixels"] = PixelFormat(mode=image.color_mode, depth=int(image.color_depth or 8))
+        answer["can_finish_again"] = not why_no_passes(scene)
         for frame, found in make_keys(scene, request["frames"], request["limit_s"]).items():
-            answer["keys"][frame] = found.key
+            answer["keys"][frame] = found.keys
             with suppress(ValueError):
                 stamps = frame_stamps(scene, frame).items()
                 answer["stamps"][frame] = {name.decode(): text.decode() for name, text in stamps}

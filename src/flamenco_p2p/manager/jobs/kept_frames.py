@@ -9,7 +9,7 @@ from functools import partial
 from typing import Final
 
 import msgspec
-from msgspec import structs
+from msgspec import UNSET, structs
 
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm import job_decisions as jd
@@ -19,7 +19,7 @@ from flamenco_p2p.farm.files import parse_blob
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id, parse_id
 from flamenco_p2p.farm.jobs import Job, JobSpec
 from flamenco_p2p.farm.kept import FinishedFrames, Keep, KeptFrames, KeptFrom, Origin
-from flamenco_p2p.farm.levels import KEPT_FRAMES
+from flamenco_p2p.farm.levels import KEPT_FRAMES, RAW_PASSES
 from flamenco_p2p.files.artifacts.previews import Thumbnails
 from flamenco_p2p.manager.context import ManagerPart, find_job
 from flamenco_p2p.manager.jobs.control import require_level
@@ -80,6 +80,19 @@ class Keeping(ManagerPart):
         return structs.replace(
             spec, keeps=True, blender=like_earlier(spec.blender, earlier, workers)
         )
+
+    async def with_blender_of_passes(self, spec: JobSpec) -> JobSpec:
+        """Return a job that gets the Blender of its raw passes, or has none if none can be used."""
+        source = spec.finish_again.sources[0].job_id if spec.finish_again else ""
+        earlier = await self._reads.job(JobId(parse_id(source) or b""))
+        if earlier is None or await self._reads.level() < RAW_PASSES:
+            return structs.replace(spec, finish_again=UNSET)
+        workers = self._live_state.workers.values()
+        need = spec.blender if spec.keeps else like_earlier(spec.blender, earlier, workers)
+        return structs.replace(spec, blender=need)
+
+    async def count_finished_again(self, job: Job) -> int:
+        return await self._kept.finished_again(job.id) if job.spec.finish_again else 0
 
     async def _earlier(self, job_id: str) -> Job:
         return await find_job(self._reads, JobId(parse_id(job_id) or b""))

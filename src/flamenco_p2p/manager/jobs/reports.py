@@ -107,6 +107,7 @@ class JobReports(ManagerPart):
             warnings=job.spec.warnings,
             holds=facts.holds or UNSET,
             kept=facts.kept or UNSET,
+            finished_again=facts.finished_again or UNSET,
             earlier_results=facts.earlier_results or UNSET,
             frame=self._only_frame(job) or UNSET,
         )
@@ -123,6 +124,7 @@ class JobReports(ManagerPart):
             remarks=await self._remarks(job),
             holds=hold_summary(job, *copies, summary.total if summary.noun == "frame" else 0),
             kept=await self._keeping.summary(job),
+            finished_again=await self._keeping.count_finished_again(job),
             earlier_results=await self._history.earlier_results(job),
             follows_failure=self._live_state.waiting_jobs.follows_failure(job.id),
             held_up=self._live_state.waiting_jobs.held_up_by(job.id),

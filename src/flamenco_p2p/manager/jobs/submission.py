@@ -121,6 +121,8 @@ class JobSubmitter(ManagerPart):
         job, submitted = submission.job, submission.spec
         if submitted.holds and await self._reads.level() < HOLDS:  # the frames are the same
             submitted = structs.replace(submitted, holds=UNSET)
+        if submitted.finish_again:
+            submitted = await self._keeping.with_blender_of_passes(submitted)
         if submitted.shared_files and await self._reads.level() < SHARED_FILES:
             submitted = structs.replace(submitted, shared_files=UNSET)
         request = compile_request(job, submitted, created_ms, submission.type_etag)

@@ -30,7 +30,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.events import JobRemoved, TaskChanged, WorkerChanged
 from flamenco_p2p.farm.holds import HoldOrder
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
-from flamenco_p2p.farm.jobs import Assignment, FrameProgress, Job
+from flamenco_p2p.farm.jobs import Assignment, FrameProgress, Job, PassOrder
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S
@@ -80,6 +80,7 @@ class Claim(Struct, eq=False):
     expiry: asyncio.TimerHandle | None = None  # of this stage
     is_beside: bool = False  # for another Blender than the worker's first
     hold_order: HoldOrder | UnsetType | None = UNSET  # as the worker has got it
+    pass_order: PassOrder | UnsetType | None = UNSET  # likewise
 
     # From its confirmation on, as far as this node knows:
     name: str = ""
@@ -177,6 +178,9 @@ class Claims:
             if claim.task == task and attempt in (None, claim.attempt):
                 return claim
         return None
+
+    def last_of(self, worker: WorkerId, task: TaskKey) -> Claim | None:
+        return next((one for one in reversed(self.at(task)) if one.worker == worker), None)
 
     def lease_of(self, worker: WorkerId | None, task: TaskKey) -> Claim | None:
         lease = self.leases.get(task)

@@ -29,8 +29,8 @@ class HeldFrames(ManagerPart):
 
     def order_for(self, worker: WorkerId, assignment: Assignment) -> HoldOrder | None:
         """Return what a worker may copy. Second attempts and comparisons are always rendered."""
-        queue, claims = self._ready_tasks.queue_of(assignment.task.job), self._claims
-        claim = next((c for c in reversed(claims.at(assignment.task)) if c.worker == worker), None)
+        queue = self._ready_tasks.queue_of(assignment.task.job)
+        claim = self._claims.last_of(worker, assignment.task)
         if queue is None or claim is None or isinstance(claim, Extra):
             return None
         if claim.hold_order is UNSET:  # a worker begins a reserved task anew if it has changed
@@ -45,7 +45,7 @@ class HeldFrames(ManagerPart):
         report = sum((one.holds for one in update.batch if one.holds), update.holds or HoldReport())
         holds = queue.holds
         if report.found > holds.known and queue.job.hold_finding is not HoldFinding.DIFFERS:
-            holds.learn(report, await self._history.tasks_for_holds(queue.job))
+            holds.learn(report, await self._history.untried_frame_tasks(queue.job))
             for claim in (lease, *self._claims_of(queue)):
                 queue.own_holds(claim)
         holds.add_result(lease.worker, lease.task.no, report)

@@ -20,6 +20,7 @@ from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.work.claims import Candidate, Claim, Range
 from flamenco_p2p.manager.work.frame_gates import FrameGates
 from flamenco_p2p.manager.work.images import Images
+from flamenco_p2p.manager.work.raw_passes import RawPasses
 from flamenco_p2p.manager.work.task_queue import Queue
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames.holds import HoldOwners, Lane, has_same_holds
@@ -36,6 +37,7 @@ class ReadyTasks(ManagerPart):
     _images: Images
     _fair_queue: FairQueue
     _gates: FrameGates
+    _raw_passes: RawPasses
     _queues: dict[JobId, Queue] = field(default_factory=dict)
     _last_jobs: dict[WorkerId, JobId] = field(default_factory=dict)
     held_back: frozenset[JobId] = frozenset()
@@ -70,6 +72,7 @@ class ReadyTasks(ManagerPart):
                 for one in allowed_task_types(queue.job, worker)
                 if not await self._workers.must_leave(worker.id, queue.job, one)
             ]
+            await self._raw_passes.find_owners(queue)
             is_doubted = any(queue.doubted.values())
             chosen = await self._repeated(queue, worker, types) if is_doubted else None
             chosen = chosen or await queue.take(lane, types)
@@ -108,6 +111,14 @@ class ReadyTasks(ManagerPart):
             queue.gates = gates
             queue.try_gates_again(None)
         return True
+
+    async def check_pass_owners(self, _now_ms: int) -> None:
+        """Give others the frames of machines that have raw passes, but do not work on their job."""
+        for queue in self._queues.values():
+            if queue.job.spec.finish_again:
+                self._raw_passes.await_owners(queue)
+                if queue.release_unowned():
+                    self._wake_ups.wake(WORK_AVAILABLE)
 
     def queue_of(self, job: JobId) -> Queue | None:
         """Return the ready tasks of a job; None if it gets no workers."""

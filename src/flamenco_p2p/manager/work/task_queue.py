@@ -9,7 +9,7 @@ from __future__ import annotations
 import heapq
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from itertools import takewhile
+from itertools import chain, takewhile
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
@@ -17,6 +17,7 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.work.claims import Candidate, Claim, Claims, QueuePosition, Stage
 from flamenco_p2p.rules.frames.holds import HoldOwners, Lane
+from flamenco_p2p.rules.frames.raw_passes import PassOwners
 from flamenco_p2p.rules.frames.segments import Segments
 from flamenco_p2p.rules.jobs.approval import PendingPause
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
@@ -122,7 +123,9 @@ class Queue:
         self._may_pause = True
         self._tests: list[QueuePosition] = []  # the ready tasks before the pause
         self.holds = HoldOwners()
-        self._owned: set[QueuePosition] = set()  # put aside for the owners of their holds
+        self.passes = PassOwners()
+        self.knows_owners = not job.spec.finish_again  # of its raw passes
+        self._owned: set[QueuePosition] = set()  # put aside for the owners of holds or raw passes
         self.segments = Segments()
 
     def exclude(self, task: Candidate, worker: WorkerId, why: RejectionReason) -> None:
@@ -203,7 +206,7 @@ class Queue:
         while (position := window.pop()) is not None:
             if not self._passes(position):
                 self._gated[position[1]] = task_type, position
-            elif self.holds.is_owned(position[1]):
+            elif self._is_owned(position[1]):
                 self._owned.add(position)
             elif not self._is_taken(position):  # else it comes back when its claim ends
                 return position
@@ -223,15 +226,18 @@ class Queue:
             if (gated := self._gated.pop(no, None)) is not None:
                 self.windows[gated[0]].add(gated[1])
 
-    # --- holds; see `rules/frames/holds`
+    # --- owners; see `rules/frames/holds` and `rules/frames/raw_passes`
+
+    def _is_owned(self, no: int) -> bool:
+        return self.holds.is_owned(no) or self.passes.is_owned(no)
 
     def own_holds(self, claim: Claim) -> None:
         for task in (claim.task, *claim.batch):
             self.holds.own(claim.lane, task.no)
 
     def release_unowned(self) -> bool:
-        """Bring tasks back whose holds have lost their owner; return whether there are any."""
-        free = {one for one in self._owned if not self.holds.is_owned(one[1])}
+        """Bring tasks back that have lost their owner; return whether there are any."""
+        free = {one for one in self._owned if not self._is_owned(one[1])}
         self._owned -= free
         for position in free:
             self.windows[BLENDER_TASK_TYPE].add(position)
@@ -241,13 +247,20 @@ class Queue:
         return not all(map(self._is_taken, self.holds.tasks_of(lane)))
 
     def _preferred_by(self, lane: Lane) -> Iterator[QueuePosition]:
-        """Yield the test frames that a Blender may have, and then the tasks of its holds.
+        """Yield the test frames that a Blender may have, and then the tasks that it owns.
 
         People wait for the test frames, and the job only pauses after them.
         """
-        own = {*self.holds.tasks_of(lane)} if self._tests else set()
-        yield from (one for one in self._tests if one in own or not self.holds.is_owned(one[1]))
-        yield from self.holds.tasks_of(lane)
+        own = {*self._owned_by(lane)} if self._tests else set()
+        yield from (one for one in self._tests if one in own or not self._is_owned(one[1]))
+        yield from self._owned_by(lane)
+
+    def _owned_by(self, lane: Lane) -> Iterator[QueuePosition]:
+        return chain(self.holds.tasks_of(lane), self.passes.tasks_of(lane.worker))
+
+    @property
+    def _has_owners(self) -> bool:
+        return bool(self.holds.known or self.passes)
 
     def _pop_first_of(self, positions: Iterable[QueuePosition]) -> QueuePosition | None:
         """Take out the first of these tasks that may start, wherever it is in the queue."""
@@ -270,8 +283,8 @@ class Queue:
     # --- segments; see `rules/frames/segments`
 
     def _has_segments(self, task_type: str) -> bool:
-        """Return whether segments decide. Holds, tests, gates and doubts have their own order."""
-        has_own_order = self.holds.known or self._pause or self.gates or any(self.doubted.values())
+        """Return whether segments decide. Owners, tests, gates and doubts have their own order."""
+        has_own_order = self._has_owners or self._pause or self.gates or any(self.doubted.values())
         return self.segments.are_wanted and task_type == BLENDER_TASK_TYPE and not has_own_order
 
     def last_claimed(self) -> dict[Lane, int]:
@@ -307,6 +320,7 @@ class Queue:
     def update_task(self, no: int, status: TaskStatus) -> None:
         if status not in (TaskStatus.QUEUED, TaskStatus.ACTIVE):
             self.holds.remove(no)
+            self.passes.remove(no)
         if status not in (TaskStatus.SOFT_FAILED, TaskStatus.ACTIVE):
             self.clear_exclusions(no)
         if status is TaskStatus.COMPLETED:
@@ -355,7 +369,7 @@ class Queue:
         barred |= self._unfit.get(lane.worker, set())
         if self._has_segments(task_type) and not barred:
             return await self._pop_for_segment(lane)
-        if self.holds.known and task_type == BLENDER_TASK_TYPE:
+        if self._has_owners and task_type == BLENDER_TASK_TYPE:
             await self._all_frames()
             if own := self._pop_first_of(p for p in self._preferred_by(lane) if p[1] not in barred):
                 return own

@@ -243,7 +243,9 @@ def completion_of(report: wire.TaskUpdate | wire.BatchResult) -> Completion:
             reads=report.reads,
             opened=report.opened,
         )
-    return structs.replace(completion, holds=holds, keys=report.keys)
+    return structs.replace(
+        completion, holds=holds, keys=report.keys, raw_passes=report.raw_passes or None
+    )
 
 
 def files_of(report: wire.TaskUpdate | wire.BatchResult) -> tuple[OutputFile, ...]:

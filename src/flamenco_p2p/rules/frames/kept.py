@@ -24,13 +24,13 @@ from flamenco_p2p.rules.files.transfer_mode import (
     with_forward_slashes,
 )
 from flamenco_p2p.rules.frames.blender_arguments import is_image
-from flamenco_p2p.rules.frames.output_files import output_files
+from flamenco_p2p.rules.frames.output_files import format_of_frames, output_files
 from flamenco_p2p.rules.jobs.blender_needs import version_fits
 
 COMPARED_FOLDER: Final = "kept-frames"  # in the checkout
 MOST_NEIGHBOURS: Final = 16
 FRAMES_PER_SAMPLE: Final = 200
-_SAME_FILES: Final = ("format", "has_previews", "no_extension")
+_SAME_FILES: Final = ("has_previews", "no_extension")
 
 Settings = Mapping[str, Any]
 
@@ -50,6 +50,11 @@ def _spread(frames: Sequence[int], count: int) -> set[int]:
     return {frames[at] for at in places} if frames else set()
 
 
+def with_task_for_each_frame(settings: Settings) -> dict[str, Any]:
+    """Return settings without chunks. The farm joins short frames by itself."""
+    return {**settings, **({"chunk_size": 1} if "chunk_size" in settings else {})}
+
+
 def place_to_compare(result: str) -> str:
     """Return where a checkout has the earlier picture of a result, if its frame is checked."""
     digest = hashlib.sha256(without_stand_ins(result).encode(errors="replace")).hexdigest()
@@ -67,7 +72,7 @@ def has_same_files(old: Settings, new: Settings) -> bool:
     def files(settings: Settings) -> list[object]:
         views, passes = _expected(settings, 1)
         formats = (settings.get(key) or None for key in _SAME_FILES)
-        return [len(views), _distinguishing_parts(passes), *formats]
+        return [len(views), _distinguishing_parts(passes), format_of_frames(settings), *formats]
 
     return OUTPUT_PATH_SETTING in old.keys() & new.keys() and files(old) == files(new)
 
@@ -98,6 +103,12 @@ def new_paths(paths: Iterable[str], origin: Origin, old: Settings, new: Settings
         return starts.get(start, "") + (rest if start in stems else _renumbered(rest, origin))
 
     return [moved(with_forward_slashes(path)) for path in paths]
+
+
+def is_picture_of(path: str, frame: int, settings: Settings) -> bool:
+    """Return whether a path is that of a frame itself, or of a view of it, and not of a pass."""
+    views, _ = _expected(settings, frame)
+    return with_forward_slashes(path).startswith(tuple(map(_stem, views)))
 
 
 def _stems(settings: Settings, frame: int) -> list[str]:

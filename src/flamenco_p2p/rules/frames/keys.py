@@ -6,6 +6,8 @@ import re
 from collections.abc import Collection, Container, Iterable, Mapping
 from typing import Final, NamedTuple
 
+from flamenco_p2p.in_blender.protocol.keys import KeySet
+
 KEYS_SINCE: Final = (4, 5)  # the version of Blender
 
 _SHARE_FOR_NOTHING: Final = 0.03  # of the render time
@@ -59,12 +61,15 @@ def known_pictures(
     return found
 
 
-def comparable_keys(recorded: Mapping[int, str], keys: Collection[str]) -> Mapping[int, str]:
+def comparable_keys(
+    recorded: Mapping[int, KeySet], keys: Collection[KeySet]
+) -> Mapping[int, KeySet]:
     """Return the keys that workers have recorded, if they evaluate the scene as this machine does.
 
     Another processor may round differently. Only an equal key shows that it does not.
     """
-    return {} if {*keys}.isdisjoint(recorded.values()) else recorded
+    own = {one.of_render for one in keys}
+    return recorded if any(one.of_render in own for one in recorded.values()) else {}
 
 
 def has_room_for_two(peak_bytes: int, available_bytes: int) -> bool:

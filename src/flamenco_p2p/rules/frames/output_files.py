@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 DEFAULT_FRAME_DIGITS: Final = 4  # appended by Blender to a name without "#"
 _LAST_HASHES: Final = re.compile(r"(#+)(?=[^#/\\]*$)")  # those in folder names are literal
 
+_VIDEO_FORMATS: Final = ("FFMPEG", "AVI_RAW", "AVI_JPEG")
 _VIDEO: Final = re.compile(r"\.(avi|dv|dvd|flv|mkv|mov|mp4|mpe?g|ogg|ogv|vob|webm)$", re.IGNORECASE)
 
 
@@ -48,6 +49,16 @@ def output_files(settings: Mapping[str, Any], frames: Collection[int]) -> Output
 def saves_only_passes(output_rules: str) -> bool:
     """Return whether a job leaves the checkbox of Blender's Output panel off."""
     return "only_passes=1" in output_rules.split("&")
+
+
+def renders_video(settings: Mapping[str, Any]) -> bool:
+    """Return whether a job's scene saves a video instead of pictures."""
+    return settings.get("format") in _VIDEO_FORMATS
+
+
+def format_of_frames(settings: Mapping[str, Any]) -> str:
+    """Return the format in which machines save a job's frames."""
+    return "PNG" if renders_video(settings) else str(settings.get("format") or "")
 
 
 def is_video(path: str) -> bool:

@@ -11,21 +11,10 @@ from typing import Final
 from flamenco_p2p.farm.completion import OpenedFile
 from flamenco_p2p.farm.notices import Notice, remarks
 from flamenco_p2p.farm.text import join_names, truncate
+from flamenco_p2p.in_blender.protocol.shared_files import was_saved_again
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 
 JOB_TYPES: Final = ("simple-blender-render",)  # their frames come from the submitted file itself
-_ROUNDED_MS: Final = 2000  # machines may see the time of one file with different precision
-
-
-def _is_same_version(one: OpenedFile, other: OpenedFile) -> bool:
-    is_rounded = one.mtime_ms % 1000 == 0 or other.mtime_ms % 1000 == 0
-    tolerance_ms = _ROUNDED_MS if is_rounded else 1
-    return one.size == other.size and abs(one.mtime_ms - other.mtime_ms) <= tolerance_ms
-
-
-def _was_saved_again(opened: OpenedFile, submitted: Sequence[OpenedFile]) -> bool:
-    namesakes = [one for one in submitted if one.name == opened.name]
-    return bool(namesakes) and not any(_is_same_version(one, opened) for one in namesakes)
 
 
 def saved_again_notice(
@@ -34,8 +23,9 @@ def saved_again_notice(
     """`results`: the files that a Blender had opened, with the frames that were made from them."""
     names: set[str] = set()
     frames: set[int] = set()
+    versions = [one.version for one in submitted]
     for opened, made in results:
-        if changed := {one.name for one in opened if _was_saved_again(one, submitted)}:
+        if changed := {one.name for one in opened if was_saved_again(one.version, versions)}:
             names |= changed
             frames.update(made)
     if not frames:

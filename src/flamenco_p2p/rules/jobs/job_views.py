@@ -92,6 +92,7 @@ class JobFacts(Struct, frozen=True, kw_only=True):
     remarks: Sequence[Notice] = ()
     holds: HoldSummary | None = None
     kept: KeptFrames | None = None
+    finished_again: int = 0  # frames that are made from raw passes
     earlier_results: EarlierResults | None = None
     delivery: Notice | None = None
     follows_failure: bool = False  # a job earlier in its chain has failed, or was canceled
@@ -112,7 +113,8 @@ class JobFacts(Struct, frozen=True, kw_only=True):
 def job_view(facts: JobFacts) -> JobView:
     job, summary = facts.job, facts.summary
     notices = (*_waiting(facts), *_failures(facts), *_prospects(facts), *_results(facts))
-    urging = (one for one in notices if one.code != codes.KEPT)  # nothing is left to do there
+    settled = codes.KEPT, codes.FINISHED_AGAIN  # nothing is left to do there
+    urging = (one for one in notices if one.code not in settled)
     actions = [*_retry(facts), *(one for notice in urging for one in notice.actions)]
     share = summary.done / max(1, summary.total)
     view = counted_view(job.status, summary, share, notices, next_action(actions))
@@ -333,6 +335,9 @@ def _results(facts: JobFacts) -> Iterator[JobNotice]:
         too = Action(ActionKind.RENDER_FRAMES, "Render the kept frames, too", kept.frames)
         offers = [] if facts.job.status is JobStatus.CANCELED else [too]
         yield shown(kept_notice(kept), Topic.OTHER, Severity.INFO, *offers)
+    if facts.finished_again:
+        notice = Notice(codes.FINISHED_AGAIN, {"frames": count_noun(facts.finished_again, "frame")})
+        yield shown(notice, Topic.OTHER, Severity.INFO)
     if facts.holds:
         yield shown(said(facts.holds.sentence, codes.HOLDS), Topic.OTHER, Severity.INFO)
     if earlier := facts.earlier_results:

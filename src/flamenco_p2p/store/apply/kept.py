@@ -10,6 +10,7 @@ from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import AttemptId, TaskKey, WorkerId
+from flamenco_p2p.farm.jobs import FIRST_EPOCH
 from flamenco_p2p.farm.notices.remarks import KEPT_DIFFERS
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.store.apply import tasks
@@ -53,12 +54,18 @@ def begin_delivery(work: UnitOfWork, job: JobRow) -> None:
 def disproved(
     work: UnitOfWork, job: JobRow, decision: jd.CompleteTask | jd.CompleteWithResults
 ) -> tuple[int, ...]:
-    """Return all kept tasks if a completed one has another picture than it was proved to have."""
+    """Return all tasks that rest on keys, if a frame has another picture than its key has said.
+
+    Frames that were being finished again at that moment follow when they arrive.
+    """
     if not job.keeps:
         return ()
     results = (decision, *(decision.batch if isinstance(decision, jd.CompleteWithResults) else ()))
-    codes = (notice.code for one in results if one.completion for notice in one.completion.notices)
-    return _kept_tasks(work, job) if KEPT_DIFFERS in codes else ()
+    completions = [one.completion for one in results if one.completion]
+    differs = any(notice.code == KEPT_DIFFERS for one in completions for notice in one.notices)
+    is_late = job.epoch > FIRST_EPOCH and any(one.finished_again for one in completions)
+    rows = work.db.execute(tasks.TASKS["finished_again"], (job.id,)) if differs or is_late else ()
+    return (*(no for (no,) in rows), *(_kept_tasks(work, job) if differs else ()))
 
 
 def _kept_tasks(work: UnitOfWork, job: JobRow) -> tuple[int, ...]:

@@ -237,7 +237,7 @@ def _complete_attempt(
     if completion and completion.notices and work.level < CAUSES:
         completion = structs.replace(completion, notices=())
     if completion and work.level < FRAME_KEYS:
-        completion = structs.replace(completion, keys=(), opened=())
+        completion = structs.replace(completion, keys=(), opened=(), raw_passes=None)
     if completion and completion.undivided:
         _note_if_undivided(work, task.job)
         completion = structs.replace(completion, undivided=False)  # older members store none

@@ -172,12 +172,12 @@ class TaskHistory(Reads):
         return {one for (text,) in rows for one in schema.VERDICTS.read(text)}
 
     @query
-    def tasks_for_holds(
+    def untried_frame_tasks(
         self, db: sqlite3.Connection, job: Job
     ) -> list[tuple[Sequence[int], Position]]:
-        """Return the frames and positions of the unfinished tasks that may become copies."""
+        """Return the frames and positions of the tasks that have neither ended nor begun anew."""
         rows = with_roles(
-            db, HISTORY["tasks_for_holds"], (job.id, first_epoch(job.requeued, job.restarted))
+            db, HISTORY["untried_frame_tasks"], (job.id, first_epoch(job.requeued, job.restarted))
         )
         return [(listed_frames(text), (-priority, no)) for no, priority, text in rows if text]
 

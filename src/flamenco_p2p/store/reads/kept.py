@@ -11,7 +11,8 @@ from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.kept import FinishedFrame
 from flamenco_p2p.rules.frames.blender_arguments import FrameNames
-from flamenco_p2p.rules.frames.frame_state import by_frame
+from flamenco_p2p.rules.frames.frame_state import FrameState, by_frame
+from flamenco_p2p.rules.frames.raw_passes import OwnedFrame
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.farm import Reads, query
 from flamenco_p2p.store.reads.frames import frame_states
@@ -58,6 +59,26 @@ class KeptReads(Reads):
                 peak_bytes=completion.peak_bytes,
                 key=next((one for one in completion.keys if one.frame == frame), None),
                 opened=completion.opened,
+                has_raw_passes=frame in _pass_names(state),
+                is_finished_again=bool(completion.finished_again),
             )
             found.append(finished)
         return found
+
+    @query
+    def raw_passes(self, db: sqlite3.Connection, job: JobId) -> dict[int, tuple[OwnedFrame, int]]:
+        """Return who has saved the passes of a job's frames, and when each frame was completed."""
+        return {
+            frame: (OwnedFrame(state.worker, frame, name), state.ended_ms)
+            for frame, state in by_frame(frame_states(db, job)).items()
+            if state.worker and not state.is_earlier and (name := _pass_names(state).get(frame))
+        }
+
+    @query
+    def finished_again(self, db: sqlite3.Connection, job: JobId) -> int:
+        """Return how many of a job's frames are made from raw passes."""
+        return len(db.execute(TASKS["finished_again"], (job,)).fetchall())
+
+
+def _pass_names(state: FrameState) -> dict[int, str]:
+    return dict(passes.names) if (passes := state.completion.raw_passes) else {}

@@ -69,7 +69,7 @@ SELECT job_id FROM jobs WHERE mod >= ? AND complete = 1
 SELECT task_no FROM tasks WHERE job_id = ? AND tasks.role IN ('test', 'probe')
 -- name: verdicts
 SELECT verdicts FROM tasks INDEXED BY tasks_judged WHERE job_id = ? AND verdicts <> ''
--- name: tasks_for_holds
+-- name: untried_frame_tasks
 SELECT task_no, priority, tasks.frames FROM tasks
  WHERE job_id = ? AND type = 'blender' AND state = 0 AND failed_at = 0 AND epoch <= ?
 -- name: failed_attempts

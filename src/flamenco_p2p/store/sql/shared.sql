@@ -28,10 +28,12 @@ tasks.task_no, tasks.role, tasks.frames, steps, state, coalesce(completion, ''),
   FROM jobs CROSS JOIN tasks USING (job_id) @join_counted
 -- part: copied
 coalesce(json_extract(nullif(completion, ''), '$.holds.copied'), 0)
+-- part: finished_again
+coalesce(json_extract(nullif(completion, ''), '$.raw_passes.finished_again'), 0)
 -- part: is_kept
 (attempts.worker_id = x'')
 -- part: reused
-(@copied + coalesce(json_extract(nullif(completion, ''), '$.skipped'), 0) + @is_kept)
+(@copied + @finished_again + coalesce(json_extract(nullif(completion, ''), '$.skipped'), 0) + @is_kept)
 -- part: made
 (SELECT tasks.job_id, tasks.task_no, tasks.epoch, tasks.away, results.path, results.sha, results.size
    FROM tasks JOIN results ON results.job_id = tasks.job_id AND results.task_no = tasks.task_no

@@ -27,6 +27,9 @@ SELECT DISTINCT task_no FROM attempts CROSS JOIN tasks USING (job_id, task_no, e
 -- name: kept
 SELECT task_no FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
  WHERE job_id = ? AND state = 3 AND @is_kept ORDER BY task_no
+-- name: finished_again
+SELECT task_no FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
+ WHERE job_id = ? AND state = 3 AND @finished_again AND @is_counted ORDER BY task_no
 -- name: untried
 SELECT epoch, commands FROM tasks JOIN task_commands USING (job_id, task_no)
  WHERE job_id = ? AND task_no = ? AND state = 0 AND failed_at = 0 AND before = 0

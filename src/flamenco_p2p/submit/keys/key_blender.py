@@ -23,7 +23,7 @@ from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.in_blender.protocol.shot_keys import KeyAnswer, KeyRequest
 from flamenco_p2p.rules.files.transfer_mode import CHECKOUT_REFERENCE
-from flamenco_p2p.rules.frames.output_files import saves_only_passes
+from flamenco_p2p.rules.frames.output_files import format_of_frames, saves_only_passes
 from flamenco_p2p.rules.frames.overrides import override_script
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.job_settings import IDLE_S, running_blender
@@ -34,7 +34,6 @@ from flamenco_p2p.system.process_activity import idle_timeout
 
 log = logging.getLogger(__name__)
 
-_VIDEO_FORMATS: Final = ("FFMPEG", "AVI_RAW", "AVI_JPEG")  # their frames are PNG files
 _LOGGED_BYTES: Final = 2000
 
 
@@ -148,7 +147,7 @@ def _request(
         scene=settings.get("scene") or "",
         scene_library=settings.get("scene_library") or "",
         overrides=override_script(files.overrides) if files.overrides else "",
-        format="PNG" if settings.get("format") in _VIDEO_FORMATS else settings.get("format", ""),
+        format=format_of_frames(settings),
         addons={one.module: one.title or one.module for one in addons},
         answer_path=str(answer),
     )

@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from operator import attrgetter
 from statistics import fmean
 from typing import Final
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import single_error
-from flamenco_p2p.farm.kept import Origin
+from flamenco_p2p.farm.kept import FinishedFrame, Origin
+from flamenco_p2p.in_blender.protocol.keys import KeySet
+from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
 from flamenco_p2p.rules.frames import keys as rules
+from flamenco_p2p.rules.frames.output_files import renders_video
 from flamenco_p2p.submit.keys.key_blender import KeyBlender, ShotFiles
 from flamenco_p2p.submit.keys.stored_keys import StoredKeys, read_keys, save_keys
 from flamenco_p2p.submit.keys.versions import Version, files_of
@@ -23,15 +27,20 @@ _FAILED: Final = "a missing or failing Blender on the submitting machine"
 
 @dataclass(eq=False)
 class KeySearch:
-    """One search. `keys`: those of the new version. `obstacle`: what prevents them, or ""."""
+    """One search. `keys`: those of the new version. `obstacle`: what prevents them, or "".
+
+    `pixels`: the format of its frames, once there are keys.
+    """
 
     _blender: KeyBlender
     _comparison: Comparison
     _new: ShotFiles
     _versions: Sequence[Version]
-    keys: dict[int, str] = field(default_factory=dict)
+    keys: dict[int, KeySet] = field(default_factory=dict)
     maker: str = ""
     obstacle: str = ""
+    pixels: PixelFormat | None = None
+    _can_finish_again: bool = False
     _stamps: dict[int, dict[str, str]] = field(default_factory=dict)
     _made: dict[str, StoredKeys] = field(default_factory=dict)  # on this machine, by job
     _given_up: set[str] = field(default_factory=set)  # jobs that get no more keys
@@ -65,8 +74,36 @@ class KeySearch:
         """Return where the frames can come from whose keys are known."""
         return [
             Origin(frame, *picture, {} if picture.frame == frame else self._stamps[frame])
-            for frame, picture in sorted(self._found().items())
+            for frame, picture in sorted((self.for_video() | self._same_files()).items())
         ]
+
+    def for_video(self) -> dict[int, rules.Picture]:
+        """Return the frames of a video whose pictures exist only with other channels or depth."""
+        if not renders_video(self._new.source.job["settings"]):
+            return {}
+        found, same = self._pictures(attrgetter("of_look")), self._same_files()
+        return {frame: picture for frame, picture in found.items() if frame not in same}
+
+    def raw_passes(self) -> dict[int, tuple[str, FinishedFrame]]:
+        """Return the frames that a machine has raw passes for, each with its job and old frame."""
+        versions = self._versions if self._can_finish_again else ()
+        with_passes = {
+            version.source.job_id: {
+                one.frame: one for one in version.finished.frames if one.has_raw_passes
+            }
+            for version in versions
+        }
+        earlier = {
+            version.source.job_id: {
+                frame: keys.of_render
+                for frame, keys in self._keys_of(version).items()
+                if frame in with_passes[version.source.job_id]
+            }
+            for version in versions
+        }
+        own = {frame: keys.of_render for frame, keys in self.keys.items()}
+        found = rules.known_pictures(own, earlier, may_move=own)
+        return {frame: (job, with_passes[job][old]) for frame, (job, old) in found.items()}
 
     def decided_frames(self, job_id: str) -> set[int]:
         """Return the frames that have a key both now and in an earlier job."""
@@ -76,18 +113,30 @@ class KeySearch:
     def _frame_s(self) -> float:
         """Return the mean render time of the last version that has rendered anything."""
         for version in self._versions:
-            if times := [one.took_ms for one in version.finished.frames if one.took_ms]:
+            rendered = (one for one in version.finished.frames if not one.is_finished_again)
+            if times := [one.took_ms for one in rendered if one.took_ms]:
                 return fmean(times) / 1000
         return 0.0
 
-    def _found(self) -> dict[int, rules.Picture]:
-        earlier = {one.source.job_id: self._keys_of(one) for one in self._versions}
-        return rules.known_pictures(self.keys, earlier, self._stamps)
+    def _found(self) -> set[int]:
+        """Return the frames that need no render."""
+        return {*self._same_files(), *self.for_video(), *self.raw_passes()}
 
-    def _keys_of(self, version: Version) -> dict[int, str]:
+    def _same_files(self) -> dict[int, rules.Picture]:
+        return self._pictures(attrgetter("of_file"))
+
+    def _pictures(self, key: Callable[[KeySet], str]) -> dict[int, rules.Picture]:
+        def chosen(keys: Mapping[int, KeySet]) -> dict[int, str]:
+            return {frame: key(one) for frame, one in keys.items()}
+
+        versions = (one for one in self._versions if one.has_pictures)
+        earlier = {one.source.job_id: chosen(self._keys_of(one)) for one in versions}
+        return rules.known_pictures(chosen(self.keys), earlier, self._stamps)
+
+    def _keys_of(self, version: Version) -> dict[int, KeySet]:
         """The key that a worker has recorded is that of the file which it has really opened."""
         own = (one.key for one in version.finished.frames if one.key)
-        recorded = {one.frame: one.key for one in own if one.maker == self.maker}
+        recorded = {one.frame: one.keys for one in own if one.maker == self.maker}
         made = self._made[version.source.job_id].of_maker(self.maker)
         usable = {frame: key for frame, key in made.items() if frame in version.as_submitted}
         return {**usable, **rules.comparable_keys(recorded, self.keys.values())}
@@ -100,7 +149,8 @@ class KeySearch:
         if answer is None or answer["obstacle"]:
             self.keys, self.obstacle = {}, answer["obstacle"] if answer else _FAILED
             return True
-        self.maker = answer["maker"]
+        self.maker, self.pixels = answer["maker"], answer["pixels"]
+        self._can_finish_again = answer["can_finish_again"]
         self.keys |= answer["keys"]
         self._stamps |= answer["stamps"]
         return True

@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
+from flamenco_p2p.in_blender.protocol.keys import KeySet
 from flamenco_p2p.submit.job_sources import JobSources
 from flamenco_p2p.system.disk import read_json, write_quickly
 
@@ -19,9 +20,9 @@ _FOLDER: Final = "keys"
 
 class StoredKeys(Struct, frozen=True):
     maker: str
-    keys: dict[int, str]
+    keys: dict[int, KeySet]
 
-    def of_maker(self, maker: str) -> dict[int, str]:
+    def of_maker(self, maker: str) -> dict[int, KeySet]:
         return self.keys if maker == self.maker else {}
 
 

@@ -1,4 +1,4 @@
-"""The earlier versions whose pictures a submission may take, and where their files are."""
+"""The earlier versions whose pictures or raw passes a submission may take, and their files."""
 
 from __future__ import annotations
 
@@ -28,6 +28,7 @@ class Version(NamedTuple):
     source: JobSource
     finished: FinishedFrames
     as_submitted: set[int]  # the frames for which keys can be made from its files
+    has_pictures: bool  # that the new version could keep; else it only has raw passes
 
 
 async def versions_for_keys(comparison: Comparison, new: JobSource, most: int) -> list[Version]:
@@ -38,21 +39,30 @@ async def versions_for_keys(comparison: Comparison, new: JobSource, most: int) -
     found: list[Version] = []
     # Other numbers may be other shots, so the file's own jobs come first.
     for old in sorted(jobs, key=lambda one: not one.is_its_blend(new.wanted.blendfile)):
-        if not (_renders_alike(old, new) and await _has_its_frames(comparison, old, jobs)):
+        if not (_renders_alike(old, new) and await _still_counts(comparison, old)):
             continue
         finished = await comparison.finished_frames(old.job_id)
+        has_pictures = await _has_pictures_for(comparison, old, new, jobs)
+        is_useful = has_pictures or any(one.has_raw_passes for one in finished.frames)
         is_same_series = all(one.finished.blender == finished.blender for one in found)
-        if is_same_series and _has_usable_pictures(old, finished, new):
+        if is_useful and is_same_series and _has_usable_frames(old, finished, new):
             own = await earlier_versions.frames_of_submitted_files(comparison, old, finished.frames)
-            found.append(Version(old, finished, own))
+            found.append(Version(old, finished, own, has_pictures))
         if len(found) == most:
             break
     return found
 
 
-async def _has_its_frames(comparison: Comparison, old: JobSource, jobs: list[JobSource]) -> bool:
+async def _still_counts(comparison: Comparison, old: JobSource) -> bool:
+    is_deleted = await comparison.status(old.job_id) == "deleted"
+    return not (is_deleted or await comparison.other_overrides(old))
+
+
+async def _has_pictures_for(
+    comparison: Comparison, old: JobSource, new: JobSource, jobs: list[JobSource]
+) -> bool:
     """The farm does not notice if another job replaces the frames in a shared folder."""
-    if await comparison.status(old.job_id) == "deleted" or await comparison.other_overrides(old):
+    if not has_same_files(old.job["settings"], new.job["settings"]):
         return False
     return bool(old.output) or not await comparison.replaced(old, jobs)
 
@@ -67,11 +77,10 @@ def _renders_alike(old: JobSource, new: JobSource) -> bool:
         _can_have_keys(old)
         and earlier_versions.has_same_settings(old, new)
         and not earlier_versions.other_surroundings(old, new)
-        and has_same_files(old.job["settings"], new.job["settings"])
     )
 
 
-def _has_usable_pictures(old: JobSource, finished: FinishedFrames, new: JobSource) -> bool:
+def _has_usable_frames(old: JobSource, finished: FinishedFrames, new: JobSource) -> bool:
     """A file may have been saved since by the newer Blender that has rendered it."""
     need = new.job.get("blender", {})
     if finished.blender and tuple(map(int, finished.blender.split("."))) < KEYS_SINCE:

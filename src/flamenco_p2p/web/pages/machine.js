@@ -119,9 +119,10 @@ function nodeDetails(node) {
 }
 
 /** Return how much space the files of jobs take, and what for. @param {any} files */
-function storedFiles({ used_bytes: used, quota_bytes: limit, kept }) {
+function storedFiles({ used_bytes: used, raw_passes_bytes: passes, quota_bytes: limit, kept }) {
   const needed = kept.length ? `${counted(kept.length, 'job')} still ${kept.length === 1 ? 'needs' : 'need'} some of them.` : 'No job needs them now; they are deleted when the space is needed.';
-  return `It stores ${formatSize(used)} of jobs’ files; its limit is ${formatSize(limit)}. ${used ? needed : ''}`;
+  const ofPasses = passes ? `, ${formatSize(passes)} of them raw passes` : '';
+  return `It stores ${formatSize(used)} of jobs’ files${ofPasses}; its limit is ${formatSize(limit)}. ${used ? needed : ''}`;
 }
 
 /** Return what the machine did in the last hours, and for which jobs. @param {Worker} worker */

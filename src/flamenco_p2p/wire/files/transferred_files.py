@@ -224,10 +224,11 @@ class NodeFiles(Struct, frozen=True, kw_only=True):
 
     `quota_bytes`: the most space that they may take. `free_bytes`: free space on the disk.
     `coming`: downloads; `going`: uploads to other nodes. `trouble`: why files cannot be copied, in
-    a sentence.
+    a sentence. `raw_passes_bytes`: the part of `used_bytes` that only speeds up later versions.
     """
 
     used_bytes: int
+    raw_passes_bytes: int = 0
     quota_bytes: int
     free_bytes: int
     kept: list[KeptForJob]

@@ -1,4 +1,4 @@
-"""Collect what an open Blender says that its frames are made from: keys, and shared files."""
+"""Collect what an open Blender says that its frames are made from: keys, passes and files."""
 
 from __future__ import annotations
 
@@ -8,7 +8,9 @@ import msgspec
 from msgspec import structs
 
 from flamenco_p2p.farm.completion import OpenedFile, RecordedKey
+from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.in_blender.protocol import lines
+from flamenco_p2p.in_blender.protocol.raw_passes import PassFacts
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 
 
@@ -19,6 +21,7 @@ class FrameSources:
         self.is_making_keys = False
         self._identity = identity
         self._keys: list[RecordedKey] = []
+        self._passes: list[PassFacts] = []
         self._opened: list[OpenedFile] = []
 
     def add(self, line: str) -> bool:
@@ -31,6 +34,10 @@ class FrameSources:
                 key = line.removeprefix(lines.FRAME_KEY)
                 self._keys.append(msgspec.json.decode(key, type=RecordedKey))
                 return True
+            if line.startswith(lines.RAW_PASSES):
+                facts = line.removeprefix(lines.RAW_PASSES)
+                self._passes.append(msgspec.json.decode(facts, type=PassFacts))
+                return True
             if line.startswith(lines.OPENED_FILES):
                 files = line.removeprefix(lines.OPENED_FILES)
                 self._opened = msgspec.json.decode(files, type=list[OpenedFile])
@@ -41,6 +48,14 @@ class FrameSources:
         """Return the keys since the last call, as far as they fit into a report."""
         keys, self._keys = self._keys, []
         return keys[:MAX_AT_ONCE]
+
+    def take_raw_passes(self) -> PassReport:
+        """Return the raw passes since the last call, as far as they fit into a report."""
+        passes, self._passes = self._passes[:MAX_AT_ONCE], []
+        return PassReport(
+            names=tuple((one["frame"], one["name"]) for one in passes),
+            finished_again=sum(one["is_finished_again"] for one in passes),
+        )
 
     def opened(self) -> list[OpenedFile]:
         """Return the .blend and its libraries; none if they are unknown, or too many."""

@@ -20,6 +20,7 @@ from flamenco_p2p.files.artist_profile import profile_of_checkout
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.in_blender.protocol.frames import HoldRequest, ImageRequest
+from flamenco_p2p.in_blender.protocol.raw_passes import PassRequest
 from flamenco_p2p.rules.frames.batches import BATCH_LIMIT_S
 from flamenco_p2p.rules.frames.blender_arguments import render_commands, split_at_script_arguments
 from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
@@ -235,6 +236,7 @@ async def _render(
                 "checkout": "" if context.folders is None else context.folders.checkout,
                 "output_rules": rules,
                 "holds": _hold_request(context.hold_order),
+                "raw_passes": await _pass_request(context),
                 "image": _image_request(image, request.setup, context),
             },
             # Add-ons may remember anything, and Cycles reads its arguments only once.
@@ -247,6 +249,7 @@ async def _render(
         if is_batch or context.resident_blender.on_card > 1:
             raise
         await context.log(f"note: a new Blender renders this again, as an open one failed: {error}")
+        context.pass_order = None  # raw passes may be the cause
         await _move_stale_frames_aside(patterns, context)
         is_plain = isinstance(error, CannotStayOpen) and not is_range
         plain = _command_line(program, [*opens, *REPORT_OPEN_FILE, *_portable_arguments(args)])
@@ -295,6 +298,14 @@ def _hold_request(order: HoldOrder | None) -> HoldRequest | None:
     return HoldRequest(
         round=order.round, frames=order.frames, known=order.known, is_checked=order.is_checked
     )
+
+
+async def _pass_request(context: CommandContext) -> PassRequest | None:
+    if (order := context.pass_order) is None or context.file_provider is None:
+        return None
+    folder, room_bytes = await context.file_provider.room_for_raw_passes()
+    submitted = [one.version for one in order.submitted]
+    return PassRequest(folder=folder, room_bytes=room_bytes, names=order.names, submitted=submitted)
 
 
 def _image_request(

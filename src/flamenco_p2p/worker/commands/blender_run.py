@@ -160,6 +160,7 @@ class BlenderRun:
                     raise OpenBlenderFailed.like(error) from error
                 raise
         context.keys, context.opened = self._sources.take_keys(), self._sources.opened()
+        context.raw_passes = self._sources.take_raw_passes()
 
     async def _request_batch(self, setup: Setup, request: RenderRequest) -> None:
         """Render frames of which each counts by itself; no other Blender may continue them."""
@@ -180,6 +181,7 @@ class BlenderRun:
             await self._check_kept_frames()
             await self._report_reads(paths)
             self._context.keys = self._sources.take_keys()
+            self._context.raw_passes = self._sources.take_raw_passes()
             self._context.frame_finished(paths)
         self._remarked.clear()
         await self._context.log(f"{self._program} goes on with the next frame of its batch.")

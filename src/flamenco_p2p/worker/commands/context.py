@@ -18,10 +18,11 @@ from msgspec import Struct, structs
 from flamenco_p2p.farm.completion import OpenedFile, Read, RecordedKey
 from flamenco_p2p.farm.devices import OVERRIDABLE, DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.farm.files import TaskFolders
+from flamenco_p2p.farm.files import TaskFileProvider, TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
-from flamenco_p2p.farm.jobs import FrameProgress
+from flamenco_p2p.farm.jobs import FrameProgress, PassOrder
 from flamenco_p2p.farm.notices import Notice, Value, errors, said
+from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.blend_file import read_blender_version
 from flamenco_p2p.in_blender.protocol.lines import OBSERVED
@@ -82,6 +83,8 @@ class TaskSetup(Struct, frozen=True, kw_only=True):
     oom_score_adjust: int | None  # see `capacity.with_oom_score`
     measured: Callable[[FrameCost | None], None]  # takes what a frame has cost; None: unknown
     hold_order: HoldOrder | None = None
+    pass_order: PassOrder | None = None
+    file_provider: TaskFileProvider | None = None
     is_repeated: bool = False  # the farm may show pictures of earlier results
     job_id: str = ""
 
@@ -108,6 +111,8 @@ class CommandContext:
     """Set by commands: what scripts have looked for."""
     keys: Sequence[RecordedKey] = ()
     """Set by commands: the known keys of the frames; in a batch, that of the finished frame."""
+    raw_passes = PassReport()
+    """Set by commands: those of the frames; in a batch, those of the finished frame."""
     opened: Sequence[OpenedFile] = ()
     """Set by commands: the shared files from which the frames were made."""
     frame_finished: Callable[[Sequence[str]], None] | None = None
@@ -121,6 +126,7 @@ class CommandContext:
         self.on_start, self.on_end = setup.slot.add, setup.slot.remove  # with a process id
         self.stopwatch, self.job_id = stopwatch, setup.job_id
         self.hold_order, self.is_repeated = setup.hold_order, setup.is_repeated
+        self.pass_order, self.file_provider = setup.pass_order, setup.file_provider
         self.holds = HoldReport()  # commands add to it
 
     async def log(self, line: str) -> None:

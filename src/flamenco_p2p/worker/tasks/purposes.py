@@ -19,6 +19,7 @@ from flamenco_p2p.farm.holds import HoldReport
 from flamenco_p2p.farm.ids import format_task_id
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.notices import Notice
+from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S, with_frames
 from flamenco_p2p.rules.frames.image_slices import with_slices
@@ -64,10 +65,12 @@ class _Frame(Struct):
     files: Sequence[OutputFile] = ()
     holds: HoldReport = HoldReport()
     keys: Sequence[RecordedKey] = ()
+    raw_passes: PassReport = PassReport()
 
     def result(self, peak_bytes: int) -> dict[str, object]:
         fields = completion_fields(peak_bytes, self.remarks, self.stopwatch.result(), self.holds)
-        return fields | {"keys": self.keys} if self.keys else fields
+        sources = {"keys": self.keys, "raw_passes": self.raw_passes}
+        return fields | {name: value for name, value in sources.items() if value}
 
 
 class Batch(Purpose, CommandContext):
@@ -174,7 +177,7 @@ class Batch(Purpose, CommandContext):
         self._present.holds, self.holds = self.holds, HoldReport()
         for frame in self._finished if self._present.holds.found else ():  # one list is enough
             frame.holds = frame.holds.without_frames()
-        self._present.keys = self.keys
+        self._present.keys, self._present.raw_passes = self.keys, self.raw_passes
         self._finished.append(self._present)
         following = self._task.batch[len(self._finished) - 1 :]
         self._begin_frame(following[0] if following else None)

@@ -114,6 +114,7 @@ class Purpose:
             undivided=commands.is_undivided,
             reads=commands.reads,
             keys=commands.keys,
+            raw_passes=commands.raw_passes,
             opened=() if commands.skipped_frames else commands.opened,  # another Blender made those
             preparation=run.stopwatch.preparation,
             jump=run.stopwatch.jump,
@@ -175,6 +176,8 @@ class TaskRun:
             measured=self._add_cost,
             job_id=task.job,
             hold_order=task.holds,
+            pass_order=task.raw_passes,
+            file_provider=self.file_provider,
             is_repeated=max([task.epoch or 0, *(one.epoch for one in task.batch)]) > FIRST_EPOCH,
         )
         self.commands = TaskCommands(self)

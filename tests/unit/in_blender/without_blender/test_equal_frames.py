@@ -5,13 +5,14 @@ from dataclasses import dataclass
 
 from flamenco_p2p.in_blender.holds.equal_frames import EqualFrames
 from flamenco_p2p.in_blender.holds.kept_pictures import KeptPictures
-from flamenco_p2p.in_blender.protocol.keys import FrameKey
+from flamenco_p2p.in_blender.protocol.keys import FrameKey, KeySet
 
 
 def equal_frames(letters: str) -> EqualFrames:
     """Each letter is a key, from frame 1 on. Its case is the seed, and a dot is unknown."""
     equal = EqualFrames(range(1, len(letters) + 1))
-    equal.add({at: FrameKey(one, one.lower()) for at, one in enumerate(letters, 1) if one != "."})
+    known = {at: one for at, one in enumerate(letters, 1) if one != "."}
+    equal.add({at: FrameKey(KeySet("", "", one), one.lower()) for at, one in known.items()})
     return equal
 
 

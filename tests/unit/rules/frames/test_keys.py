@@ -2,6 +2,7 @@
 
 import pytest
 
+from flamenco_p2p.in_blender.protocol.keys import KeySet
 from flamenco_p2p.rules.frames import keys
 
 
@@ -36,9 +37,9 @@ def test_a_frame_with_unknown_metadata_only_takes_a_picture_of_its_number():
 
 
 def test_recorded_keys_count_once_one_of_them_is_equal():
-    recorded = {1: "a", 2: "b"}
-    assert keys.comparable_keys(recorded, ["b", "c"]) == recorded
-    assert keys.comparable_keys(recorded, ["c"]) == {}
+    recorded = {1: KeySet(*"abc"), 2: KeySet(*"def")}
+    assert keys.comparable_keys(recorded, [KeySet(*"dxy"), KeySet(*"ghi")]) == recorded
+    assert keys.comparable_keys(recorded, [KeySet(*"ghi")]) == {}
 
 
 def test_keys_get_a_small_share_of_the_render_time_and_less_than_they_save():

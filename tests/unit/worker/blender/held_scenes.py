@@ -42,7 +42,8 @@ def unnoticed_motion(since: int) -> str:
     motion = f"""
 bpy.data.objects["Cube"].driver_add("location", 2).driver.expression = "max(0, frame - {since}) / 4"
 """
-    key = "sys.modules['flamenco_p2p_in_blender.protocol.keys'].FrameKey('same', 'same')"
+    module = "sys.modules['flamenco_p2p_in_blender.protocol.keys']"
+    key = f"{module}.FrameKey({module}.KeySet('a', 'b', 'c'), 'same')"
     keys = f"key_search.make_keys = lambda _, frames, __: dict.fromkeys(frames, {key})"
     return motion + in_workers(keys)
 

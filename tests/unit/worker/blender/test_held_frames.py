@@ -7,7 +7,6 @@ import subprocess
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-import OpenEXR
 import pytest
 from msgspec import structs
 from PIL import Image
@@ -18,6 +17,7 @@ from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.forked_blender import OPTIONS
+from tests.picture_contents import contents
 from tests.unit.worker.blender.held_scenes import (
     FREE_KEYS,
     LOOP,
@@ -87,25 +87,6 @@ def run_tasks(context: RecordingContext, outputs: Path, tasks: Iterable[str]) ->
             await context.resident_blender.close()
 
     asyncio.run(run())
-
-
-def content(path: Path) -> object:
-    if path.suffix == ".exr":
-        with OpenEXR.File(str(path)) as file:
-            texts = dict(file.parts[0].header)
-            pixels = [one.pixels.tobytes() for part in file.parts for one in part.channels.values()]
-    else:
-        with Image.open(path) as image:
-            comments = [text for kind, text in getattr(image, "applist", ()) if kind == "COM"]
-            texts = image.info | dict(one.decode().split(":", 2)[1:] for one in comments)
-            pixels = image.tobytes()
-    return {
-        key: repr(text) for key, text in texts.items() if not key.endswith(("_time", "comment"))
-    }, hash(repr(pixels))
-
-
-def contents(folder: Path) -> dict[Path, object]:
-    return {path.relative_to(folder): content(path) for path in folder.rglob("*.*")}
 
 
 @pytest.mark.parametrize(

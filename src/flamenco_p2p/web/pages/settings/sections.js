@@ -17,7 +17,7 @@ export const SECTIONS = [
   {
     id: 'files', name: 'Files',
     words: 'Files are copied to the machines automatically, unless they are in a shared folder.',
-    settings: { shared_storage_path: 'Shared folder', 'jobs.keep_deleted': 'Keep deleted jobs for' },
+    settings: { shared_storage_path: 'Shared folder', 'jobs.keep_deleted': 'Keep deleted jobs for', 'files.raw_passes': 'Keep raw passes' },
     advanced: { 'files.lost_after': 'Re-render lost frames after', 'shaman.enabled': 'Uploads by Flamenco’s add-on', 'shaman.garbageCollect.maxAge': 'Keep unused files for', 'shaman.garbageCollect.period': 'Delete unused files every' },
   },
   {

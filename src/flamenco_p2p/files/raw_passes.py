@@ -1,0 +1,65 @@
+"""The folder in which this machine's Blenders keep raw passes. Everything here blocks.
+
+Its files may vanish at any moment: a frame without them is rendered.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+import shutil
+import threading
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from flamenco_p2p.in_blender.protocol.raw_passes import INCOMING_FOLDER, SUFFIX
+from flamenco_p2p.system.disk import delete_file
+
+_LONGEST_FRAME_S: Final = 7 * 86_400
+
+
+class RawPassFolder:
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self._lock = threading.Lock()
+        self._sizes: dict[str, int] = {}  # a name always has the same content
+
+    def size_bytes(self) -> int:
+        """Return the size of all passes. Only new files are looked at."""
+        try:
+            names = [name for name in os.listdir(self.path) if name.endswith(SUFFIX)]  # noqa: PTH208 -- there may be thousands
+        except OSError:
+            return 0
+        with self._lock:
+            known = self._sizes
+            self._sizes = {name: known.get(name) or self._size_of(name) for name in names}
+            return sum(self._sizes.values())
+
+    def _size_of(self, name: str) -> int:
+        try:
+            return (self.path / name).stat().st_size
+        except OSError:
+            return 0
+
+    def free(self, size: float = math.inf, *, unused_since_s: float = math.inf) -> None:
+        """Delete passes until they have freed `size` bytes, the longest unused first."""
+        files = []
+        for path in self.path.glob(f"*{SUFFIX}"):
+            with suppress(OSError):
+                status = path.stat()
+                files.append((status.st_mtime, status.st_size, path))
+        for used_s, file_bytes, path in sorted(files):
+            if size <= 0 or used_s >= unused_since_s:
+                break
+            with suppress(OSError):  # on Windows, a Blender may be reading it
+                delete_file(path)
+                size -= file_bytes
+
+    def delete_leftovers(self, before_s: float) -> None:
+        """Delete what ended Blenders have left. An empty folder may wait for a long frame."""
+        for folder in (self.path / INCOMING_FOLDER).glob("*"):
+            with suppress(OSError):
+                idle_s = 0 if any(folder.iterdir()) else _LONGEST_FRAME_S
+                if folder.stat().st_mtime < before_s - idle_s:
+                    shutil.rmtree(folder)

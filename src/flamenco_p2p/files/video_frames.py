@@ -1,0 +1,41 @@
+"""Tell whether a finished PNG file is as good as the one that a render would save for a video."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+from PIL import Image
+
+from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
+
+_HEADER_BYTES: Final = 26
+_DEPTH_AT, _COLOUR_TYPE_AT = 24, 25
+_MODES: Final = {0: "BW", 2: "RGB", 6: "RGBA"}  # by PNG's colour type
+_OPAQUE: Final = 255
+
+
+def pixel_format(path: Path) -> PixelFormat:
+    """Raises `ValueError` if it is no PNG file, and `OSError`. Blocks."""
+    with path.open("rb") as file:
+        header = file.read(_HEADER_BYTES)
+    if len(header) < _HEADER_BYTES or not header.startswith(b"\x89PNG"):
+        raise ValueError(f"{path.name} is no PNG file")
+    return PixelFormat(mode=_MODES.get(header[_COLOUR_TYPE_AT], ""), depth=header[_DEPTH_AT])
+
+
+def suits_video(path: Path, needed: PixelFormat) -> bool:
+    """Return whether it has as many bits, and the same channels or a needless alpha. Blocks.
+
+    Where a picture is transparent, its colours are not those that Blender saves without alpha.
+    """
+    try:
+        found = pixel_format(path)
+        if found["depth"] < needed["depth"]:
+            return False
+        if (found["mode"], needed["mode"]) != ("RGBA", "RGB"):
+            return found["mode"] == needed["mode"]
+        with Image.open(path, formats=["PNG"]) as picture:
+            return picture.getchannel("A").getextrema()[0] == _OPAQUE
+    except (OSError, ValueError, Image.DecompressionBombError):
+        return False

@@ -1,0 +1,84 @@
+"""Finish the frames of one open file from raw passes where that is possible, and save others'."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from typing import Any
+
+from ..console import print_lines
+from ..protocol import lines
+from ..protocol.raw_passes import PassFacts, PassRequest
+from ..protocol.shared_files import FileVersion, was_saved_again
+from ..rendering.frame_sequence import FrameSequence
+from .finishing import Finisher, intact_passes
+from .limits import why_no_passes
+from .pass_file import PassFile
+from .saving import PassSaver
+
+
+class FramePasses:
+    """`prepare` comes before each frame, and `note_saved` after it. `opened`: its shared files."""
+
+    def __init__(self, scene: Any, sequence: FrameSequence, opened: Sequence[FileVersion]) -> None:
+        self._scene = scene
+        self._sequence = sequence
+        self._opened = opened
+        self._obstacle = why_no_passes(scene)
+        self._saver = PassSaver(scene)
+        self._finisher = Finisher(scene)
+
+    async def prepare(self, frame: int, request: PassRequest | None) -> bool:
+        """Set Blender up for a frame; return whether it is finished again instead of rendered."""
+        file = self._passes_for(frame, request) if request is not None else None
+        if file is None:
+            await self.use_own_engine()
+        else:
+            if not self._finisher.is_open:
+                await self._sequence.interrupt()
+            self._finisher.use(file)
+            print_lines(f"Frame {frame} is finished again from its raw passes.")
+        was_saving = self._saver.is_saving
+        self._saver.prepare(None if file or self._why_not() else request)
+        if self._saver.is_saving != was_saving:
+            await self._sequence.close()
+        return file is not None
+
+    async def use_own_engine(self) -> None:
+        if self._finisher.is_open:
+            await self._sequence.interrupt()
+            self._finisher.close()
+
+    def note_saved(self, frame: int, request: PassRequest | None, seconds: float) -> None:
+        """Keep the passes of a frame that was rendered, and tell the node which ones it has."""
+        if request is None:
+            return
+        is_finished = self._finisher.is_open
+        name = dict(request["names"])[frame] if is_finished else self._saver.keep(request, seconds)
+        if name:
+            facts = PassFacts(frame=frame, name=name, is_finished_again=is_finished)
+            print_lines(f"{lines.RAW_PASSES}{json.dumps(facts)}")
+
+    def close(self) -> None:
+        """Give the scene its own settings again, after the end of its animation."""
+        self._finisher.close()
+        self._saver.prepare(None)
+
+    def _why_not(self) -> str:
+        if self._sequence.needs_earlier_frames:
+            return "a simulation or a script that may depend on earlier frames"
+        return self._obstacle
+
+    def _passes_for(self, frame: int, request: PassRequest) -> PassFile | None:
+        if (name := dict(request["names"]).get(frame)) is None:
+            return None
+        submitted = [FileVersion(*one) for one in request["submitted"]]
+        try:
+            if obstacle := self._why_not():
+                raise ValueError(f"raw passes do not work with {obstacle}")
+            if any(was_saved_again(one, submitted) for one in self._opened):
+                raise ValueError("the scene was saved again after its submission")
+            return intact_passes(self._scene, request["folder"], name)
+        except ValueError as why:
+            print_lines(f"Frame {frame} is rendered, as {why}.")
+            return None

@@ -1,0 +1,95 @@
+"""Tells workers when to save and use raw passes, and finds their owners.
+
+See `rules/frames/raw_passes`. The owners follow from the results of earlier jobs, so a new manager
+finds the same ones.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from msgspec import UNSET, structs
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.ids import JobId, WorkerId, parse_id
+from flamenco_p2p.farm.jobs import Assignment, Job, PassOrder
+from flamenco_p2p.farm.levels import RAW_PASSES
+from flamenco_p2p.farm.tasks import TaskRole
+from flamenco_p2p.manager.context import ManagerPart
+from flamenco_p2p.manager.work.claims import Claim, Extra
+from flamenco_p2p.manager.work.task_queue import Queue
+from flamenco_p2p.manager.workers.availability import CapableWorkers
+from flamenco_p2p.rules.frames import raw_passes as rules
+from flamenco_p2p.rules.frames.frame_ranges import listed_frames
+from flamenco_p2p.store.reads.kept import KeptReads
+
+
+@dataclass(eq=False)
+class RawPasses(ManagerPart):
+    _workers: CapableWorkers
+
+    async def order_for(
+        self, worker: WorkerId, assignment: Assignment, queue: Queue | None
+    ) -> PassOrder | None:
+        """Return what a worker may do. Second attempts and comparisons are always rendered."""
+        claim = self._claims.last_of(worker, assignment.task)
+        if queue is None or claim is None or isinstance(claim, Extra):
+            return None
+        if claim.pass_order is UNSET:  # a worker begins a reserved task anew if it has changed
+            claim.pass_order = await self._new_order(queue, claim, assignment)
+        order = claim.pass_order
+        if order is None or rules.may_finish_again(queue.job):
+            return order
+        return structs.replace(order, names=())
+
+    async def _new_order(
+        self, queue: Queue, claim: Claim, assignment: Assignment
+    ) -> PassOrder | None:
+        spec = queue.job.spec
+        is_frame = spec.type in rules.JOB_TYPES and assignment.role is TaskRole.FRAME
+        if not (is_frame and self._settings.now.raw_passes):
+            return None
+        if await self._reads.level() < RAW_PASSES:
+            return None
+        is_retry = claim.chosen is None or claim.chosen.again  # the passes may be the cause
+        tasks = () if is_retry else (assignment.task.no, *(one.task for one in assignment.batch))
+        owned = filter(None, (queue.passes.frame_of(task, claim.worker) for task in tasks))
+        names = tuple((one.frame, one.name) for one in owned)
+        return PassOrder(names=names, submitted=(spec.shared_files or ()) if names else ())
+
+    async def find_owners(self, queue: Queue) -> None:
+        """Give a queue its owners, before any of its tasks is chosen."""
+        if not queue.knows_owners:
+            queue.passes = rules.PassOwners(await self._owned_tasks(queue.job))
+            queue.knows_owners = True
+            self.await_owners(queue)
+
+    async def _owned_tasks(self, job: Job) -> list[tuple[tuple[int, int], rules.OwnedFrame]]:
+        if not (job.spec.finish_again and rules.may_finish_again(job)):
+            return []
+        frames: dict[int, rules.OwnedFrame] = {}
+        of_jobs: dict[str, dict[int, tuple[rules.OwnedFrame, int]]] = {}
+        for source in job.spec.finish_again.sources:
+            if source.job_id not in of_jobs:
+                earlier = JobId(parse_id(source.job_id) or b"")
+                of_jobs[source.job_id] = await KeptReads(self._reads).raw_passes(earlier)
+            for frame in listed_frames(source.frames):
+                owned, ended_ms = of_jobs[source.job_id].get(frame - source.shift, (None, 0))
+                if owned and ended_ms <= source.until_ms:
+                    frames[frame] = owned._replace(frame=frame)
+        tasks = await self._history.untried_frame_tasks(job)
+        return [(at, frames[some[0]]) for some, at in tasks if len(some) == 1 and some[0] in frames]
+
+    def await_owners(self, queue: Queue) -> None:
+        """Leave tasks only to owners that can work on them now."""
+        if not queue.passes:
+            return
+        job, state = queue.job, self._live_state
+        is_wanted = rules.may_finish_again(job) and self._settings.now.raw_passes
+        awake = map(state.worker, state.awake_workers() if is_wanted else ())
+        claims = (one for one in self._claims if one.task.job == job.id)
+        queue.passes.await_owners(
+            clock.steady_s(),
+            present={one.id for one in awake if self._workers.takes(one, job)},
+            busy={one.worker for one in claims if one.suspended_ms is None},
+        )

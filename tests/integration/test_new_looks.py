@@ -1,0 +1,164 @@
+"""Another look is finished from raw passes, and a video from earlier frames, without rendering."""
+
+from __future__ import annotations
+
+import shutil
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from flamenco_p2p.files.images import pixel_digest
+from tests.integration.studio import patiently
+from tests.integration.terminal import Farm
+from tests.integration.test_new_versions import SUBMIT, Shot, pictures
+from tests.projects.blenders import NEW, make
+
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
+
+CHANGED = "--changed-frames"
+
+
+@pytest.fixture(scope="module")
+def looks(tmp_path_factory):
+    make(NEW, folder := tmp_path_factory.mktemp("looks"), "make_looks")
+    return folder
+
+
+@pytest.fixture
+def shot(farm, looks):
+    return Shot(farm, looks)
+
+
+def finished_again(shot, job):
+    return shot.ask("GET", f"/jobs/{job['id']}").json().get("finished_again", 0)
+
+
+def raw_passes(farm):
+    return sorted((farm.data_dir / "raw-passes").glob("*.exr"))
+
+
+def video(job):
+    (file,) = Path(job["settings"]["render_output_path"]).parent.glob("*.mp4")
+    command = "ffmpeg", "-v", "error", "-i", file, "-f", "md5", "-"
+    return subprocess.run(command, check=True, capture_output=True).stdout
+
+
+@pytest.mark.parametrize("way", ["peer", "shared"])
+def test_each_new_look_equals_a_full_render(shot, way):
+    first = shot.render("--way", way)
+    for look in ("graded", "darker"):
+        shot.save(look)
+        second = shot.render(CHANGED, "--way", way)
+        assert finished_again(shot, second) == 8
+    assert len(raw_passes(shot.farm)) == 8
+    assert pictures(first) != pictures(second) == pictures(shot.render("--way", way))
+
+
+def test_the_submission_and_the_job_say_so_and_files_shows_the_size(shot):
+    shot.render()
+    shot.save("graded")
+    said = shot.farm.run(*SUBMIT, CHANGED, "--wait")
+    assert "only get the new look, without rendering: 1-8" in said.stdout + said.stderr
+    job = shot.farm.answer("jobs")[0]["id"]
+    assert "8 frames the new look" in " ".join(shot.farm.run("jobs", job).stdout.split())
+    size = sum(one.stat().st_size for one in raw_passes(shot.farm))
+    assert shot.farm.answer("files")["raw_passes_bytes"] == size > 0
+
+
+def test_file_output_nodes_follow(shot):
+    def passes():
+        return {one.name: pixel_digest(one) for one in shot.folder.rglob("*plain*.png")}
+
+    shot.render()
+    shot.save("graded with passes")
+    assert finished_again(shot, shot.render(CHANGED)) == len(finished := passes()) == 8
+    for one in shot.folder.rglob("*plain*.png"):
+        one.unlink()
+    shot.render()
+    assert finished == passes()
+
+
+def test_what_the_engine_sees_is_rendered(shot):
+    shot.render()
+    shot.save("graded and fixed")
+    second = shot.render(CHANGED)
+    assert finished_again(shot, second) == 7
+    assert pictures(second) == pictures(shot.render())
+    shot.save("with mist")
+    assert finished_again(shot, shot.render(CHANGED)) == 0
+
+
+def test_frames_whose_passes_are_deleted_or_damaged_are_rendered(shot):
+    shot.render()
+    deleted, flipped, cut, *_ = raw_passes(shot.farm)
+    deleted.unlink()
+    flipped.write_bytes(flipped.read_bytes()[:-4] + b"flip")
+    cut.write_bytes(cut.read_bytes()[:900])
+    shot.save("graded")
+    second = shot.render(CHANGED)
+    assert finished_again(shot, second) == 5
+    shutil.rmtree(shot.farm.data_dir / "raw-passes")
+    assert pictures(second) == pictures(shot.render())
+
+
+def test_passes_that_blender_cannot_write_do_not_fail_a_frame(shot):
+    shot.save("wide pixels")
+    job = shot.render()
+    assert (job["status"], len(pictures(job))) == ("completed", 8)
+    assert "rror" not in shot.farm.run("jobs", job["id"]).stdout
+
+
+def test_the_setting_switches_them_off(shot):
+    shot.farm.run("settings", "files.raw_passes", "false")
+    shot.render()
+    assert raw_passes(shot.farm) == []
+
+
+def test_a_later_override_or_a_shared_file_that_is_saved_again_is_rendered(shot):
+    options = "--way", "shared", CHANGED
+    shot.render(*options)
+    shot.save("graded")
+    job = shot.farm.answer(*SUBMIT, *options, "--paused")
+    shot.save("graded and fixed")
+    shot.farm.run("resume", job["id"])
+    shot.farm.run("wait", job["id"])
+    assert finished_again(shot, job) == 0
+    shot.save("darker")
+    job = shot.farm.answer(*SUBMIT, *options, "--paused")
+    shot.farm.run("override", job["id"], "samples=2")
+    shot.farm.run("resume", job["id"])
+    shot.farm.run("wait", job["id"])
+    assert finished_again(shot, job) == 0
+
+
+@pytest.mark.parametrize("first", ["first", "deeper"])
+def test_pictures_become_a_video_without_a_render_or_raw_passes(shot, first):
+    shot.farm.run("settings", "files.raw_passes", "false")
+    shot.save(first)
+    shot.render()
+    for version in ("video", "other codec"):
+        shot.save(version)
+        job = shot.farm.answer("submit", "shot/shot.blend", CHANGED, "--wait")
+        assert shot.kept(job)["count"] == 8
+    if first == "first":
+        assert video(job) == video(shot.farm.answer("submit", "shot/shot.blend", "--wait"))
+
+
+@pytest.mark.parametrize("first", ["first", "deeper"])
+def test_the_check_of_kept_frames_accepts_pictures_for_a_video(shot, first):
+    shot.save(first)
+    shot.render()
+    shot.save("fixed video")
+    job = shot.farm.answer("submit", "shot/shot.blend", CHANGED, "--wait")
+    assert shot.kept(job)["count"] >= 4
+
+
+def test_transparent_pictures_are_not_kept_for_a_video_without_alpha(shot):
+    shot.save("transparent")
+    shot.render()
+    shot.save("transparent video")
+    job = shot.farm.answer("submit", "shot/shot.blend", CHANGED, "--wait")
+    assert (shot.kept(job), finished_again(shot, job)) == (None, 8)
+    assert video(job) == video(shot.farm.answer("submit", "shot/shot.blend", "--wait"))

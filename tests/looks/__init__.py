@@ -1,0 +1,1 @@
+"""Frames that are finished again from raw passes must equal those of Blender alone."""
