@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import shutil
-import signal
 import subprocess
 from pathlib import Path
 
 import pytest
 
 from flamenco_p2p.files.images import pixel_digest
-from tests.integration.studio import patiently
-from tests.integration.terminal import Farm
+from tests.integration.studio import final_status
 from tests.integration.test_new_versions import SUBMIT, Shot, pictures
 from tests.projects.blenders import NEW, make
 
@@ -28,11 +26,26 @@ def looks(tmp_path_factory):
 
 @pytest.fixture
 def shot(farm, looks):
+    for one in raw_passes(farm):
+        one.unlink()
     return Shot(farm, looks)
+
+
+@pytest.fixture
+def switched_off(farm):
+    farm.run("settings", "files.raw_passes", "false")
+    yield
+    farm.run("settings", "files.raw_passes", "true")
 
 
 def finished_again(shot, job):
     return shot.ask("GET", f"/jobs/{job['id']}").json().get("finished_again", 0)
+
+
+def resumed(shot, job):
+    shot.farm.run("resume", job["id"])
+    assert final_status(shot.farm, job["id"]) == "completed"
+    return job
 
 
 def raw_passes(farm):
@@ -61,8 +74,7 @@ def test_the_submission_and_the_job_say_so_and_files_shows_the_size(shot):
     shot.save("graded")
     said = shot.farm.run(*SUBMIT, CHANGED, "--wait")
     assert "only get the new look, without rendering: 1-8" in said.stdout + said.stderr
-    job = shot.farm.answer("jobs")[0]["id"]
-    assert "8 frames the new look" in " ".join(shot.farm.run("jobs", job).stdout.split())
+    assert "has given 8 frames the new look" in said.stdout + said.stderr
     size = sum(one.stat().st_size for one in raw_passes(shot.farm))
     assert shot.farm.answer("files")["raw_passes_bytes"] == size > 0
 
@@ -110,8 +122,7 @@ def test_passes_that_blender_cannot_write_do_not_fail_a_frame(shot):
     assert "rror" not in shot.farm.run("jobs", job["id"]).stdout
 
 
-def test_the_setting_switches_them_off(shot):
-    shot.farm.run("settings", "files.raw_passes", "false")
+def test_the_setting_switches_them_off(shot, switched_off):
     shot.render()
     assert raw_passes(shot.farm) == []
 
@@ -122,20 +133,15 @@ def test_a_later_override_or_a_shared_file_that_is_saved_again_is_rendered(shot)
     shot.save("graded")
     job = shot.farm.answer(*SUBMIT, *options, "--paused")
     shot.save("graded and fixed")
-    shot.farm.run("resume", job["id"])
-    shot.farm.run("wait", job["id"])
-    assert finished_again(shot, job) == 0
+    assert finished_again(shot, resumed(shot, job)) == 0
     shot.save("darker")
     job = shot.farm.answer(*SUBMIT, *options, "--paused")
     shot.farm.run("override", job["id"], "samples=2")
-    shot.farm.run("resume", job["id"])
-    shot.farm.run("wait", job["id"])
-    assert finished_again(shot, job) == 0
+    assert finished_again(shot, resumed(shot, job)) == 0
 
 
 @pytest.mark.parametrize("first", ["first", "deeper"])
-def test_pictures_become_a_video_without_a_render_or_raw_passes(shot, first):
-    shot.farm.run("settings", "files.raw_passes", "false")
+def test_pictures_become_a_video_without_a_render_or_raw_passes(shot, first, switched_off):
     shot.save(first)
     shot.render()
     for version in ("video", "other codec"):

@@ -31,7 +31,10 @@ def finished_digest(digests: Digests) -> bytes:
     original = digests.walk.graph.scene
     scene = digests.walk.graph.scene_eval
     reading.add(digests.walk.survey.colours)
-    reading.add_struct(scene.render.image_settings, without=_OF_STORAGE)
+    image = scene.render.image_settings
+    # Other formats ignore this colour space, but Blender changes it with each choice of a format.
+    unused = () if image.has_linear_colorspace else ("linear_colorspace_settings",)
+    reading.add_struct(image, without=(*_OF_STORAGE, *unused))
     for owner in (scene, scene.render):
         for name in listed_properties(owner, [FINISH]):
             if name not in (*_OF_COMPOSITOR, "image_settings"):

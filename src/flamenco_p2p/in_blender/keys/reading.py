@@ -98,7 +98,7 @@ class Reading:
     def add_struct(self, owner: Any, without: Container[str] = ()) -> None:
         """Add all properties that count. A part that was met before counts by its position.
 
-        `without`: plain properties that the caller adds to another digest.
+        `without`: plain properties and pointers that do not count here.
         """
         kind = type(owner)
         identity = owner.as_pointer(), kind
@@ -119,7 +119,7 @@ class Reading:
             [file_digest(path_of(owner, getattr(owner, name))) for name in plan.files],
         )
         for name in plan.pointers:
-            self.add_pointer(getattr(owner, name))
+            self.add_pointer(None if name in without else getattr(owner, name))
         for name in plan.collections:
             self.add(name)
             for item in getattr(owner, name):
