@@ -17,6 +17,7 @@ import bpy
 from bpy.props import StringProperty
 
 from flamenco_p2p.in_blender.ranges import range_merging as merging
+from flamenco_p2p.in_blender.rendering.pass_pixels import Pixels
 
 from ..core.background import Background
 from ..core.errors import FarmError
@@ -195,7 +196,7 @@ class _Picture:
         self._samples, self._has_ranges = 0, False
         result = engine.get_result()
         self._values_in_row = 4 * result.resolution_x
-        self._pixels = merging.Pixels("f", bytes(4 * self._values_in_row * result.resolution_y))
+        self._pixels = Pixels("f", bytes(4 * self._values_in_row * result.resolution_y))
 
     def add(self, file):
         one = merging.read_name(file.name)

@@ -9,9 +9,12 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.files.images import pixel_digest
-from tests.integration.studio import final_status
+from tests.integration.studio import final_status, patiently
+from tests.integration.terminal import Farm
+from tests.integration.test_broken_machines import statuses
 from tests.integration.test_new_versions import SUBMIT, Shot, pictures
 from tests.projects.blenders import NEW, make
+from tests.small_disk import small_disk
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
 
@@ -79,6 +82,17 @@ def test_the_submission_and_the_job_say_so_and_files_shows_the_size(shot):
     assert shot.farm.answer("files")["raw_passes_bytes"] == size > 0
 
 
+def test_a_version_for_review_with_a_burnt_in_date_is_finished_without_it(shot):
+    shot.save("for review")
+    shot.render()
+    shot.save("first")
+    final = shot.render(CHANGED)
+    assert finished_again(shot, final) == 8
+    assert pictures(final) == pictures(shot.render())
+    shot.save("for review")
+    assert finished_again(shot, shot.render(CHANGED)) == 0
+
+
 def test_file_output_nodes_follow(shot):
     def passes():
         return {one.name: pixel_digest(one) for one in shot.folder.rglob("*plain*.png")}
@@ -113,6 +127,43 @@ def test_frames_whose_passes_are_deleted_or_damaged_are_rendered(shot):
     assert finished_again(shot, second) == 5
     shutil.rmtree(shot.farm.data_dir / "raw-passes")
     assert pictures(second) == pictures(shot.render())
+
+
+def test_a_disk_that_fills_up_in_mid_job_only_costs_passes(shot):
+    folder = shot.farm.data_dir / "raw-passes"
+    shutil.rmtree(folder, ignore_errors=True)
+    with small_disk(folder) as disk:
+        if not disk.is_mounted:
+            pytest.skip("Only root can mount a small disk")
+        first = shot.farm.answer(*SUBMIT)
+        patiently(lambda: raw_passes(shot.farm))
+        disk.fill()
+        assert final_status(shot.farm, first["id"]) == "completed"
+        shot.save("graded")
+        second = shot.render(CHANGED)
+        assert finished_again(shot, second) == len(raw_passes(shot.farm))
+        assert pictures(second) == pictures(shot.render())
+
+
+def test_frames_go_to_the_machine_with_their_passes_unless_it_is_killed(started, looks, tmp_path):
+    shot, berta = Shot(started, looks), Farm(tmp_path / "berta")
+    berta.folder.mkdir()
+    joins = "--temporary", "--leave-after", "1h", "--join", started.url.removeprefix("http://")
+    address = "--host", "127.0.0.1", "--port", "0", "--no-discovery"
+    with berta.running(*address, "--name", "berta", *joins) as node:
+        patiently(lambda: statuses(started) == {"anna": "awake", "berta": "awake"})
+        started.run("worker", "anna", "sleep")
+        patiently(lambda: statuses(started)["anna"] == "asleep")
+        shot.render()
+        started.run("worker", "anna", "wake")
+        patiently(lambda: statuses(started)["anna"] == "awake")
+        shot.save("graded")
+        assert finished_again(shot, shot.render(CHANGED)) == 8
+        node.kill()
+    shot.save("darker")
+    third = shot.render(CHANGED)
+    assert finished_again(shot, third) == 0
+    assert pictures(third) == pictures(shot.render())
 
 
 def test_passes_that_blender_cannot_write_do_not_fail_a_frame(shot):

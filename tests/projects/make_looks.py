@@ -1,6 +1,7 @@
 """Runs inside Blender 5: save a shot as first.blend, and a file for each other look of it.
 
-Arguments after `--`: the folder, and optionally the number of frames and the seconds of each.
+Arguments after `--`: the folder, and optionally the number of frames, the seconds of each, and
+their size as a percentage of 480 by 270 pixels.
 """
 
 import runpy
@@ -25,6 +26,7 @@ EDITS = {
     "graded and fixed": "grade(1.0); lift(2)",
     "with mist": "grade(1.0); scene.view_layers[0].use_pass_mist = True",
     "wide pixels": "scene.render.pixel_aspect_x = 2; scene.view_layers[0].use_pass_mist = True",
+    "for review": "scene.render.use_stamp = True",
     "deeper": "scene.render.image_settings.color_depth = '16'",
     "video": "as_video('MPEG4', 'H264')",
     "fixed video": "as_video('MPEG4', 'H264'); lift(2)",
@@ -73,7 +75,7 @@ def as_video(container, codec):
     render.ffmpeg.format, render.ffmpeg.codec = container, codec
 
 
-def main(place, count="8", frame_s="0"):
+def main(place, count="8", frame_s="0", percent="100"):
     folder, frames = Path(place), int(count)
     shot = folder / "shot.blend"
     bpy.ops.wm.read_homefile(use_factory_startup=True)
@@ -89,6 +91,7 @@ def main(place, count="8", frame_s="0"):
         cube.keyframe_insert("location", frame=frame)
     add_glare(scene)
     if float(frame_s):
+        scene.render.resolution_percentage = int(percent)
         shared["choose_samples"](scene, float(frame_s))
     else:
         shared["add_script"](CHEAP_PASSES)

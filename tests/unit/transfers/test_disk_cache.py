@@ -453,3 +453,32 @@ async def test_frames_for_a_video_stay_while_the_artists_node_is_away(trio: list
     anna.go_offline()
     with pytest.raises(DiskShareFull):
         await bert.transfers.disk_cache.make_room(6000)
+
+
+def save_passes(member: Member, *sizes: int) -> list[Path]:
+    """Save raw passes, of which the first ones are the longest unused."""
+    (folder := member.transfers.disk_cache.raw_passes.path).mkdir(exist_ok=True)
+    paths = [folder / f"{at}.exr" for at in range(len(sizes))]
+    for at, (path, size) in enumerate(zip(paths, sizes, strict=True)):
+        path.write_bytes(bytes(size))
+        os.utime(path, (at, at))
+    return paths
+
+
+async def test_raw_passes_are_deleted_before_any_other_file(trio: list[Member]) -> None:
+    anna, *_ = trio
+    blob = await store_old(anna, 3000, days_ago=30)
+    passes = await asyncio.to_thread(save_passes, anna, 3000, 3000)
+    await anna.transfers.disk_cache.make_room(4000)
+    assert [path.exists() for path in passes] == [False, True]
+    assert await has(anna, blob) == [True]
+
+
+async def test_new_raw_passes_displace_only_older_ones(trio: list[Member]) -> None:
+    anna, *_ = trio
+    blob = await store_old(anna, QUOTA - 1000, days_ago=30)
+    await asyncio.to_thread(save_passes, anna, 500, 500)
+    assert await anna.transfers.disk_cache.room_for_raw_passes() == 500
+    other = await store_old(anna, 1000, days_ago=30)
+    assert await anna.transfers.disk_cache.room_for_raw_passes() == 0
+    assert await has(anna, blob, other) == [True, True]

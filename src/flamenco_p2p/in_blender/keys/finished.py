@@ -85,5 +85,6 @@ def _add_burnt_in_text(reading: Reading, scene: Any, render: Any) -> None:
             reading.add(texts.get(stamp))
             if stamp in _NUMBERED_STAMPS:
                 reading.add_frame_number("the burnt-in metadata")
-            elif stamp not in _STEADY_STAMPS:
+            # No scene with keys has such an earlier one's look, but it may have its raw passes.
+            elif stamp not in _STEADY_STAMPS and not reading.walk.survey.is_earlier:
                 raise NoKeys(f"the burnt-in {stamp.replace('_', ' ')}")

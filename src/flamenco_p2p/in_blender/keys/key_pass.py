@@ -32,15 +32,18 @@ def key_maker() -> str:
     return f"{version} {build} {sys.platform} {platform.machine().lower()} {_FORMAT}"
 
 
-def make_keys(scene: Any, frames: Sequence[int], limit_s: float = math.inf) -> dict[int, FrameKey]:
+def make_keys(
+    scene: Any, frames: Sequence[int], limit_s: float = math.inf, *, is_earlier: bool = False
+) -> dict[int, FrameKey]:
     """Return the keys of as many frames, in their order, as fit into the time; at least one.
 
     Raises `NoKeys`. It must be called outside any render, and frees Cycles' persistent data.
+    `is_earlier`: see `Survey`.
     """
     deadline_s = time.perf_counter() + limit_s
     try:
         with silence(1), silence(2):
-            return _make_keys(scene, frames, deadline_s)
+            return _make_keys(scene, frames, deadline_s, is_earlier=is_earlier)
     except NoKeys:
         raise
     except Exception as error:
@@ -48,13 +51,15 @@ def make_keys(scene: Any, frames: Sequence[int], limit_s: float = math.inf) -> d
         raise NoKeys(f"something that cannot be read ({type(error).__name__}: {words})") from error
 
 
-def _make_keys(scene: Any, frames: Sequence[int], deadline_s: float) -> dict[int, FrameKey]:
+def _make_keys(
+    scene: Any, frames: Sequence[int], deadline_s: float, *, is_earlier: bool
+) -> dict[int, FrameKey]:
     obstacles.check_handlers()
     named = (getattr(node, "scene", None) for node in compositor.nodes(scene))
     surveys = {}
     for one in dict.fromkeys([scene, *filter(None, named)]):
         obstacles.check_scene(one)
-        surveys[one] = Survey(one)
+        surveys[one] = Survey(one, is_earlier=is_earlier)
     obstacles.check_blocks(surveys[scene])
     if not frames:
         return {}

@@ -12,9 +12,13 @@ from .uv_uses import materials_without_uv
 
 
 class Survey:
-    """The data-blocks that a scene uses, and what its shaders ask for by name."""
+    """The data-blocks that a scene uses, and what its shaders ask for by name.
 
-    def __init__(self, scene: Any) -> None:
+    `is_earlier`: the scene was rendered already, and is only compared with a later one.
+    """
+
+    def __init__(self, scene: Any, *, is_earlier: bool = False) -> None:
+        self.is_earlier = is_earlier
         self.engine: str = scene.render.engine
         self.has_freestyle: bool = scene.render.use_freestyle
         self.colours = colour_configuration()

@@ -13,6 +13,7 @@ class KeyRequest(TypedDict):
 
     frames: Sequence[int]
     limit_s: float  # later frames get no key
+    is_earlier: bool  # than the version that is being submitted
     scene: str
     scene_library: str
     overrides: str  # their script

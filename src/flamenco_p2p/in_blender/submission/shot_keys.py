@@ -33,7 +33,9 @@ def answer_and_end(request_path: str) -> None:
         image = scene.render.image_settings
         answer["pixels"] = PixelFormat(mode=image.color_mode, depth=int(image.color_depth or 8))
         answer["can_finish_again"] = not why_no_passes(scene)
-        for frame, found in make_keys(scene, request["frames"], request["limit_s"]).items():
+        frames, limit_s = request["frames"], request["limit_s"]
+        keys = make_keys(scene, frames, limit_s, is_earlier=request["is_earlier"])
+        for frame, found in keys.items():
             answer["keys"][frame] = found.keys
             with suppress(ValueError):
                 stamps = frame_stamps(scene, frame).items()

@@ -44,6 +44,7 @@ class ShotFiles(NamedTuple):
     blendfile: str
     overrides: Mapping[str, Any]  # their paths fit `blendfile`
     manifest: Blob | None = None
+    is_earlier: bool = False  # than the version that is being submitted
 
 
 class _Setup(NamedTuple):
@@ -144,6 +145,7 @@ def _request(
     return KeyRequest(
         frames=frames,
         limit_s=limit_s,
+        is_earlier=files.is_earlier,
         scene=settings.get("scene") or "",
         scene_library=settings.get("scene_library") or "",
         overrides=override_script(files.overrides) if files.overrides else "",

@@ -110,11 +110,16 @@ async def files_of(comparison: Comparison, old: JobSource, *, has_store: bool) -
         looks_elsewhere = old.wanted.missing_ok or reads
         if not (looks_elsewhere and others_changed):
             blendfile = as_record(job.settings, dict[str, Any])["blendfile"]
-            found.append(ShotFiles(old, blendfile, old.overrides, Blob(stored.sha, stored.size)))
+            found.append(
+                ShotFiles(
+                    old, blendfile, old.overrides, Blob(stored.sha, stored.size), is_earlier=True
+                )
+            )
     if main and main[1] and not others_changed:
         path = old.wanted.blendfile
         same = await drives.run(path, _file_with, comparison, path, main[1], step_s=math.inf)
-        found += [ShotFiles(old, same, old.job.get("overrides", {}))] if same else []
+        if same:
+            found.append(ShotFiles(old, same, old.job.get("overrides", {}), is_earlier=True))
     return found
 
 

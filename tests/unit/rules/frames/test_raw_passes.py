@@ -1,0 +1,45 @@
+"""A frame's task goes to the machine with its raw passes, but never waits long for it."""
+
+from flamenco_p2p.farm.kept import FinishedFrame
+from flamenco_p2p.farm.raw_passes import MOST_PASS_SOURCES, PassSource
+from flamenco_p2p.rules.frames.raw_passes import PATIENCE_S, OwnedFrame, PassOwners, pass_sources
+
+ANNA, BERT = b"anna", b"bert"
+
+
+def owners():
+    return PassOwners([((0, 1), OwnedFrame(ANNA, 1, "a")), ((0, 2), OwnedFrame(BERT, 2, "b"))])
+
+
+def test_only_the_owner_is_told_the_name_of_the_passes():
+    assert [owners().frame_of(1, one) for one in (ANNA, BERT)] == [OwnedFrame(ANNA, 1, "a"), None]
+
+
+def test_nothing_is_left_to_a_machine_that_is_away():
+    passes = owners()
+    passes.await_owners(0, present={ANNA}, busy=set())
+    assert (passes.is_owned(1), passes.is_owned(2)) == (True, False)
+
+
+def test_a_machine_that_takes_no_task_of_the_job_loses_its_frames():
+    passes = owners()
+    passes.await_owners(0, present={ANNA, BERT}, busy=set())
+    passes.await_owners(PATIENCE_S, present={ANNA, BERT}, busy={BERT})
+    assert (passes.is_owned(1), passes.is_owned(2)) == (False, True)
+
+
+def earlier(frame):
+    return FinishedFrame(frame=frame, ended_ms=10 * frame)
+
+
+def test_frames_are_grouped_by_job_and_shift():
+    frames = {1: ("a", earlier(1)), 2: ("a", earlier(2)), 3: ("a", earlier(7))}
+    assert pass_sources(frames) == [
+        PassSource(job_id="a", frames="1,2", until_ms=20),
+        PassSource(job_id="a", frames="3", until_ms=70, shift=-4),
+    ]
+
+
+def test_a_reversed_shot_names_only_as_many_sources_as_fit_into_a_job():
+    frames = {frame: ("a", earlier(500 - frame)) for frame in range(500)}
+    assert len(pass_sources(frames)) == MOST_PASS_SOURCES
