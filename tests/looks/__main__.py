@@ -11,6 +11,8 @@ from pathlib import Path
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.picture_contents import contents
 
+PAIRS_PER_BLENDER = 10
+
 
 def try_pairs(blender, folder, **wanted):
     """Return what `in_blender` finds for some `seeds` or `pairs`, with the files that differ."""
@@ -38,10 +40,15 @@ def main():
     parser.add_argument("--nodes", action="store_true", help="each node of the compositor")
     parser.add_argument("--folder", type=Path, help="keep the files in this new folder")
     given = parser.parse_args()
-    seeds = [*range(given.first, given.first + given.seeds)]
+    seeds, results = [*range(given.first, given.first + given.seeds)], []
+    blender = given.python, EMBEDDED_SCRIPT
     with tempfile.TemporaryDirectory() as temporary:
         (folder := given.folder or Path(temporary, "pairs")).mkdir()
-        results = try_pairs((given.python, EMBEDDED_SCRIPT), folder, seeds=seeds, nodes=given.nodes)
+        if given.nodes:
+            results = try_pairs(blender, folder, nodes=True)
+        # Without a graphics card, the driver crashes after many scenes with EEVEE.
+        for at in range(0, 0 if given.nodes else len(seeds), PAIRS_PER_BLENDER):
+            results += try_pairs(blender, folder, seeds=seeds[at : at + PAIRS_PER_BLENDER])
     for one in results:
         if one["differing"] or not one["is_finished_again"]:
             print(one)  # noqa: T201

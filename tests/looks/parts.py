@@ -326,3 +326,9 @@ def freestyle(shot):
 def other_scene_in_the_compositor(shot):
     other = shot.scene.copy()
     append_node(shot, "CompositorNodeRLayers").scene = other
+
+
+@part(UNSUITED)
+def unused_layer_in_the_compositor(shot):
+    shot.scene.view_layers.new("Off").use = False
+    append_node(shot, "CompositorNodeRLayers").layer = "Off"

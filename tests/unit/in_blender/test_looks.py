@@ -11,7 +11,10 @@ ANOTHER_LOOK = [
     (["shadow_catcher", "motion_blur"], ["view_transform", "pass_over_the_picture"]),
 ]
 ANOTHER_RENDER = [([], [edit]) for edit in ("new_pass", "exposure_of_cycles", "other_background")]
-UNSUITED = [([part], ["exposure"]) for part in ("freestyle", "other_scene_in_the_compositor")]
+UNSUITED = [
+    ([part], ["exposure"])
+    for part in ("freestyle", "other_scene_in_the_compositor", "unused_layer_in_the_compositor")
+]
 
 
 @pytest.fixture(scope="module")
@@ -31,4 +34,4 @@ def test_a_change_that_the_engine_sees_changes_the_key_of_the_render(results):
 
 
 def test_a_scene_that_raw_passes_cannot_finish_is_rendered(results):
-    assert [one["is_finished_again"] for one in results(UNSUITED)] == [False] * 2
+    assert [one["is_finished_again"] for one in results(UNSUITED)] == [False] * 3

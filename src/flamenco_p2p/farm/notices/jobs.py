@@ -75,8 +75,8 @@ SPEED_UP = row("speed-up", "Faster with {setting}", section=_FASTER)
 KEPT = row("kept", "{frames} kept from {source}", "It has kept {frames} {why}: {versions}.")
 FINISHED_AGAIN = row(
     "finished-again", "{frames} only got the new look",
-    "It has given {frames} the new look without rendering, from the raw passes of an earlier "
-    "version.", section="shots#another-look-without-rendering",
+    "It has given {frames} the new look without rendering.",
+    section="shots#another-look-without-rendering",
 )  # fmt: skip
 SPEED_UP_LATER = row(
     "speed-up-later", "Faster with {setting}", "",

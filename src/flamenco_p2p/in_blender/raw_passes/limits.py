@@ -25,6 +25,9 @@ def why_no_passes(scene: Any) -> str:
         return "another scene in the compositor"
     if not compositor.composed_scenes(scene):
         return "a compositor that uses no render"
+    # Only the scene's own engine knows the sockets of a view layer that has no passes.
+    if compositor.composed_layers(scene) - {layer.name for layer in scene.view_layers if layer.use}:
+        return "a view layer in the compositor that is not rendered"
     try:  # without keys, no later version can know that it has the same passes
         obstacles.check_handlers()
         obstacles.check_scene(scene)
