@@ -85,6 +85,7 @@ def main(place, count="8", frame_s="0", percent="100"):
     scene.cycles.use_denoising = scene.cycles.use_adaptive_sampling = False
     scene.render.resolution_x = scene.render.resolution_y = 32
     scene.render.filepath = "//frames/"
+    scene.render.compositor_device = "CPU"  # test machines have no graphics card
     for frame in range(1, frames + 1):
         cube.rotation_euler[2] = frame / 10
         cube.keyframe_insert("rotation_euler", index=2, frame=frame)
