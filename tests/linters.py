@@ -19,6 +19,8 @@ SCRIPTS = (
     "src/flamenco_p2p/web/elements/when-done.js",
     "src/flamenco_p2p/web/pages/job/changes.js",
     "src/flamenco_p2p/web/pages/job/deadline.js",
+    "src/flamenco_p2p/web/pages/job/version.js",
+    "src/flamenco_p2p/web/lib/jobs/series.js",
     "src/flamenco_p2p/web/elements/add-machine.js",
     "src/flamenco_p2p/web/elements/frames/full-frame.js",
     "src/flamenco_p2p/web/elements/frames/job-video.js",

@@ -126,6 +126,17 @@ class Deadline:
 
 
 @dataclass(frozen=True)
+class JobVersion:
+    """A job among the versions of its shot. `obstacle`: why there is no way back to it."""
+
+    changes: str = ""  # since the version before it
+    is_replaced: bool = False  # its folder has another version
+    can_revert: bool = False
+    obstacle: str = ""
+    has_scene: bool = False  # the farm can save a copy of its .blend
+
+
+@dataclass(frozen=True)
 class Job:
     id: str
     name: str
@@ -153,6 +164,7 @@ class Job:
     speed_ups: Mapping[str, float] = field(default_factory=dict)  # factors, by `SPEED_UPS`
     lost_results: str = ""  # says what has become of them in its folder, or why that is unknown
     is_outdated: bool = False  # its files have changed since it was submitted
+    as_version: JobVersion = JobVersion()
     done_by: str = ""
     version: int = 0  # among the jobs of its name; 0: it is the only one
     scene: str = ""  # if those jobs render several
@@ -415,6 +427,10 @@ def read_submission(raw: Json) -> Submission:
 
 def read_changed_frames(raw: Json) -> ChangedFrames:
     return _read(ChangedFrames, raw, causes=tuple(raw.get("causes") or ()))
+
+
+def read_job_version(raw: Json) -> JobVersion:
+    return _read(JobVersion, raw)
 
 
 def _read_problems(raw: Json) -> tuple[Problem, ...]:

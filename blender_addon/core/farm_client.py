@@ -129,6 +129,18 @@ class FarmClient:
         lost = f"In its folder, {found['lost_results']}." if found.get("lost_results") else ""
         return replace(job, lost_results=lost, is_outdated=bool(found.get("causes")))
 
+    def job_version(self, job_id: str) -> answers.JobVersion:
+        return answers.read_job_version(self._json("GET", f"{_P2P}/jobs/{job_id}/version"))
+
+    def revert(self, job_id: str) -> str:
+        """Bring a job's results back into their folder; return what has happened, in words."""
+        return str(self._json("POST", f"{_P2P}/jobs/{job_id}/revert", timeout_s=None)["sentence"])
+
+    def save_scene(self, job_id: str) -> str:
+        """Save a copy of a job's .blend; return where, in words."""
+        saved = self._json("POST", f"{_P2P}/jobs/{job_id}/scene-copy", timeout_s=None)
+        return str(saved["sentence"])
+
     def newest_picture(self, job_id: str, *, pixels: bool = False) -> bytes:
         """Return a JPEG, or with `pixels` a small PPM; b"" if there is no picture."""
         info = self._json("GET", f"{_V3}/jobs/{job_id}/last-rendered")

@@ -141,6 +141,11 @@ class Watch:
         self._slow_refreshed_s = self._searched_s = float("-inf")
         self._wake.set()
 
+    def compare_soon(self) -> None:
+        """Ask again what has become of the jobs' files, because a folder has changed."""
+        self.comparison_due_s = float("-inf")
+        self._wake.set()
+
     def expect_end_of(self, job_id: str) -> None:
         """Add a job that was just submitted to `ended_jobs` when it ends, however soon that is."""
         self._submitted.add(job_id)
@@ -265,6 +270,8 @@ class Watch:
             is_large = job.members or (job.has_ended and job.total > MAX_RESULTS)
             if (at == 0 or job.awaits_approval) and not is_large:
                 found[at] = _compared(client, job)
+            if job.status == "completed" and not is_large:
+                found[at] = _with_version(client, found[at])
         self.compared_s, took_s = began_s, time.monotonic() - began_s
         self.comparison_due_s = began_s + max(RESULTS_EVERY_S, 50 * took_s)
         return tuple(found)
@@ -369,6 +376,8 @@ def _row(client: FarmClient, jobs: list[Job], known: Job | None, *, newest: bool
             whole = client.whole_set(row) if row.members else client.job(row.id)
             lost = same.lost_results if same else ""
             whole = replace(whole, is_outdated=known is not None and known.is_outdated)
+            if known and whole.status == "completed":
+                whole = replace(whole, as_version=known.as_version)
             row = with_folder(client, replace(whole, listed=row.listed, lost_results=lost))
     shown = replace(row, id=pictured(jobs).id)
     return replace(row, picture=_picture(client, shown, known)) if newest else row
@@ -384,6 +393,12 @@ def _compared(client: FarmClient, job: Job) -> Job:
         if job.has_ended or job.awaits_approval:  # the artist relies on the check only then
             return replace(job, lost_results=f"Its files were not checked. {error}")
         return job
+
+
+def _with_version(client: FarmClient, job: Job) -> Job:
+    with suppress(FarmError):  # the node is older, or busy with the first comparison
+        return replace(job, as_version=client.job_version(job.id))
+    return job
 
 
 def _picture(client: FarmClient, job: Job, known_job: Job | None) -> Picture | None:

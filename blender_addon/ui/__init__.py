@@ -30,6 +30,7 @@ from . import (
     submitting,
     timer,
     variant_list,
+    versions,
     when_done,
     widgets,
 )
@@ -43,7 +44,7 @@ def register():
     _undo.enter_context(widgets.icons())
     _register_classes(widgets, farm, scene_properties, checks, saved_file, frame_choices)
     _register_classes(variant_list, combinations, many_files, own_node, network_obstacle)
-    _register_classes(jobs, shown_frames, submitting, render_image, when_done, panels)
+    _register_classes(jobs, versions, shown_frames, submitting, render_image, when_done, panels)
     _undo.enter_context(_properties())
     _undo.enter_context(combinations.properties())
     _register_callbacks()

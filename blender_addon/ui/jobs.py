@@ -23,7 +23,7 @@ from ..core.growing_image import is_one_image
 from ..core.open_folder import open_folder
 from ..core.remedies import ALLOW_CPU, CANCEL, DISMISS, PAUSE, REPAIR, REQUEUE, RESUME, remedy_for
 from ..core.set_rows import first_late
-from . import widgets
+from . import versions, widgets
 from .new_version import is_open
 from .session import session
 from .widgets import DIALOG_WIDTH, draw_button, draw_line, draw_text, show_message
@@ -66,11 +66,16 @@ def draw_newest(layout, width, job, left_out=()):
     column = row.column()
     _draw_name(column, job, time_left_text(job))
     widgets.draw_progress(column, job_text(job), job.share)
-    if not _draw_remedy(buttons := column.row(align=True), job):
+    buttons = column.row(align=True)
+    if job.as_version.is_replaced:
+        versions.draw_revert(buttons, job)
+    elif not _draw_remedy(buttons, job):
         _draw_results(buttons, job, with_folder=job.has_ended or not job.members)
     notes = job_notes(job, is_submitting=session().submitting is not None)
     if notes := [one for one in notes if one.topic not in left_out]:
         _draw_notes(layout, notes)
+    elif job.as_version.changes:
+        versions.draw_changes(layout, job)
     elif job.has_ended and job.ended:
         layout.label(text=f"Ended at {clock_text(job.ended)}", icon="TIME")
     else:  # a note must not move what is below it
@@ -81,6 +86,8 @@ def draw_row(layout, job, *, is_replaced):
     """Draw a job in one line; unless it was submitted again, also what it needs."""
     notes = job_notes(job)
     _draw_name(layout, job, short_job_text(job), "\n".join(one.text for one in notes))
+    versions.draw_changes(layout, job)
+    versions.draw_revert(layout, job)
     if not is_replaced:
         if any(
             one.is_problem or one.actions or one.topic in ("waiting", "delivery") for one in notes
@@ -132,8 +139,9 @@ def _draw_remedy(layout, job):
 def _draw_results(layout, job, *, with_folder):
     if is_one_image(job.type, job.settings) and not job.has_ended:
         draw_button(layout, "flamenco_p2p.show_image", "Show Image", job=job.id)
-    else:
-        draw_button(layout, "flamenco_p2p.show_frame", "Show Frame", job=job.id, folder=job.folder)
+    else:  # without a folder, it shows the farm's picture
+        folder = "" if job.as_version.is_replaced else job.folder
+        draw_button(layout, "flamenco_p2p.show_frame", "Show Frame", job=job.id, folder=folder)
     if with_folder and job.folder:
         draw_button(layout, "flamenco_p2p.open_folder", "Open Folder", folder=job.folder)
 
@@ -141,6 +149,7 @@ def _draw_results(layout, job, *, with_folder):
 def draw_menu(layout, job):
     """The harmless entries are first: the menu opens under the pointer."""
     _draw_results(layout, job, with_folder=True)
+    versions.draw_save_scene(layout, job)
     layout.separator()
     wishes = [*ACTIONS_BY_STATUS.get(job.status, ())]
     wishes += [REQUEUE] if job.failed and job.status in ("queued", "active") else []

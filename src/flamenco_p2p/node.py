@@ -32,7 +32,7 @@ from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import LifeCycle
-from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.network_obstacle import NetworkObstacle
 from flamenco_p2p.farm.software import UpdateOrder
 from flamenco_p2p.features.power.service import PowerService
@@ -221,7 +221,7 @@ class _Node:
             node=self.id, platform=os_name(), folder=folder / "work",
             jobs=self.own_storage / "jobs", url=lambda: self.server.url,
             percent=self.config.disk_percent, shared_folders=lambda: self.settings.named_folders,
-            job_title=management.live_state.title,
+            job_title=management.live_state.title, on_reverted=self._note_reverted,
         )  # fmt: skip
         self.transfers = TransferService(
             settings, self.blobs, self.output_folders, self.management.context.files,
@@ -234,6 +234,10 @@ class _Node:
         self.cluster.on_reconnected = self.transfers.on_reconnected
         self.transfers.location_reporter.missed_waits = lambda: self.cluster.replica.missed_waits
         management.shaman.find_needed_blobs = self.transfers.disk_cache.retention.find
+
+    def _note_reverted(self, job: JobId) -> None:
+        folder, digests = self.folder.path / job_sources.FOLDER, self.submissions.context.digests
+        job_sources.JobSources(folder, digests).note_reverted(format_id(job))
 
     async def open_software(self) -> None:
         context = SoftwareContext(

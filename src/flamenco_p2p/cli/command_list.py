@@ -22,7 +22,9 @@ SECTIONS: Final = {
     "Looking at jobs": (
         "cli.jobs.reports", "cli.jobs.task_log", "cli.jobs.files", "cli.jobs.listing",
     ),
-    "Changing jobs": ("cli.jobs.control", "cli.jobs.conditions", "cli.jobs.deadlines"),
+    "Changing jobs": (
+        "cli.jobs.control", "cli.jobs.conditions", "cli.jobs.deadlines", "cli.jobs.versions",
+    ),
     "Machines": ("cli.workers", "features.power.commands", "cli.cluster"),
     "Locking the farm": ("cli.lock",),
     "Settings and other systems": (

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 
 from flamenco_p2p.farm.lock import Role
-from flamenco_p2p.wire import shots, submissions
+from flamenco_p2p.wire import job_versions, shots, submissions
 from flamenco_p2p.wire.files import artifacts, peers, stalls, transferred_files, uploads
 from flamenco_p2p.wire.route import MAX_LIMIT, Binary, JsonObject, Only, Route, Routing, Text
 
@@ -155,6 +155,19 @@ RENDER_JOB_AGAIN = Route[None, shots.ShotsSubmission](
     Role.MACHINE, errors=(403, 404), limit_s=math.inf,
     query={"only_frames": "Render these, and keep the others from the last version.",
            "changed_frames": "true: render those that have changed since that version."})
+FETCH_JOB_VERSION = Route[None, job_versions.JobVersion](
+    "GET", "/api/p2p/v1/jobs/{job_id}/version", "jobs.versions.fetch_job_version",
+    "Get what changed in this version of a shot, and whether the caller can go back to it.",
+    Role.LOOK, errors=(404,), limit_s=math.inf)  # two .blend files may have to be read
+REVERT_TO_JOB = Route[None, job_versions.Reverted](
+    "POST", "/api/p2p/v1/jobs/{job_id}/revert", "jobs.versions.revert_to_job",
+    "Deliver a completed job's results again, in place of those of later jobs; only for the user "
+    "of the machine that submitted it.",
+    Role.MACHINE, errors=(403, 404, 409), limit_s=math.inf)
+SAVE_JOB_SCENE = Route[None, job_versions.SceneCopy](
+    "POST", "/api/p2p/v1/jobs/{job_id}/scene-copy", "jobs.versions.save_job_scene",
+    "Save a copy of the job's .blend beside the original; only for that user.",
+    Role.MACHINE, errors=(403, 404, 409), limit_s=math.inf)
 FIND_CHANGED_FRAMES = Route[submissions.SubmissionWanted, submissions.ChangedFrames](
     "POST", "/api/p2p/v1/changed-frames", "jobs.shots.find_changed_frames",
     "Find the frames of a saved file that have changed since its last completed version.",

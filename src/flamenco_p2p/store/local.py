@@ -331,11 +331,28 @@ class OutputFolders:
     def withheld_paths(self, job: JobId) -> set[str]:
         return {path for (path,) in self._database.rows(FOLDERS["withheld_paths"], job)}
 
+    def begin_revert(self, job: JobId, newest_job_ms: int) -> None:
+        """Rank a job above all present ones. No clock is asked: the manager's dates the jobs."""
+        self._database.rows(FOLDERS["begin_revert"], job, newest_job_ms)
+
+    def end_revert(self, job: JobId) -> None:
+        self._database.rows(FOLDERS["end_revert"], job)
+
+    def unfinished_reverts(self) -> list[JobId]:
+        return [job for job, is_done in self._database.rows(FOLDERS["reverts"]) if not is_done]
+
+    def revert_rank_ms(self, job: JobId) -> int:
+        """Return the rank that going back to a job has given it; 0 if nobody has."""
+        rows = self._database.rows(FOLDERS["revert_rank"], job)
+        return int(rows[0][0]) if rows else 0
+
     def forget_old(self, jobs: Set[JobId]) -> list[tuple[Path, Path | None]]:
         """Forget outdated records; return the folders that none of these jobs uses, with disks."""
         self._database.rows(FOLDERS["forget_old_lost_folders"], clock.now_ms() - LOST_FOR_MS)
         for job in self.withheld().keys() - jobs:
             self.withhold(job, set(), self.withheld_paths(job))
+        for job in {job for job, _ in self._database.rows(FOLDERS["reverts"])} - jobs:
+            self._database.rows(FOLDERS["forget_revert"], job)
         rows = self._database.rows(FOLDERS["folders_and_disks"])
         used = {folder for folder, _, job in rows if job in jobs}
         disks = {folder: disk for folder, disk, _ in rows if folder not in used}
@@ -450,6 +467,7 @@ def _prepare_folders(db: sqlite3.Connection) -> None:
         db.execute(FOLDERS["other_names_of_older_versions"])
         db.execute("COMMIT")
     db.execute(FOLDERS["withheld_table"])
+    db.execute(FOLDERS["reverts_table"])
     db.execute("PRAGMA wal_autocheckpoint = 100")
 
 

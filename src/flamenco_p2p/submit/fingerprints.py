@@ -34,7 +34,7 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.system.tools import NO_WINDOW
 
-_FOLDER: Final = "fingerprints"
+FOLDER: Final = "fingerprints"
 _COMMAND: Final = (sys.executable, "-P", "-m", "flamenco_p2p.submit.blend.fingerprint_child")
 _FIRST_FRAMES_S: Final = 5.0
 _LOW_NICE: Final = 10  # below the renders, but not starved by them: the file may be saved again
@@ -47,7 +47,7 @@ async def keep(sources: JobSources, source: JobSource, turn: asyncio.Lock | None
     `turn`: lets a node run one child at a time. A command has none, and waits for no child.
     """
     order = _order(sources, source)
-    kept = [sources.folder / _FOLDER / one.key for one in order.old.values()]
+    kept = [sources.folder / FOLDER / one.key for one in order.old.values()]
     if await asyncio.to_thread(all, map(Path.exists, kept)):
         return
     if turn is None:
@@ -66,22 +66,37 @@ async def compare(sources: JobSources, source: JobSource) -> SceneChanges | None
         return None
     try:
         new = await drives.run(source.wanted.blendfile, _present, sources, source, step_s=math.inf)
-        settings = source.job["settings"]
-        cameras = {"cameras": settings["cameras"]} if settings.get("cameras") else {}
-        order = structs.replace(
-            _order(sources, source), new=new, frames=str(settings["frames"]),
-            scene=settings.get("scene") or "", overrides=source.overrides | cameras,
-            addons=tuple(one.title or one.module for one in source.wanted.profile.addons),
-        )  # fmt: skip
-        contents = [{at: one.key for at, one in files.items()} for files in (order.old, new)]
-        name = _hash(
-            (__version__, contents, order.frames, order.scene, order.overrides, order.addons)
-        )
-        answer = sources.folder / _FOLDER / name
-        if not await asyncio.to_thread(read_json, answer, SceneChanges):
-            await _run(structs.replace(order, answer=name), sources, source)
+        return await _compare(sources, source, _order(sources, source), new)
     except OSError:
         return None
+
+
+async def between(sources: JobSources, old: JobSource, new: JobSource) -> SceneChanges | None:
+    """Return how the .blend files of two jobs differ; None if unknown. Raises `FarmError`."""
+    if not (old.has_fingerprints and new.has_fingerprints):
+        return None
+    try:
+        return await _compare(sources, new, _order(sources, old), _order(sources, new).old)
+    except OSError:
+        return None
+
+
+async def _compare(
+    sources: JobSources, source: JobSource, order: FingerprintOrder, new: dict[str, BlendVersion]
+) -> SceneChanges | None:
+    """Compare the files of an order with `new`, as a job renders them. Raises `OSError`."""
+    settings = source.job["settings"]
+    cameras = {"cameras": settings["cameras"]} if settings.get("cameras") else {}
+    order = structs.replace(
+        order, new=new, frames=str(settings["frames"]),
+        scene=settings.get("scene") or "", overrides=source.overrides | cameras,
+        addons=tuple(one.title or one.module for one in source.wanted.profile.addons),
+    )  # fmt: skip
+    contents = [{at: one.key for at, one in files.items()} for files in (order.old, new)]
+    name = _hash((__version__, contents, order.frames, order.scene, order.overrides, order.addons))
+    answer = sources.folder / FOLDER / name
+    if not await asyncio.to_thread(read_json, answer, SceneChanges):
+        await _run(structs.replace(order, answer=name), sources, source)
     return await asyncio.to_thread(read_json, answer, SceneChanges)
 
 
@@ -91,7 +106,7 @@ def _order(sources: JobSources, source: JobSource) -> FingerprintOrder:
         backup = file.path + b"1"  # Blender renames the file to this when it saves
         places = (*filter(None, [source.copies.get(sha)]), file.path, backup)
         old[key] = _version(file, sha, places, source.scanned_ms)
-    return FingerprintOrder(folder=os.fsencode(sources.folder / _FOLDER), old=old)
+    return FingerprintOrder(folder=os.fsencode(sources.folder / FOLDER), old=old)
 
 
 def _present(sources: JobSources, source: JobSource) -> dict[str, BlendVersion]:
@@ -170,4 +185,4 @@ def _renice(pid: int) -> None:
 
 def _forget_oldest(sources: JobSources) -> None:
     with suppress(OSError):  # another child has just renamed a file
-        sources.forget_oldest(f"{_FOLDER}/*")
+        sources.forget_oldest(f"{FOLDER}/*")

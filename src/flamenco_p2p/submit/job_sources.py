@@ -62,6 +62,7 @@ class JobSource(Struct, frozen=True, kw_only=True, dict=True):
     sounds: tuple[bytes, ...] = ()  # see `ScanResult`
     copies: dict[str, bytes] = {}  # the paths of its .blend files in the cache, by SHA-256
     stale_frames: str = ""  # kept on request, although its files differ there from the earlier ones
+    reverted_ms: int = 0  # when the artist last went back to it
 
     @classmethod
     def of_request(cls, wanted: SubmissionWanted) -> JobSource:
@@ -187,6 +188,11 @@ class JobSources:
         write_quickly(path, msgspec.json.encode(source))
         return source
 
+    def note_reverted(self, job_id: str) -> None:
+        """Make a job the last version of its shot again. Raises `OSError`."""
+        for source in self.find(jobs=[job_id]):
+            self.save(structs.replace(source, reverted_ms=clock.now_ms()), hashed_bytes=0)
+
     def forget_oldest(self, pattern: str = "*.json") -> None:
         """Raises `OSError`."""
         size, paths = 0, sorted(self.folder.glob(pattern), key=os.path.getmtime, reverse=True)
@@ -210,11 +216,14 @@ class JobSources:
     def find(
         self, *, jobs: Iterable[str] = (), paths: Iterable[str | Path] = ()
     ) -> list[JobSource]:
-        """Return the records of these jobs, .blend files and jobs' own folders, newest first."""
+        """Return the records of these jobs, .blend files and jobs' own folders, newest first.
+
+        A job to which the artist has gone back counts as submitted then.
+        """
         keys = {*jobs, *map(_short_hash, paths)}
         names = (one for one in self._names if not keys.isdisjoint(one.split(".")))
         found = (read_json(self.folder / one, JobSource) for one in names)
-        return sorted(filter(None, found), key=lambda one: -one.scanned_ms)
+        return sorted(filter(None, found), key=lambda one: -max(one.scanned_ms, one.reverted_ms))
 
     @cached_property
     def _names(self) -> list[str]:

@@ -399,7 +399,7 @@ class Delivery(TransferPart):
                     await self._download(page)
             earlier = {path: await self._files.results_at(job, path) for path in unrecorded}
             rule = await self._files.if_taken(job)
-            await in_folder(self._deliver_files, job, folder, disk, page, earlier, rule)
+            await in_folder(self.deliver_files, job, folder, disk, page, earlier, rule)
 
     async def _download(self, files: Sequence[OutputFile]) -> None:
         """A hold keeps all blobs that anybody uses meanwhile, so it must not wait for a folder."""
@@ -444,7 +444,7 @@ class Delivery(TransferPart):
         delivered = self._output_folders.deliveries_of(job).delivered(folder, path)
         return size not in {blob.size for blob in delivered}
 
-    def _deliver_files(
+    def deliver_files(
         self,
         job: JobId,
         folder: Path,
@@ -453,6 +453,7 @@ class Delivery(TransferPart):
         earlier: Mapping[str, Set[Blob]],
         rule: IfTaken,
     ) -> None:
+        """Deliver results whose blobs are here. Blocks; it belongs in `drives.run`."""
         files = [file for file in files if not is_range_file(file.path)]
         taken = {
             one.path for one in files if rule is IfTaken.WITHHOLD and self._is_taken(folder, one)
@@ -523,11 +524,15 @@ class Delivery(TransferPart):
         return delivered
 
     def _is_superseded(self, job: JobId, later: JobWithFiles, file: OutputFile) -> bool:
-        """Return whether a job was submitted before another one, or is deleted.
+        """Return whether a job ranks below another one, or is deleted.
 
         The preview videos of unrelated scenes may have one name, which nobody has chosen.
         """
         if (known := self._jobs.get(job)) is None:
             return True
         is_unrelated = known.scene != later.scene and known.output_path != later.output_path
-        return known.created_ms < later.created_ms and not (is_unrelated and is_video(file.path))
+        return self.rank(known) < self.rank(later) and not (is_unrelated and is_video(file.path))
+
+    def rank(self, job: JobWithFiles) -> int:
+        """Return the job's place among those that replace each other's files. Blocks."""
+        return max(job.created_ms, self._output_folders.revert_rank_ms(job.job))

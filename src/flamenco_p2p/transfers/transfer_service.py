@@ -36,6 +36,7 @@ from flamenco_p2p.transfers.local_task_files import LocalTaskFiles
 from flamenco_p2p.transfers.replication import Replicator
 from flamenco_p2p.transfers.result_recovery import ResultRecovery
 from flamenco_p2p.transfers.retention import RetentionFinder
+from flamenco_p2p.transfers.reverts import Reverts
 from flamenco_p2p.transfers.shared_storage import SharedStorage
 from flamenco_p2p.transfers.stall_reports import StallReporter
 from flamenco_p2p.transfers.uploads import Uploads
@@ -56,6 +57,7 @@ class TransferSettings(Struct, frozen=True, kw_only=True):
     percent: int  # the share of the disk for files of jobs
     job_title: Callable[[JobId, str], str]  # a job's name with its version
     shared_folders: Callable[[], Mapping[str, str]] = dict  # by name, as paths here
+    on_reverted: Callable[[JobId], None] = lambda _: None  # see `Reverts`
 
 
 class TransferService:
@@ -103,6 +105,7 @@ class TransferService:
         self.task_files = LocalTaskFiles(context, self.shared_storage)
         self.delivery = Delivery(context, settings.job_title)
         self.result_recovery = ResultRecovery(context, self.delivery)
+        self.reverts = Reverts(context, self.delivery, settings.job_title, settings.on_reverted)
         self.replicator = Replicator(context, upcoming, temporary, outside)
         self.stall_reporter = StallReporter(context, settings.url)
         self.deleted_jobs = DeletedJobs(context, settings.jobs)
@@ -123,6 +126,7 @@ class TransferService:
             for part in (
                 self.location_reporter, self.delivery, self.result_recovery, self.replicator,
                 self.disk_cache, self.deleted_jobs, self.head_start, self.stall_reporter,
+                self.reverts,
             ):  # fmt: skip
                 group.create_task(part.run())
 

@@ -194,3 +194,15 @@ def test_the_panel_shows_what_holds_have_saved(tmp_path: Path) -> None:
         script = SCRIPT.with_name("holds_in_a_window.py")
         seen = _seen_in_blender(tmp_path, tmp_path / "node", tmp_path / "title.blend", script)
     assert seen["sentence"].startswith("4 of 6 frames were copied as holds")
+
+
+@pytest.mark.blender
+@pytest.mark.timeout(LIMIT_S + 60)
+def test_one_click_goes_back_to_an_earlier_version(tmp_path: Path) -> None:
+    scene = tmp_path / "shot.blend"
+    studio.save_scene(scene, "scene.frame_end = 1; scene.render.filepath = '//frames/'")
+    with studio.studio_in(tmp_path / "node", worker=True):
+        script = SCRIPT.with_name("versions_in_a_window.py")
+        seen = _seen_in_blender(tmp_path, tmp_path / "node", scene, script)
+    assert seen.pop("message").startswith("Back to shot v1: ")
+    assert seen == {"replaced": True, "offered": ["Back to This Version", "shot v1"], "back": True}

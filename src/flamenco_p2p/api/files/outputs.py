@@ -239,7 +239,8 @@ async def fetch_output_archive(
     request: web.Request, farm: Farm, job_id: JobId
 ) -> web.StreamResponse:
     job = await farm.manager.job_control.job(job_id)
-    return await _send_archive(request, farm, "job", job.spec.name, {job_id: ""})
+    title = farm.manager.live_state.title(job_id, job.spec.name)
+    return await _send_archive(request, farm, "job", title, {job_id: ""})
 
 
 async def fetch_set_archive(request: web.Request, farm: Farm, set_id: str) -> web.StreamResponse:

@@ -59,9 +59,9 @@ async def abort_shots_submission(request: web.Request, farm: Farm) -> None:
 
 async def fetch_job_changes(request: web.Request, farm: Farm, job_id: JobId) -> wire.JobChanges:
     await farm.manager.job_control.job(job_id)
-    if not await _is_artist(request):
+    if not await is_artist(request):
         return wire.JobChanges()
-    async with _comparing(farm, job_id) as (comparison, source):
+    async with comparing(farm, job_id) as (comparison, source):
         if source is None:
             return wire.JobChanges()
         newer, causes = await comparison.newer(source), await comparison.of_job(source)
@@ -85,12 +85,12 @@ async def find_changed_frames(farm: Farm, body: SubmissionWanted) -> ChangedFram
 async def render_job_again(
     request: web.Request, farm: Farm, job_id: JobId, key: RequestId
 ) -> wire.ShotsSubmission:
-    if not await _is_artist(request):
+    if not await is_artist(request):
         raise NotAllowed(
             "Only this machine's user may submit its files.",
             remedy="Open the farm's page on the machine that submitted the job.",
         )
-    async with _comparing(farm, job_id) as (comparison, source):
+    async with comparing(farm, job_id) as (comparison, source):
         if source is None:
             raise Unknown(
                 "This machine does not know the files of this job.",
@@ -128,13 +128,13 @@ async def _left_out_frames(farm: Farm, old: JobId, new: Sequence[str]) -> str:
     return f"It lacks the frames that were added later: {format_frames(added)}." if added else ""
 
 
-async def _is_artist(request: web.Request) -> bool:
+async def is_artist(request: web.Request) -> bool:
     is_direct = access.is_from_this_machine(request) and not access.is_proxied(request)
     return access.is_local_user(request) or (is_direct and await access.is_own_user(request))
 
 
 @asynccontextmanager
-async def _comparing(farm: Farm, job: JobId) -> AsyncIterator[tuple[Comparison, JobSource | None]]:
+async def comparing(farm: Farm, job: JobId) -> AsyncIterator[tuple[Comparison, JobSource | None]]:
     sources = JobSources(_data_dir(farm) / FOLDER, farm.submissions.context.digests)
     found = await asyncio.to_thread(sources.find, jobs=[format_id(job)])
     async with FarmClient(farm.url()) as client:

@@ -137,6 +137,23 @@ DELETE FROM withheld WHERE job = ? AND path IN (SELECT value FROM json_each(?))
 SELECT job, min(path) FROM withheld GROUP BY job
 -- name: withheld_paths
 SELECT path FROM withheld WHERE job = ?
+-- name: reverts_table
+-- Jobs to which people have gone back. `rank_ms` takes the place of the job's creation time when it is
+-- decided whose files replace whose. `is_done`: all its results have returned.
+CREATE TABLE IF NOT EXISTS reverts (
+    job BLOB PRIMARY KEY, rank_ms INTEGER NOT NULL, is_done INTEGER NOT NULL
+) WITHOUT ROWID, STRICT
+-- name: begin_revert
+INSERT OR REPLACE INTO reverts (job, rank_ms, is_done)
+SELECT ?1, max(?2, coalesce(max(rank_ms), 0)) + 1, 0 FROM reverts
+-- name: end_revert
+UPDATE reverts SET is_done = 1 WHERE job = ?
+-- name: reverts
+SELECT job, is_done FROM reverts ORDER BY rank_ms
+-- name: revert_rank
+SELECT rank_ms FROM reverts WHERE job = ?
+-- name: forget_revert
+DELETE FROM reverts WHERE job = ?
 -- name: forget_other_names
 DELETE FROM other_names WHERE (folder, path) NOT IN (SELECT folder, path FROM delivered)
 -- name: folders

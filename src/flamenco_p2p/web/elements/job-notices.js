@@ -13,6 +13,7 @@ import { about, viewOf, wholePath, wholeView } from '../lib/jobs/views.js';
 import { changeTags, runMachineAction } from '../lib/machines/machines.js';
 import { changesOf, fromOldFiles, renderAgain, versionActions } from '../pages/job/changes.js';
 import { renderFrames } from '../pages/job/task.js';
+import { revert, revertActions, saveScene, sceneActions, versionFacts } from '../pages/job/version.js';
 import { withCode } from '../lib/component.js';
 
 /** @typedef {import('../lib/farm/farm.js').Job} Job */
@@ -22,6 +23,7 @@ import { withCode } from '../lib/component.js';
 const MAX_NAMED = 3; // more machines are counted instead of named
 const MAX_OBSTACLES = 4;
 const RENDERING = ['repair', 'retry', 'resume', 'approve', 'requeue'];
+const FOLDER_ACTIONS = ['open-folder', 'copy-path']; // never the main one while the folder has another version
 const QUOTING_PYTHON = ['script', 'script-to-run']; // the list of problems has their details
 
 /** @param {boolean} on @returns {(all: Job[], action: Action) => Promise<unknown>} */
@@ -39,6 +41,8 @@ const ACTIONS = {
   pause: ['Finish running frames first', (all) => runJobAction('Pause', all)],
   requeue: ['What is done is kept', (all) => runJobAction('Requeue', all)],
   'render-again': ['Submit its files as they are now', ([job], { value }) => renderAgain(job, value)],
+  revert: ['Put its frames and video back into their folder. Nothing is rendered', ([job]) => revert(job)],
+  'save-scene': ['Save the .blend of this version beside the original', ([job]) => saveScene(job)],
   'accept-samples': ['Finished frames are rendered again', (all, { value }) => acceptSamples(all, Number(value))],
   'open-folder': ['Show its results in the file manager', ([job]) => openFolder(job)],
   'copy-path': ['Of the folder with its results', (_, { value = '' }) => copyText(value, 'Path copied.')],
@@ -69,16 +73,19 @@ export const offerButtons = (job, actions, look, from = '') => repeat(actions.fi
 function resultActions(job) {
   const { isKnown, isHere, path } = folderOf(job);
   const hasCopies = isKnown && jobsIn([job]).some(({ storage, tally }) => storage?.files && tally.done);
-  return [isHere && { kind: 'open-folder', label: 'Open folder' }, hasCopies && { kind: 'download', label: 'Download all' },
-    isKnown && path && { kind: 'copy-path', label: 'Copy path', value: path }].filter(Boolean);
+  const [folder, download] = [isHere && { kind: 'open-folder', label: 'Open folder' }, hasCopies && { kind: 'download', label: 'Download all' }];
+  const copyPath = isKnown && path && { kind: 'copy-path', label: 'Copy path', value: path };
+  return [...revertActions(job), ...(versionFacts(job).is_replaced ? [download, folder] : [folder, download]), copyPath].filter(Boolean);
 }
 
 /** Return what a job offers, with the main action that its view names. Only the artist's machine knows of a newer scene. @param {Job} job */
 export function offersOf(job) {
   const [view, results, versions, changes] = [wholeView(job), resultActions(job), versionActions(job), changesOf(job)];
   const own = new Map([['open-folder', results], ['render-again', versions]]).get(view.main?.kind ?? '') ?? [view.main];
-  const [main] = changes?.causes.length && !changes.newer_job && versions.length ? versions : own;
-  const all = [main, ...own, ...(view.notices ?? []).flatMap(({ actions = [] }) => actions), ...results, ...versions];
+  const { is_replaced: isReplaced, is_reverted_to: isChosen } = versionFacts(job);
+  const isDue = changes?.causes.length && !changes.newer_job && !isChosen && versions.length;
+  const main = isDue ? versions[0] : own.find((one) => !(isReplaced && FOLDER_ACTIONS.includes(one?.kind ?? '')));
+  const all = [main, ...own, ...(view.notices ?? []).flatMap(({ actions = [] }) => actions), ...results, ...sceneActions(job), ...versions];
   const offers = /** @type {Action[]} */ (all.filter((one, at) => one && all.findIndex((other) => other?.label === one.label) === at));
   return { main, offers };
 }

@@ -4,6 +4,7 @@
 import { html } from '../vendor/lit-html.js';
 import { farm } from '../lib/farm/farm.js';
 import { folderOf } from '../lib/jobs/jobs.js';
+import { thumbnailOf } from '../lib/jobs/series.js';
 import { percent } from '../lib/jobs/summary.js';
 import { viewOf } from '../lib/jobs/views.js';
 
@@ -33,9 +34,10 @@ addEventListener('error', ({ target: picture }) => {
   setTimeout(() => picture.isConnected && !picture.naturalWidth && picture.setAttribute('src', picture.src), retryPauses.get(picture));
 }, true);
 
-/** Return a job's newest frame; for a set, a mosaic of those of its jobs. @param {Job} job @param {number} [most] pictures in a row */
-export function pictureOf({ id, members }, most = 2) {
-  if (!members) return thumbnail(farm.thumbnails.get(id));
+/** Return a job's newest frame; for a set, a mosaic of those of its jobs. @param {Job} shown @param {number} [most] pictures in a row */
+export function pictureOf(shown, most = 2) {
+  const { members } = shown;
+  if (!members) return thumbnail(thumbnailOf(shown));
   const count = Math.min(most, Math.ceil(Math.sqrt(members.length)));
   const pictures = members.flatMap((job) => farm.thumbnails.get(job.id) ?? []);
   return html`<span class="still"><span class="mosaic" .style="--count: ${count}">${members.slice(0, count ** 2).map((_, at) => thumbnail(pictures[at]))}</span></span>`;

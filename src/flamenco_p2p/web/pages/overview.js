@@ -12,6 +12,8 @@ import { farmNotes } from '../elements/notices.js';
 import { actionButton } from '../elements/action-button.js';
 import { pictureOf, progress, thumbnail } from '../elements/job-parts.js';
 import { foldSets, jobsIn } from '../lib/jobs/sets.js';
+import { thumbnailOf } from '../lib/jobs/series.js';
+import { changesIn } from './job/version.js';
 import { dismissFailure } from '../lib/jobs/jobs.js';
 import { briefly, causeOf, fixButton, noticeLine, offerButtons } from '../elements/job-notices.js';
 import { farm, now } from '../lib/farm/farm.js';
@@ -151,7 +153,7 @@ function queueEstimate(jobs) {
 function tile(job) {
   const { state, failures, short_progress } = viewOf(job);
   const isRendered = state === 'rendering';
-  const picture = farm.thumbnails.get(job.id);
+  const picture = thumbnailOf(job);
   const eta = isRendered ? estimateOf(job) : undefined;
   const until = eta?.is_failing ? html`<span class="fails">frames keep failing</span>` : finishTime(eta);
   return html`<a class="tile" href=${`/jobs/${job.id}`} data-state=${state}>
@@ -163,6 +165,7 @@ function tile(job) {
       <span class="small until">${until || (isRendered ? '' : html`<time-ago at=${lastActive(job)}></time-ago>`)}</span>
     </span>
     ${progress(job)}
+    ${route.query.get('versions') === 'all' && changesIn(job) ? html`<span class="changes small dim ellipsis" title=${changesIn(job)}>${changesIn(job)}</span>` : ''}
   </a>`;
 }
 

@@ -31,10 +31,11 @@ export function changesOf(job) {
 /** @param {Job} job */
 export function changesLine(job) {
   const { causes: own = [], since_skipped: skipped = [], lost_results: lost, newer_job: newer } = changesOf(job) ?? {};
-  const causes = own.length ? own : skipped;
+  const causes = newer ? [] : own.length ? own : skipped; // the newer job says what has changed in it
+  const isEarlier = Date.parse(farm.jobs.get(newer)?.created ?? '') < Date.parse(job.created); // somebody has gone back to it
   return html`${causes.length ? html`<span title=${causes.slice(0, 30).join('\n')}><strong class="warns">${own.length ? 'Out of date:' : 'Frames that it has skipped are out of date:'}</strong>
       ${joinNames(causes)}.</span>` : ''}
-    ${lost ? html`<strong>In its folder, ${lost}.</strong>` : ''} ${newer ? html`<a href=${`/jobs/${newer}`}>Newer job</a>` : ''}`;
+    ${lost ? html`<strong>In its folder, ${lost}.</strong>` : ''} ${newer ? html`<a href=${`/jobs/${newer}`}>${isEarlier ? 'Current version' : 'Newer job'}</a>` : ''}`;
 }
 
 /** Return which frames a new version would keep and render, if this job is the last one. @param {Job} job */

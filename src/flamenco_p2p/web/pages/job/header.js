@@ -16,6 +16,7 @@ import { about, viewOf, wholeAnswer, wholeView } from '../../lib/jobs/views.js';
 import { html, keyed } from '../../vendor/lit-html.js';
 import { jobMenu } from '../jobs/actions.js';
 import { changesLine, changesPath } from './changes.js';
+import { versionLine } from './version.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
 
@@ -42,7 +43,7 @@ class JobHeader extends Component {
       <h1>${titleOf(job)}</h1>
       <div class="actions">${mainButton(job)}${menuButton('More actions', () => jobMenu([job.id]))}</div>
       <p class="lead">${chip(state, state === 'failed' && failures ? '' : undefined)} <span>${progress}</span> ${timeOf(job)}
-        ${set && html`<a href=${back}>Set “${job.set?.name}”</a>`} ${changesLine(job)} ${job.members ? setNotices(job) : notices(job)}</p>`);
+        ${set && html`<a href=${back}>Set “${job.set?.name}”</a>`} ${versionLine(job)} ${changesLine(job)} ${job.members ? setNotices(job) : notices(job)}</p>`);
   }
 }
 

@@ -16,6 +16,7 @@ import { copyText } from '../../lib/farm/actions.js';
 import { polledGet } from '../../lib/farm/api.js';
 import { navigate, route } from '../../lib/browser/route.js';
 import { fromOldFiles } from '../job/changes.js';
+import { revertObstacle } from '../job/version.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
 
@@ -42,7 +43,7 @@ export function jobMenu(ids) {
     ${job ? offerButtons(job, offers.filter((one) => !isOpen || one !== main), undefined, from) : ''}
     ${actionButtons(actions.slice(0, -1), all, !job)}
     ${job && !(job.status in ENDED_KINDS) ? html`<button @click=${() => toggleFollow(job)}>${isFollowed(job) ? 'Do not notify me' : 'Notify me'}</button>` : ''}
-    ${copyLinks(selected)}${queueMenus(all)}${afterMenu(all)}${job ? priorityOutlook(job) : ''}
+    ${copyLinks(selected)}${queueMenus(all)}${afterMenu(all)}${job ? [priorityOutlook(job), revertObstacle(job)] : ''}
     <hr>${actionButtons(actions.slice(-1), all, !job)}`;
 }
 

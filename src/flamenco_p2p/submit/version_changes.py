@@ -1,0 +1,97 @@
+"""Say in one line how a job differs from the version of its shot before it.
+
+Both are compared by their records, so the answer does not depend on the present files, and is kept.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from flamenco_p2p.farm.text import join_names
+from flamenco_p2p.rules.frames.frame_ranges import format_frames
+from flamenco_p2p.store.local import FileVersion
+from flamenco_p2p.submit import fingerprints
+from flamenco_p2p.submit.earlier_versions import BESIDES_PICTURES, other_surroundings
+from flamenco_p2p.submit.job_sources import JobSource, JobSources
+from flamenco_p2p.submit.out_of_date import Comparison, differing_keys, differing_settings
+from flamenco_p2p.system.disk import read_json, write_quickly
+
+_MOST_NAMED: Final = 3
+_NOTHING: Final = "nothing changed"
+
+
+async def changes_in(comparison: Comparison, source: JobSource) -> str:
+    """Return a line such as "Cube changed"; "" for a first version. Raises `FarmError`."""
+    sources = comparison.sources
+    if (before := await _version_before(comparison, source)) is None:
+        return ""
+    kept = sources.folder / fingerprints.FOLDER / f"{before.job_id}.{source.job_id}"
+    if (causes := await asyncio.to_thread(read_json, kept, list[str])) is None:
+        causes = await _causes(sources, before, source)
+        await asyncio.to_thread(_keep, kept, causes)
+    return join_names(causes, _MOST_NAMED) or _NOTHING
+
+
+async def _version_before(comparison: Comparison, source: JobSource) -> JobSource | None:
+    """Return the last earlier job of the same file, scene and combination that was completed."""
+    found = await asyncio.to_thread(comparison.sources.find, paths=[source.wanted.blendfile])
+    earlier = [one for one in found if one.scanned_ms < source.scanned_ms]
+    for one in sorted(earlier, key=lambda one: -one.scanned_ms):
+        if _series(one) == _series(source) and await comparison.status(one.job_id) == "completed":
+            return one
+    return None
+
+
+def _series(source: JobSource) -> tuple[object, ...]:
+    job = source.job
+    return job.get("name"), job.get("type"), job["settings"].get("scene"), source.recipe.labels
+
+
+async def _causes(sources: JobSources, old: JobSource, new: JobSource) -> list[str]:
+    files, in_scene = _changed_files(old, new), list[str]()
+    blends = {file.path for file, _ in new.blends.values()}
+    if blends & files and (scene := await fingerprints.between(sources, old, new)):
+        in_scene = [f"{one} changed" for one in (*scene.named, *scene.besides)]
+        files -= blends
+    in_files = [f"{_name(path)} changed" for path in sorted(files)]
+    is_explained = bool(in_scene or blends & files)
+    in_request = _changes_of_request(old, new, is_scene_changed=is_explained)
+    return [*dict.fromkeys((*in_scene, *in_files, *in_request))]
+
+
+def _changed_files(old: JobSource, new: JobSource) -> set[bytes]:
+    """Return the paths of the files that both jobs have, with other content."""
+    before = {file.path: (file, sha) for file, sha in old.files}
+
+    def differs(file: FileVersion, sha: str) -> bool:
+        earlier, earlier_sha = before[file.path]
+        return sha != earlier_sha if sha and earlier_sha else file != earlier
+
+    return {file.path for file, sha in new.files if file.path in before and differs(file, sha)}
+
+
+def _changes_of_request(old: JobSource, new: JobSource, *, is_scene_changed: bool) -> Iterator[str]:
+    """Most settings follow the scene, so they are only named if that is the same."""
+    if old.frames != new.frames and new.frames:
+        yield f"frames {join_names(format_frames(new.frames).split(','))}"
+    settings = set() if is_scene_changed else differing_settings(old, new) - BESIDES_PICTURES
+    for key in (*differing_keys(old.overrides, new.overrides), *sorted(settings)):
+        yield f"{key} changed"
+    yield from other_surroundings(old, new)
+
+
+def _name(path: bytes) -> str:
+    return os.fsencode(Path(os.fsdecode(path)).name).decode(errors="replace")
+
+
+def _keep(path: Path, causes: list[str]) -> None:
+    with suppress(OSError):  # then it is compared again
+        path.parent.mkdir(exist_ok=True)
+        write_quickly(path, msgspec.json.encode(causes))

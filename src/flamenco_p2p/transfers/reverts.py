@@ -1,0 +1,279 @@
+"""Go back to a version: deliver a completed job's results again, in place of those of later jobs.
+
+All blobs are fetched before the first file changes. Then the revert is recorded, so that it is
+completed after a crash or a failure. Replaced results are stored first, for the way forward.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+import os
+from collections import defaultdict
+from collections.abc import Callable, Sequence, Set
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from flamenco_p2p.farm.errors import Conflict, FarmError, Refused
+from flamenco_p2p.farm.files import Blob, OutputFile
+from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.farm.text import count_noun
+from flamenco_p2p.files import output_folder
+from flamenco_p2p.files.blobs.staging import blob_of
+from flamenco_p2p.rules.files.file_names import delivered_path
+from flamenco_p2p.rules.files.reverting import LOST, Place, Standing, makes_room, standing
+from flamenco_p2p.rules.files.transfer_mode import local_path
+from flamenco_p2p.rules.frames.blender_arguments import is_frame_of_video
+from flamenco_p2p.rules.frames.frame_state import IfTaken
+from flamenco_p2p.rules.frames.image_slices import is_range_file
+from flamenco_p2p.store.reads.files import JobWithFiles
+from flamenco_p2p.system import drives
+from flamenco_p2p.system.background import repeat
+from flamenco_p2p.transfers.context import TransferContext, TransferPart
+from flamenco_p2p.transfers.delivery import IDLE_TIMEOUT_S, Delivery
+from flamenco_p2p.wire.job_versions import Reverted
+
+log = logging.getLogger(__name__)
+
+RESUME_EVERY_S: Final = 10.0
+
+
+class _Result(NamedTuple):
+    """`name`: its place in the folder, as the disk spells it."""
+
+    file: OutputFile
+    name: str
+    place: Place
+    standing: Standing
+
+
+class Survey(NamedTuple):
+    """What has become of a job's results in its folder.
+
+    `disk`: the folder's mount point. `is_returning`: a revert to the job is unfinished.
+    """
+
+    job: JobWithFiles
+    folder: Path
+    disk: Path | None
+    results: list[_Result]
+    is_returning: bool
+
+    def having(self, *standings: Standing) -> list[_Result]:
+        return [one for one in self.results if one.standing in standings]
+
+
+class Reverts(TransferPart):
+    """`on_reverted` tells the records of submissions; it blocks, and may be called again."""
+
+    def __init__(
+        self,
+        context: TransferContext,
+        delivery: Delivery,
+        title: Callable[[JobId, str], str],
+        on_reverted: Callable[[JobId], None],
+    ) -> None:
+        super().__init__(context)
+        self._delivery, self._title, self._on_reverted = delivery, title, on_reverted
+        self._locks: dict[Path, asyncio.Lock] = {}  # by folder, as a drive may hang
+        self._may_have_unfinished = True
+
+    async def survey(self, job_id: JobId) -> Survey:
+        """Look into a job's folder, without reading its files. Raises `FarmError`, `OSError`."""
+        jobs = {one.job: one for one in await self._files.jobs_with_files()}
+        if (job := jobs.get(job_id)) is None:
+            raise Refused("The farm has no files of this job.")
+        folder, disk = await asyncio.to_thread(self._delivery.folder_for, job_id, job.checkout)
+        files, made = await self._results_of(job_id)
+
+        def look() -> list[_Result]:
+            output_folder.require_mounted(folder, disk)
+            return [self._look_at(folder, one, made[one.path]) for one in drives.each(files)]
+
+        unfinished = await asyncio.to_thread(self._output_folders.unfinished_reverts)
+        return Survey(job, folder, disk, await drives.run(folder, look), job_id in unfinished)
+
+    async def obstacle(self, survey: Survey) -> Conflict | None:
+        """Return why a job's results cannot return to its folder now, if they cannot."""
+        if not survey.job.ended:
+            return Conflict("Its results are still arriving.", remedy="Wait for them.")
+        for other in await self._jobs_in_its_place(survey):
+            if not (other.ended or other.is_withdrawn):
+                return Conflict(
+                    f"“{self._title(other.job, other.name)}” still saves to the same files.",
+                    remedy="Cancel that job, or wait for its end.",
+                )
+        wanted = [one.file.blob for one in survey.having(*LOST)]
+        elsewhere = await asyncio.to_thread(self._not_stored, wanted)
+        if nowhere := await self._downloader.unavailable(elsewhere, if_silent=True):
+            count = sum(blob in nowhere for blob in wanted)
+            return Conflict(
+                f"The farm no longer has {count_noun(count, 'file')} of this version.",
+                remedy="Switch on the machines that rendered it, or render its scene again.",
+            )
+        return None
+
+    async def revert(self, job_id: JobId) -> Reverted:
+        """Bring a job's results back into its folder. Raises `FarmError`, `OSError`."""
+        async with self._lock_of((await self.survey(job_id)).folder):
+            survey = await self.survey(job_id)  # another revert may have ended meanwhile
+            if obstacle := await self.obstacle(survey):
+                raise obstacle
+            await self._fetch(survey)
+            newest_ms = max(one.created_ms for one in await self._files.jobs_with_files())
+            await asyncio.to_thread(self._output_folders.begin_revert, job_id, newest_ms)
+            try:
+                returned, moved_aside = await self._carry_out(survey)
+            except BaseException:
+                self._may_have_unfinished = True
+                raise
+        return Reverted(
+            folder=str(survey.folder),
+            returned=returned,
+            moved_aside=moved_aside,
+            left=await self._left_by_later_jobs(survey),
+        )
+
+    async def run(self) -> None:
+        await repeat(self.resume, RESUME_EVERY_S, "going back to a version")
+
+    async def resume(self) -> None:
+        """Complete the reverts that a crash or a failure has interrupted."""
+        if not self._may_have_unfinished:
+            return
+        self._may_have_unfinished = False
+        for job_id in await asyncio.to_thread(self._output_folders.unfinished_reverts):
+            try:
+                await self._resume(job_id)
+            except (FarmError, OSError) as error:
+                self._may_have_unfinished = True
+                log.debug("cannot complete going back to a version yet: %s", error)
+
+    async def _resume(self, job_id: JobId) -> None:
+        async with self._lock_of((await self.survey(job_id)).folder):
+            survey = await self.survey(job_id)
+            if not survey.is_returning:  # a click has completed it meanwhile
+                return
+            if await self._is_overtaken(survey):
+                await asyncio.to_thread(self._output_folders.end_revert, job_id)
+                return
+            await self._fetch(survey)
+            await self._carry_out(survey)
+
+    async def _is_overtaken(self, survey: Survey) -> bool:
+        """Return whether the artist has deleted the job, or chosen another version since."""
+        jobs = [survey.job, *await self._jobs_in_its_place(survey)]
+        own, *others = await asyncio.to_thread(list, map(self._delivery.rank, jobs))
+        return survey.job.is_withdrawn or any(other > own for other in others)
+
+    def _lock_of(self, folder: Path) -> asyncio.Lock:
+        return self._locks.setdefault(folder, asyncio.Lock())
+
+    async def _results_of(self, job_id: JobId) -> tuple[list[OutputFile], dict[str, set[Blob]]]:
+        """Return the files that a completed job leaves, and what its tasks made at each path."""
+        made, newest = defaultdict[str, set[Blob]](set), []
+        async for page in self._files.result_pages(job_id):
+            for one in page:
+                made[one.file.path].add(one.file.blob)
+            newest += await self._files.newest(page)
+        newest.sort(key=lambda one: one.state.order)
+        by_path = {one.file.path: one.file for one in newest}
+        lasting = (path for path in by_path if not (is_range_file(path) or is_frame_of_video(path)))
+        return [by_path[path] for path in sorted(lasting)], made
+
+    def _look_at(self, folder: Path, file: OutputFile, own: Set[Blob]) -> _Result:
+        own_name = delivered_path(file.path, self._platform)
+        names = self._output_folders.delivered_as(folder, own_name)
+        spellings = output_folder.name_candidates(folder, file.path, self._platform)
+        name = next((one for one in spellings if names.get(one)), own_name)
+        beside = (one for one, blobs in names.items() if one != name and file.blob in blobs)
+        is_beside = any(os.path.lexists(folder / one) for one in beside)
+        place = Place(names[name], os.path.lexists(folder / name), is_beside)
+        return _Result(file, name, place, standing(file.blob, place, own))
+
+    def _not_stored(self, blobs: Sequence[Blob]) -> list[Blob]:
+        """Looking must not mark them as used, or an open page would keep them. Blocks."""
+        return [blob for blob in {*blobs} if not self._blobs.has(blob)]
+
+    async def _jobs_in_its_place(self, survey: Survey) -> list[JobWithFiles]:
+        """Return the other jobs of this machine that have the same output path."""
+
+        def path_of(job: JobWithFiles) -> str:
+            folder = self._output_folders.folder(job.checkout.folder_id)
+            return local_path(job.output_path, str(folder)) if job.output_path and folder else ""
+
+        def find(jobs: Sequence[JobWithFiles]) -> list[JobWithFiles]:
+            own = path_of(survey.job)
+            return [one for one in jobs if own and path_of(one) == own]
+
+        others = (one for one in await self._files.jobs_with_files() if one.job != survey.job.job)
+        here = [one for one in others if one.checkout.submitting_node == self._node]
+        return await asyncio.to_thread(find, here)
+
+    async def _fetch(self, survey: Survey) -> None:
+        """Store the results that will return, and make room for those that they replace."""
+        due = survey.having(*LOST, Standing.UNSETTLED)
+        blobs = [blob for one in due for blob in (one.file.blob, *one.place.recorded)]
+        with self._disk_cache.keep_incoming():
+            missing = {*await asyncio.to_thread(self._blobs.missing, blobs)}
+            size = sum(blob.size for blob in missing)
+            await self._disk_cache.make_room(size, may_exceed_share=True)
+            files = [one.file for one in due if one.file.blob in missing]
+            await drives.run(survey.folder, self._take_from_folder, survey.folder, files)
+            wanted = [file.blob for file in files]
+            await self._downloader.fetch(wanted, idle_timeout_s=IDLE_TIMEOUT_S)
+
+    def _take_from_folder(self, folder: Path, files: Sequence[OutputFile]) -> None:
+        for file in files:
+            if path := output_folder.find_delivered(folder, file.path, file.blob, self._platform):
+                self._blobs.put_file(str(path))
+
+    async def _carry_out(self, survey: Survey) -> tuple[int, tuple[str, ...]]:
+        """Return how many files have returned, and the new names of those that made room."""
+        job, due = survey.job.job, survey.having(*LOST, Standing.UNSETTLED)
+        await asyncio.to_thread(self._on_reverted, job)
+        moved = await drives.run(survey.folder, self._replace, survey, due, step_s=math.inf)
+        await asyncio.to_thread(self._output_folders.end_revert, job)
+        await self._delivery.forget_lost_folder(job)
+        return len(due), moved
+
+    def _replace(self, survey: Survey, due: Sequence[_Result]) -> tuple[str, ...]:
+        moved = [self._clear_place(survey, one) for one in drives.each(due)]
+        files, no_earlier = [one.file for one in due], dict[str, Set[Blob]]()
+        self._delivery.deliver_files(
+            survey.job.job, survey.folder, survey.disk, files, no_earlier, IfTaken.REPLACE
+        )
+        return tuple(filter(None, moved))
+
+    def _clear_place(self, survey: Survey, result: _Result) -> str:
+        """Let a job replace the file in a result's place; return that file's new name, if any."""
+        folder, target, moved = survey.folder, survey.folder / result.name, ""
+        recorded, overwrites = result.place.recorded, survey.job.overwrites
+        try:
+            if target.is_file() and not target.is_symlink():
+                found = blob_of(target)
+                if makes_room(found, result.file.blob, recorded, overwrites=overwrites):
+                    backup = output_folder.move_aside(str(target), unfinished=False)
+                    moved = backup.relative_to(folder).as_posix()
+                elif found in recorded and not self._blobs.touch_intact(found):
+                    self._blobs.put_file(str(target))
+        except OSError as error:
+            raise output_folder.Unwritable(folder, error) from error
+        records = self._output_folders.deliveries_of(survey.job.job)
+        records.take_over(folder, result.name, lambda _other: True)
+        return moved
+
+    async def _left_by_later_jobs(self, survey: Survey) -> tuple[str, ...]:
+        """Return the results of later versions that this one has no file for, such as frames."""
+        own = {one.file.path for one in survey.results}
+        others = set[str]()
+        for job in await self._jobs_in_its_place(survey):
+            if job.created_ms > survey.job.created_ms:
+                files, _ = await self._results_of(job.job)
+                others |= {one.path for one in files} - own
+        return await drives.run(survey.folder, self._existing, survey.folder, others)
+
+    def _existing(self, folder: Path, paths: Set[str]) -> tuple[str, ...]:
+        names = (delivered_path(path, self._platform) for path in drives.each(paths))
+        return tuple(sorted(name for name in names if os.path.lexists(folder / name)))
