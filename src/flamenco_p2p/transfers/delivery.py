@@ -533,6 +533,10 @@ class Delivery(TransferPart):
         is_unrelated = known.scene != later.scene and known.output_path != later.output_path
         return self.rank(known) < self.rank(later) and not (is_unrelated and is_video(file.path))
 
+    def ranks_above(self, job: JobId, other: JobWithFiles) -> bool:
+        """Return whether a job's files stay in place of those of another one. Blocks."""
+        return (known := self._jobs.get(job)) is not None and self.rank(known) > self.rank(other)
+
     def rank(self, job: JobWithFiles) -> int:
         """Return the job's place among those that replace each other's files. Blocks."""
         return max(job.created_ms, self._output_folders.revert_rank_ms(job.job))

@@ -232,37 +232,57 @@ class Reverts(TransferPart):
     async def _carry_out(self, survey: Survey) -> tuple[int, tuple[str, ...]]:
         """Return how many files have returned, and the new names of those that made room."""
         job, due = survey.job.job, survey.having(*LOST, Standing.UNSETTLED)
+        made = await self._made_by_jobs(survey, {b for one in due for b in one.place.recorded})
         await asyncio.to_thread(self._on_reverted, job)
-        moved = await drives.run(survey.folder, self._replace, survey, due, step_s=math.inf)
+        done = await drives.run(survey.folder, self._replace, survey, due, made, step_s=math.inf)
         await asyncio.to_thread(self._output_folders.end_revert, job)
         await self._delivery.forget_lost_folder(job)
-        return len(due), moved
+        return done
 
-    def _replace(self, survey: Survey, due: Sequence[_Result]) -> tuple[str, ...]:
-        moved = [self._clear_place(survey, one) for one in drives.each(due)]
-        files, no_earlier = [one.file for one in due], dict[str, Set[Blob]]()
-        self._delivery.deliver_files(
-            survey.job.job, survey.folder, survey.disk, files, no_earlier, IfTaken.REPLACE
-        )
-        return tuple(filter(None, moved))
+    async def _made_by_jobs(self, survey: Survey, blobs: Set[Blob]) -> set[Blob]:
+        """Return those of some blobs that are results of a job with the same folder."""
+        made, folder_of = set[Blob](), self._output_folders.folder
+        for job in reversed(await self._files.jobs_with_files()):
+            if made == blobs:
+                break
+            if await asyncio.to_thread(folder_of, job.checkout.folder_id) == survey.folder:
+                async for page in self._files.result_pages(job.job):
+                    made |= {one.file.blob for one in page if one.file.blob in blobs}
+        return made
 
-    def _clear_place(self, survey: Survey, result: _Result) -> str:
-        """Let a job replace the file in a result's place; return that file's new name, if any."""
-        folder, target, moved = survey.folder, survey.folder / result.name, ""
-        recorded, overwrites = result.place.recorded, survey.job.overwrites
+    def _replace(
+        self, survey: Survey, due: Sequence[_Result], made: Set[Blob]
+    ) -> tuple[int, tuple[str, ...]]:
+        """One file after the other, as a job that is submitted meanwhile keeps its places."""
+        job, returned, moved = survey.job, 0, []
+        records = self._output_folders.deliveries_of(job.job)
+        for result in drives.each(due):
+            others = records.other_jobs_at(survey.folder, result.name)
+            if any(self._delivery.ranks_above(other, job) for other in others):
+                continue
+            moved.append(self._clear_place(survey, result, made))
+            records.take_over(survey.folder, result.name, others.__contains__)
+            self._delivery.deliver_files(
+                job.job, survey.folder, survey.disk, [result.file], {}, IfTaken.REPLACE
+            )
+            returned += 1
+        return returned, tuple(filter(None, moved))
+
+    def _clear_place(self, survey: Survey, result: _Result, made: Set[Blob]) -> str:
+        """Save the file in a result's place from being lost; return its new name, if it has one."""
+        folder, target, place = survey.folder, survey.folder / result.name, result.place
         try:
-            if target.is_file() and not target.is_symlink():
-                found = blob_of(target)
-                if makes_room(found, result.file.blob, recorded, overwrites=overwrites):
-                    backup = output_folder.move_aside(str(target), unfinished=False)
-                    moved = backup.relative_to(folder).as_posix()
-                elif found in recorded and not self._blobs.touch_intact(found):
-                    self._blobs.put_file(str(target))
+            if not target.is_file() or target.is_symlink():
+                return ""
+            found = blob_of(target)
+            if makes_room(found, result.file.blob, place, made, overwrites=survey.job.overwrites):
+                backup = output_folder.move_aside(str(target), unfinished=False)
+                return backup.relative_to(folder).as_posix()
+            if found in made and not self._blobs.touch_intact(found):
+                self._blobs.put_file(str(target))
         except OSError as error:
             raise output_folder.Unwritable(folder, error) from error
-        records = self._output_folders.deliveries_of(survey.job.job)
-        records.take_over(folder, result.name, lambda _other: True)
-        return moved
+        return ""
 
     async def _left_by_later_jobs(self, survey: Survey) -> tuple[str, ...]:
         """Return the results of later versions that this one has no file for, such as frames."""

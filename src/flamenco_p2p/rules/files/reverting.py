@@ -43,11 +43,16 @@ def standing(result: Blob, place: Place, own_results: Set[Blob]) -> Standing:
     return Standing.PRESENT if place.recorded == {result} else Standing.UNSETTLED
 
 
-def makes_room(found: Blob, result: Blob, recorded: Set[Blob], *, overwrites: bool) -> bool:
+def makes_room(
+    found: Blob, result: Blob, place: Place, made: Set[Blob], *, overwrites: bool
+) -> bool:
     """Return whether a file in the place of a result gets the ending `.old`.
 
+    `made`: the results of the jobs that the farm still has; no other file could ever return.
     A retouch of another version would spoil the sequence. Any other file of the artist only makes
     room for a job that saves with Blender's *Overwrite*; else the result gets another name.
     """
-    is_artists = found != result and found not in recorded and found.size > 0
-    return is_artists and (bool(recorded) or overwrites)
+    is_artists = (
+        found != result and found.size > 0 and not (found in place.recorded and found in made)
+    )
+    return is_artists and (bool(place.recorded) or overwrites)

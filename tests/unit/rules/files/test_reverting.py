@@ -26,13 +26,19 @@ def test_the_records_tell_what_has_become_of_a_result(place: Place, expected: St
     assert standing(OWN, place, {OWN, EARLIER_TRY}) is expected
 
 
-def test_only_files_of_the_artist_are_kept_as_old_ones() -> None:
-    assert makes_room(PAINTED, OWN, {LATER}, overwrites=False)
-    assert not makes_room(LATER, OWN, {LATER}, overwrites=True)
-    assert not makes_room(OWN, OWN, set(), overwrites=True)
-    assert not makes_room(Blob("e" * 64, 0), OWN, {LATER}, overwrites=True)
+def is_moved(found: Blob, *recorded: Blob, overwrites: bool = True) -> bool:
+    place = Place({*recorded}, has_file=True)
+    return makes_room(found, OWN, place, {OWN, LATER}, overwrites=overwrites)
+
+
+def test_only_files_that_could_never_return_are_kept_as_old_ones() -> None:
+    assert is_moved(PAINTED, LATER, overwrites=False)
+    assert is_moved(PAINTED, OWN, PAINTED)  # a job was allowed to replace it, but never did
+    assert not is_moved(LATER, LATER)
+    assert not is_moved(OWN)
+    assert not is_moved(Blob("e" * 64, 0), LATER)
 
 
 def test_an_unrelated_file_keeps_its_name_unless_the_scene_overwrites() -> None:
-    assert not makes_room(PAINTED, OWN, set(), overwrites=False)
-    assert makes_room(PAINTED, OWN, set(), overwrites=True)
+    assert not is_moved(PAINTED, overwrites=False)
+    assert is_moved(PAINTED)
