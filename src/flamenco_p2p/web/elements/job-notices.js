@@ -13,7 +13,7 @@ import { about, viewOf, wholePath, wholeView } from '../lib/jobs/views.js';
 import { changeTags, runMachineAction } from '../lib/machines/machines.js';
 import { changesOf, fromOldFiles, renderAgain, versionActions } from '../pages/job/changes.js';
 import { renderFrames } from '../pages/job/task.js';
-import { revert, revertActions, saveScene, sceneActions, versionFacts } from '../pages/job/version.js';
+import { awaitsFacts, revert, revertActions, saveScene, sceneActions, versionFacts } from '../pages/job/version.js';
 import { withCode } from '../lib/component.js';
 
 /** @typedef {import('../lib/farm/farm.js').Job} Job */
@@ -82,12 +82,12 @@ function resultActions(job) {
 export function offersOf(job) {
   const [view, results, versions, changes] = [wholeView(job), resultActions(job), versionActions(job), changesOf(job)];
   const own = new Map([['open-folder', results], ['render-again', versions]]).get(view.main?.kind ?? '') ?? [view.main];
-  const { is_replaced: isReplaced, is_reverted_to: isChosen } = versionFacts(job);
-  const isDue = changes?.causes.length && !changes.newer_job && !isChosen && versions.length;
+  const { is_replaced: isReplaced, is_reverted_to: isChosen, can_revert: canRevert } = versionFacts(job);
+  const isDue = changes?.causes.length && !changes.newer_job && !isChosen && !canRevert && versions.length;
   const main = isDue ? versions[0] : own.find((one) => !(isReplaced && FOLDER_ACTIONS.includes(one?.kind ?? '')));
   const all = [main, ...own, ...(view.notices ?? []).flatMap(({ actions = [] }) => actions), ...results, ...sceneActions(job), ...versions];
   const offers = /** @type {Action[]} */ (all.filter((one, at) => one && all.findIndex((other) => other?.label === one.label) === at));
-  return { main, offers };
+  return { main: awaitsFacts(job) ? undefined : main, offers };
 }
 
 /** @param {Job} job */

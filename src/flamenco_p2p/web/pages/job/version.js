@@ -23,6 +23,13 @@ const isCompleted = (job) => job.status === 'completed' && !job.members;
 /** Return what this machine knows of a version; its folder changes without an event. @param {Job} job @returns {Version} */
 export const versionFacts = (job) => (isCompleted(job) && polledGet(versionPath(job.id), job.updated).data) || {};
 
+/** Return whether an earlier version's main action is not known yet; it must not change under the pointer. @param {Job} job */
+export function awaitsFacts(job) {
+  if (!isCompleted(job) || !laterVersions(job).length) return false;
+  const { data, error } = polledGet(versionPath(job.id), job.updated);
+  return !data && !error;
+}
+
 /** Return the line on what changed in a version, if that is known. @param {Job} job @returns {string} */
 export function changesIn(job) {
   const isLater = !job.members && (summaryOf(job).version ?? 0) > 1;
