@@ -118,6 +118,7 @@ class Watch:
         self._viewed_s = self._refreshed_s = float("-inf")
         self._slow_refreshed_s = self._searched_s = float("-inf")
         self.comparison_due_s = self._offer_seen_s = float("-inf")
+        self._versions_asked: set[str] = set()
         self._lock = threading.Lock()
         self._wake = threading.Event()
         self._closed = threading.Event()
@@ -267,14 +268,15 @@ class Watch:
         if began_s < self.comparison_due_s or began_s - self._viewed_s > VIEWED_FOR_S:
             return jobs
         for at, job in enumerate(jobs):
-            is_large = job.members or (job.has_ended and job.total > MAX_RESULTS)
-            if (at == 0 or job.awaits_approval) and not is_large:
+            if (at == 0 or job.awaits_approval) and _is_small(job):
                 found[at] = _compared(client, job)
-            if job.status == "completed" and not is_large:
-                found[at] = _with_version(client, found[at])
+        done = {one.id for one in jobs if one.status == "completed" and _is_small(one)}
+        known, self._versions_asked = done & self._versions_asked, done
+        found = [_with_version(client, one) if one.id in known else one for one in found]
         self.compared_s, took_s = began_s, time.monotonic() - began_s
         self.comparison_due_s = began_s + max(RESULTS_EVERY_S, 50 * took_s)
-        return tuple(found)
+        # Only the first answer compares two .blend files, so its time delays no later ones.
+        return tuple(_with_version(client, one) if one.id in done - known else one for one in found)
 
     def _note_stopped_jobs(self, before: View) -> None:
         """Note jobs that ended or got stuck, once `view` has them: their popup draws from it."""
@@ -381,6 +383,10 @@ def _row(client: FarmClient, jobs: list[Job], known: Job | None, *, newest: bool
             row = with_folder(client, replace(whole, listed=row.listed, lost_results=lost))
     shown = replace(row, id=pictured(jobs).id)
     return replace(row, picture=_picture(client, shown, known)) if newest else row
+
+
+def _is_small(job: Job) -> bool:
+    return not (job.members or (job.has_ended and job.total > MAX_RESULTS))
 
 
 def _compared(client: FarmClient, job: Job) -> Job:
