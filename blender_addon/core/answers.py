@@ -131,6 +131,7 @@ class JobVersion:
 
     changes: str = ""  # since the version before it
     is_replaced: bool = False  # its folder has another version
+    is_reverted_to: bool = False  # the artist has gone back to it, and it is still there
     can_revert: bool = False
     obstacle: str = ""
     has_scene: bool = False  # the farm can save a copy of its .blend

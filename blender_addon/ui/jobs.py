@@ -72,10 +72,13 @@ def draw_newest(layout, width, job, left_out=()):
     elif not _draw_remedy(buttons, job):
         _draw_results(buttons, job, with_folder=job.has_ended or not job.members)
     notes = job_notes(job, is_submitting=session().submitting is not None)
-    if notes := [one for one in notes if one.topic not in left_out]:
+    versions.draw_changes(layout, job)
+    if chosen := versions.chosen_instead(job):  # that is no reason for a warning
+        layout.label(text=f"The folder has {chosen.title}", icon="INFO", translate=False)
+    elif notes := [one for one in notes if one.topic not in left_out]:
         _draw_notes(layout, notes)
     elif job.as_version.changes:
-        versions.draw_changes(layout, job)
+        return
     elif job.has_ended and job.ended:
         layout.label(text=f"Ended at {clock_text(job.ended)}", icon="TIME")
     else:  # a note must not move what is below it
@@ -85,9 +88,13 @@ def draw_newest(layout, width, job, left_out=()):
 def draw_row(layout, job, *, is_replaced):
     """Draw a job in one line; unless it was submitted again, also what it needs."""
     notes = job_notes(job)
-    _draw_name(layout, job, short_job_text(job), "\n".join(one.text for one in notes))
+    is_chosen = job.as_version.is_reverted_to
+    state = "In the folder" if is_chosen else short_job_text(job)
+    _draw_name(layout, job, state, "\n".join(one.text for one in notes))
     versions.draw_changes(layout, job)
     versions.draw_revert(layout, job)
+    if is_chosen:
+        _draw_results(layout.row(align=True), job, with_folder=True)
     if not is_replaced:
         if any(
             one.is_problem or one.actions or one.topic in ("waiting", "delivery") for one in notes

@@ -11,10 +11,17 @@ from .session import session
 from .widgets import draw_button, draw_line, show_message
 
 
+def chosen_instead(job):
+    """Return the version to which the artist has gone back from this one, if it is listed."""
+    others = session().watch.view.jobs if job.as_version.is_replaced else ()
+    chosen = (one for one in others if one.as_version.is_reverted_to)
+    return next((one for one in chosen if one.folder == job.folder), None)
+
+
 def draw_changes(layout, job):
     if changes := job.as_version.changes:
         line = changes[0].upper() + changes[1:]
-        draw_line(layout, short_text(line), "BLANK1", f"In this version: {changes}")
+        draw_line(layout, short_text(line), "GREASEPENCIL", f"In this version: {changes}")
 
 
 def draw_revert(layout, job):
