@@ -119,6 +119,7 @@ class Watch:
         self._slow_refreshed_s = self._searched_s = float("-inf")
         self.comparison_due_s = self._offer_seen_s = float("-inf")
         self._versions_asked: set[str] = set()
+        self._compared_ends: set[str] | None = None  # the jobs that had ended by then
         self._lock = threading.Lock()
         self._wake = threading.Event()
         self._closed = threading.Event()
@@ -144,7 +145,7 @@ class Watch:
 
     def compare_soon(self) -> None:
         """Ask again what has become of the jobs' files, because a folder has changed."""
-        self.comparison_due_s = float("-inf")
+        self._compared_ends = None
         self._wake.set()
 
     def expect_end_of(self, job_id: str) -> None:
@@ -265,8 +266,11 @@ class Watch:
     def _with_changes(self, client: FarmClient, jobs: tuple[Job, ...]) -> tuple[Job, ...]:
         """The node looks at each file, so this is asked only for the panel, and rarely if slow."""
         began_s, found = time.monotonic(), [*jobs]
-        if began_s < self.comparison_due_s or began_s - self._viewed_s > VIEWED_FOR_S:
+        ends = {one.id for one in jobs if one.has_ended and not one.undelivered}
+        is_due = began_s >= self.comparison_due_s or ends != self._compared_ends
+        if not is_due or began_s - self._viewed_s > VIEWED_FOR_S:
             return jobs
+        self._compared_ends = ends
         for at, job in enumerate(jobs):
             if (at == 0 or job.awaits_approval) and _is_small(job):
                 found[at] = _compared(client, job)

@@ -60,6 +60,18 @@ def test_only_the_artists_own_jobs_are_shown_the_newest_first(watch: Watch, farm
     assert "No machine" in jobs[0].cause.text
 
 
+def test_versions_are_looked_at_again_as_soon_as_a_job_ends(
+    watch: Watch, farm: Farm, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("blender_addon.core.watch.VIEWED_FOR_S", math.inf)
+    for _ in range(2):
+        job = farm.submit(submitter=ME)["id"]
+        for task in farm.tasks(job):
+            farm.set_task(task["id"], "completed").says(204)
+        assert "shared folder" in watch.refresh().jobs[0].as_version.obstacle
+        watch.comparison_due_s = math.inf  # as after a slow comparison
+
+
 def test_an_older_job_is_shown_until_its_end_was_seen(watch: Watch, farm: Farm) -> None:
     jobs = [farm.submit(submitter=ME)["id"] for _ in range(7)]
     farm.set_job(jobs[1], "canceled").says(204)
