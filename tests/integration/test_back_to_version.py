@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from flamenco_p2p.files.output_folder import _part_name
+from flamenco_p2p.system.node_search import read_token
 from tests.integration.studio import patiently
 from tests.integration.terminal import Farm
 from tests.integration.test_new_versions import SUBMIT, Shot, pictures, versions
@@ -113,6 +114,23 @@ def test_retouches_and_further_frames_stay_and_obstacles_are_named(
     assert files(shot) == after
 
 
+def test_a_retouch_is_kept_although_a_job_was_allowed_to_replace_it(
+    farm: Farm, versions: Path
+) -> None:
+    shot = Shot(farm, versions)
+    first = shot.render("--output", "scene", "--frames", "10")
+    original = files(shot)["0010.png"]
+    paint(frame := shot.folder / "frames/0010.png", "red")
+    retouch, folder = frame.read_bytes(), Path(farm.answer("revert", first["id"])["folder"])
+    assert files(shot) == {"0010.png": retouch}
+    names = [frame.relative_to(folder).as_posix()]
+    consent = {"blendfile": str(shot.folder / "shot.blend"), "folder": str(folder), "replace": True}
+    token = {"Authorization": f"Bearer {read_token(farm.data_dir)}"}
+    shot.ask("POST", "/existing-output", consent | {"names": names}, **token).says(200)
+    farm.run("revert", first["id"])
+    assert files(shot) == {"0010.png": original, "0010.png.old": retouch}
+
+
 def test_a_version_in_a_shared_folder_says_that_it_cannot_return(
     farm: Farm, versions: Path
 ) -> None:
@@ -125,17 +143,20 @@ def test_a_version_in_a_shared_folder_says_that_it_cannot_return(
 
 def test_an_interrupted_revert_is_completed_after_a_kill(started: Farm, versions: Path) -> None:
     shot = Shot(started, versions)
-    first = shot.render("--output", "scene", "--frames", "10-11")
+    with_video = ("--output", "scene", "--frames", "10-11", "--set", "fps=24")
+    first = shot.render(*with_video)
     of_first = files(shot)
     shot.save("fixed")
-    shot.render("--output", "scene", "--frames", "10-11")
+    shot.render(*with_video)
     # A folder in the place of its temporary file stops the revert at the second frame.
     sha, owner = hashlib.sha256(of_first["0011.png"]).hexdigest(), first["id"].replace("-", "")
     (blocker := shot.folder / "frames" / _part_name(f"{owner} {sha} 0011.png")).mkdir()
     shot.ask("POST", f"/jobs/{first['id']}/revert").says(409)
     started.stop(signal.SIGKILL)
     blocker.rmdir()
-    assert [files(shot)[name] == of_first[name] for name in sorted(of_first)] == [True, False]
+    assert {name: files(shot)[name] == of_first[name] for name in of_first} == {
+        "0010.png": True, "0011.png": False, "shot-10-11.mp4": False,
+    }  # fmt: skip
     started.start()
     patiently(lambda: version(shot, first)["is_reverted_to"])
     assert files(shot) == of_first
