@@ -21,7 +21,7 @@ def chosen_instead(job):
 def draw_changes(layout, job):
     if changes := job.as_version.changes:
         line = changes[0].upper() + changes[1:]
-        draw_line(layout, short_text(line), "GREASEPENCIL", f"In this version: {changes}")
+        draw_line(layout, short_text(line), "GREASEPENCIL", line)
 
 
 def draw_revert(layout, job):
