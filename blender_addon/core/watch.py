@@ -118,6 +118,8 @@ class Watch:
         self._viewed_s = self._refreshed_s = float("-inf")
         self._slow_refreshed_s = self._searched_s = float("-inf")
         self.comparison_due_s = self._offer_seen_s = float("-inf")
+        self._versions_asked: set[str] = set()
+        self._compared_ends: set[str] | None = None  # the jobs that had ended by then
         self._lock = threading.Lock()
         self._wake = threading.Event()
         self._closed = threading.Event()
@@ -139,6 +141,11 @@ class Watch:
     def refresh_soon(self) -> None:
         """Request everything again soon, because something has changed."""
         self._slow_refreshed_s = self._searched_s = float("-inf")
+        self._wake.set()
+
+    def compare_soon(self) -> None:
+        """Ask again what has become of the jobs' files, because a folder has changed."""
+        self._compared_ends = None
         self._wake.set()
 
     def expect_end_of(self, job_id: str) -> None:
@@ -259,15 +266,21 @@ class Watch:
     def _with_changes(self, client: FarmClient, jobs: tuple[Job, ...]) -> tuple[Job, ...]:
         """The node looks at each file, so this is asked only for the panel, and rarely if slow."""
         began_s, found = time.monotonic(), [*jobs]
-        if began_s < self.comparison_due_s or began_s - self._viewed_s > VIEWED_FOR_S:
+        ends = {one.id for one in jobs if one.has_ended and not one.undelivered}
+        is_due = began_s >= self.comparison_due_s or ends != self._compared_ends
+        if not is_due or began_s - self._viewed_s > VIEWED_FOR_S:
             return jobs
+        self._compared_ends = ends
         for at, job in enumerate(jobs):
-            is_large = job.members or (job.has_ended and job.total > MAX_RESULTS)
-            if (at == 0 or job.awaits_approval) and not is_large:
+            if (at == 0 or job.awaits_approval) and _is_small(job):
                 found[at] = _compared(client, job)
+        done = {one.id for one in jobs if one.status == "completed" and _is_small(one)}
+        known, self._versions_asked = done & self._versions_asked, done
+        found = [_with_version(client, one) if one.id in known else one for one in found]
         self.compared_s, took_s = began_s, time.monotonic() - began_s
         self.comparison_due_s = began_s + max(RESULTS_EVERY_S, 50 * took_s)
-        return tuple(found)
+        # Only the first answer compares two .blend files, so its time delays no later ones.
+        return tuple(_with_version(client, one) if one.id in done - known else one for one in found)
 
     def _note_stopped_jobs(self, before: View) -> None:
         """Note jobs that ended or got stuck, once `view` has them: their popup draws from it."""
@@ -369,9 +382,15 @@ def _row(client: FarmClient, jobs: list[Job], known: Job | None, *, newest: bool
             whole = client.whole_set(row) if row.members else client.job(row.id)
             lost = same.lost_results if same else ""
             whole = replace(whole, is_outdated=known is not None and known.is_outdated)
+            if known and whole.status == "completed":
+                whole = replace(whole, as_version=known.as_version)
             row = with_folder(client, replace(whole, listed=row.listed, lost_results=lost))
     shown = replace(row, id=pictured(jobs).id)
     return replace(row, picture=_picture(client, shown, known)) if newest else row
+
+
+def _is_small(job: Job) -> bool:
+    return not (job.members or (job.has_ended and job.total > MAX_RESULTS))
 
 
 def _compared(client: FarmClient, job: Job) -> Job:
@@ -384,6 +403,12 @@ def _compared(client: FarmClient, job: Job) -> Job:
         if job.has_ended or job.awaits_approval:  # the artist relies on the check only then
             return replace(job, lost_results=f"Its files were not checked. {error}")
         return job
+
+
+def _with_version(client: FarmClient, job: Job) -> Job:
+    with suppress(FarmError):  # the node is older, or busy with the first comparison
+        return replace(job, as_version=client.job_version(job.id))
+    return job
 
 
 def _picture(client: FarmClient, job: Job, known_job: Job | None) -> Picture | None:
