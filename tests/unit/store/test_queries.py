@@ -87,6 +87,7 @@ WHOLE_JOBS_ALLOWED = {
     "history.copies": "only in jobs with holds, when a person asks or the pace is measured anew",
     "history.tried_before_overrides": "only after a change of overrides; stops at the first result",
     "history.kept_frames": "only in jobs that keep frames, when a person asks",
+    "tasks.finished_again": "in jobs with raw passes, when a person asks or a check has failed",
     "tasks.kept": "once at the submission, and after their check has failed",
     "history.untried_frame_tasks": "when a worker has found more holds, or a job has raw passes",
     "tasks.may_have_copies": "only after a check of holds has failed",

@@ -98,7 +98,8 @@ class FarmSettings(Struct, frozen=True, kw_only=True):
     lost_after_ms: int = _extension(600_000, "files.lost_after", _Kind.DURATION,
         "Re-render a frame if all machines that have it are offline for this long; 0s: never.")
     raw_passes: bool = _extension(True, "files.raw_passes", _Kind.FLAG,
-        "Whether machines keep the raw passes of frames, so that another look needs no render.")
+        "Whether machines keep the raw passes of frames, so that another look needs no render.",
+        level=16)
     copy_programs: bool = _extension(True, "copy_programs", _Kind.FLAG,
         "Whether a machine that lacks Blender or FFmpeg copies it from another one.", level=9)
     canary_ms: int = _extension(300_000, "update_trial", _Kind.DURATION,
