@@ -6,7 +6,9 @@ Blender does not look for modules beside a script, so each script adds this fold
 from __future__ import annotations
 
 import json
+import math
 import runpy
+import wave
 from pathlib import Path
 from typing import Any
 
@@ -109,3 +111,13 @@ def use_quick_eevee(scene):
     settings.gi_irradiance_pool_size = settings.shadow_pool_size = "16"
     settings.gi_cubemap_resolution = scene.world.probe_resolution = "128"
     scene.world.sun_threshold = 0
+
+
+def save_beep(path):
+    """Save a tone of one second."""
+    with wave.open(str(path), "wb") as beep:
+        beep.setnchannels(1)
+        beep.setsampwidth(2)
+        beep.setframerate(48000)
+        tones = (round(20000 * math.sin(sample / 8)) for sample in range(48000))
+        beep.writeframes(b"".join(tone.to_bytes(2, "little", signed=True) for tone in tones))

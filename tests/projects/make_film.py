@@ -3,26 +3,17 @@
 It also saves two grey frames without the scene's colour management: an HDR file, and a stereo EXR.
 """
 
-import math
 import sys
-import wave
 from pathlib import Path
 
 import bpy
 
 sys.path.append(str(Path(__file__).parent))
-from in_blender import add_camera, set_quick_rendering, strips
+from in_blender import add_camera, save_beep, set_quick_rendering, strips
 
 FOLDER = Path(sys.argv[-1])
-SECOND = 48000
 
-with wave.open(str(FOLDER / "beep.wav"), "wb") as beep:
-    beep.setnchannels(1)
-    beep.setsampwidth(2)
-    beep.setframerate(SECOND)
-    tones = (round(20000 * math.sin(sample / 8)) for sample in range(SECOND))
-    beep.writeframes(b"".join(tone.to_bytes(2, "little", signed=True) for tone in tones))
-
+save_beep(FOLDER / "beep.wav")
 bpy.ops.wm.read_factory_settings(use_empty=True)
 scene = bpy.context.scene
 scene.frame_start, scene.frame_end, scene.render.fps = 5, 9, 10

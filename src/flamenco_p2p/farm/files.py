@@ -146,11 +146,15 @@ class TaskFolders(Struct, frozen=True, kw_only=True):
     """The absolute paths of `{checkout}` and `{outputs}` on this machine.
 
     `programs_begin`: how the command lines of programs begin that work in these folders.
+    For a final video, `lost`: the paths of results that no connected machine has;
+    `may_lack_retouches`: the results could not be compared with the output folder.
     """
 
     checkout: str
     outputs: str
     programs_begin: tuple[str, ...] = ()
+    lost: tuple[str, ...] = ()
+    may_lack_retouches: bool = False
 
 
 class TaskFileProvider(Protocol):

@@ -46,6 +46,10 @@ EVALUATING = row(
     section="rendering#frames-that-depend-on-earlier-ones",
 )  # fmt: skip
 MAKING_VIDEO = row("making-video", "Making the video", section="blender#get-a-video")
+MAKING_FINAL_VIDEO = row(
+    "making-final-video", "Making the final video", section="blender#get-a-video"
+)
+FINAL_VIDEO = row("final-video", "The final video is ready", section="blender#get-a-video")
 HOLDS_UP = row("holds-up", "It holds up other jobs", section="queue#let-a-job-wait-for-another")
 DEADLINE = row("deadline", "It has a deadline", section="queue#done-by-morning")
 BEHIND_SCHEDULE = row("behind-schedule", "Behind schedule", section="queue#done-by-morning")

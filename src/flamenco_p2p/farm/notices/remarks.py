@@ -49,6 +49,14 @@ BAKE_EXCLUDED = row("bake-excluded", "A simulation was not baked",
     section="queue#bake-simulations-first")
 NO_PREVIEW = row("no-preview", "There is no preview video", "There is no preview video. {why}",
     section=_VIDEOS)
+NO_FINAL_VIDEO = row("no-final-video", "The final video could not be made",
+    "The final video could not be made. {why}", section=_VIDEOS)
+OLD_FINAL_VIDEO = row("old-final-video", "The final video is out of date",
+    "The final video in the output folder shows the frames of “{job}”. Make a new one.",
+    section=_VIDEOS)
+RETOUCHES_UNKNOWN = row("retouches-unknown", "The final video may lack retouches",
+    "The output folder could not be reached, so the final video may lack retouches of its frames. "
+    "If there are any, make it again when the folder is back.", section=_VIDEOS)
 NO_SOUND = row("no-sound", "The video has no sound", "The video has no sound. {why}",
     section=_VIDEOS)
 VIDEO_GAPS = row("video-gaps", "The video lacks frames", "The video lacks {frames}.",

@@ -7,6 +7,9 @@ from dataclasses import dataclass
 SCENE_SETTINGS = "scene"
 """With this `VideoRequest.video`, Blender uses the scene's settings and its own file name."""
 
+FINAL_STEM = "video"
+"""Blender names a final video so, with its view and its container's extension."""
+
 
 @dataclass(frozen=True, kw_only=True)
 class VideoRequest:
@@ -21,4 +24,5 @@ class VideoRequest:
     sound: str = ""  # the file for the sound of `runs`
     video: str = ""  # its file, or `SCENE_SETTINGS` for one in `folder`
     folder: str = ""
+    is_final: bool = False  # the scene saves pictures, and `video` is `SCENE_SETTINGS`
     overrides: str = ""  # the job's, as a script

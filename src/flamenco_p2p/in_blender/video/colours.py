@@ -32,10 +32,19 @@ def _without_handlers() -> Iterator[None]:
         handler_list.extend(functions)
 
 
-def save_pictures(scene: Any, frames: Sequence[str], folder: str) -> list[str]:
-    """Save frames as PNG, as Blender would have rendered them; return their paths."""
+def save_pictures(
+    scene: Any, frames: Sequence[str], folder: str, *, is_final: bool = False
+) -> list[str]:
+    """Save frames as PNG, as Blender would have rendered them; return their paths.
+
+    `is_final`: keep the transparency and the depth that the scene's video has.
+    """
     copy = scene.copy()
-    _use_png(copy.render.image_settings)
+    _use_png(png := copy.render.image_settings)
+    if is_final:
+        video = scene.render.image_settings
+        png.color_mode = video.color_mode
+        png.color_depth = "16" if video.color_depth in ("10", "12", "16") else "8"
     if not frames[0].lower().endswith(_SCENE_LINEAR_EXTENSIONS):
         _disable_view_transform(copy)
     saved = []

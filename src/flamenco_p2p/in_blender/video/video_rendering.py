@@ -22,9 +22,10 @@ from ..console import print_on_new_line
 from ..outputs.paths import escape_braces, resolve, valid_path
 from ..overrides.enforcement import set_for_video
 from ..protocol import lines
-from ..protocol.videos import SCENE_SETTINGS, VideoRequest
+from ..protocol.videos import FINAL_STEM, SCENE_SETTINGS, VideoRequest
 from ..scene.sequencer import top_strips
 from .colours import keep_strip_colours, save_pictures
+from .final_format import use_final_format
 from .sound import live_speakers, lower_volume, save_sound
 
 _ODD_SIZE_CODECS = (
@@ -68,9 +69,11 @@ def run_video_request(request_path: str) -> None:
         bpy.context.window.scene = scene
     if request.overrides:
         set_for_video(request.overrides)
-    frames = request.frames
+    views = _views_to_show(scene, request)
+    if request.is_final:
+        use_final_format(scene.render, has_sound=bool(request.sound))
     if request.pictures:
-        frames = save_pictures(scene, frames, request.pictures)
+        views = _as_pictures(scene, views, request)
     sound = request.sound
     live = live_speakers(scene, request)
     for speaker in live:
@@ -91,10 +94,30 @@ def run_video_request(request_path: str) -> None:
         scene.render.filepath = output_path
         scene.camera = camera
         start = request.runs[0][0] if live else 1
-        views = _frames_of_views(scene, frames) if request.video == SCENE_SETTINGS else {"": frames}
         for view, files in views.items():
             path = _save_video(scene, files, sound, request, start=start, gain=gain, view=view)
             sys.stdout.write(f"{lines.VIDEO}{path}\n")
+
+
+def _views_to_show(scene: Any, request: VideoRequest) -> dict[str, Sequence[str]]:
+    """Return the frames of each video, by the suffix of its name."""
+    if request.video == SCENE_SETTINGS:
+        views = _frames_of_views(scene, request.frames)
+        if len(views) > 1 or not request.is_final:  # a single final video needs no suffix
+            return views
+    return {"": request.frames}
+
+
+def _as_pictures(
+    scene: Any, views: dict[str, Sequence[str]], request: VideoRequest
+) -> dict[str, Sequence[str]]:
+    """Save the frames of each view as PNG: the first view's in a folder, the others' below it."""
+    pictures: dict[str, Sequence[str]] = {}
+    for number, (view, frames) in enumerate(views.items()):
+        place = Path(request.pictures, f"view {number}" if number else "")
+        place.mkdir(exist_ok=True)
+        pictures[view] = save_pictures(scene, frames, str(place), is_final=request.is_final)
+    return pictures
 
 
 def _remove_handlers(*, keeps_movement: bool) -> None:
@@ -214,7 +237,7 @@ def _add_pictures(strips: Any, frames: Sequence[str], start: int, size: list[int
 
 
 def _png_size(path: Path) -> list[int] | None:
-    """Return width and height; None for other formats, from which only previews are made."""
+    """Return width and height; None for other formats, which are taken to have one size."""
     with path.open("rb") as file:
         head = file.read(24)
     return [*struct.unpack(">II", head[16:])] if head.startswith(b"\x89PNG") else None
@@ -315,6 +338,8 @@ def video_path(scene: Any, video: Any, request: VideoRequest, view: str) -> str:
         named.render.ffmpeg.format = video.ffmpeg.format
     name = resolve(scene.render.filepath, scene, scene_name=scene.name)  # a copy has another name
     name = valid_path(name.replace("\\", "/").rpartition("/")[2])
+    if request.is_final:  # the scene's own name is that of its pictures
+        name = FINAL_STEM
     whole = range(scene.frame_start, scene.frame_end + 1, scene.frame_step)
     # With a frame step, Blender's name may end with a frame that is not rendered.
     if (*request.named_for, len(request.frames)) != (whole[0], whole[-1], len(whole)):
@@ -322,4 +347,4 @@ def video_path(scene: Any, video: Any, request: VideoRequest, view: str) -> str:
     named.render.filepath = f"{escape_braces(request.folder)}/{name}"
     path = Path(named.render.frame_path())
     bpy.data.scenes.remove(named)
-    return str(path.with_stem(path.stem + view))
+    return str(path.with_stem((FINAL_STEM if request.is_final else path.stem) + view))

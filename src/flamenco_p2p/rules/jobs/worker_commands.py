@@ -34,6 +34,8 @@ PATHS_PARAMETER: Final = "renderedPaths"
 FRAMES_PARAMETER: Final = "renderedFrames"
 RENDERED_BY_PARAMETER: Final = "renderedBy"
 IS_PREVIEW_PARAMETER: Final = "isPreview"
+IS_FINAL_PARAMETER: Final = "isFinal"
+FINAL_SUFFIX: Final = "-final"  # a preview's name ends with a frame, so the two never meet
 
 
 def has_braces_in_path(commands: bytes) -> bool:
@@ -147,4 +149,6 @@ def _widen_name(video: dict[str, Any], settings: bytes, rendered: Iterable[int])
         "".join(f"-{end}" for end in sorted({min(frames), max(frames)}))
         for frames in (submitted, [*submitted, *rendered])
     )
-    video["outputFile"] = re.sub(rf"{old}(?=\.\w+$)", new, str(video["outputFile"]))
+    video["outputFile"] = re.sub(
+        rf"{old}(?=({FINAL_SUFFIX})?\.\w+$)", new, str(video["outputFile"])
+    )

@@ -10,6 +10,7 @@ import shutil
 from collections import Counter
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
 from glob import glob
 from itertools import groupby, pairwise
 from pathlib import Path
@@ -42,6 +43,7 @@ from flamenco_p2p.worker.commands.context import (
     run_best_blender,
     run_logged,
 )
+from flamenco_p2p.worker.commands.final_video import place_of, put_in_place
 from flamenco_p2p.worker.programs import NO_FFMPEG
 
 _DEFAULT_NAMES: Final = ("ffmpeg", "ffmpeg.exe")
@@ -85,14 +87,20 @@ class RenderSource(NamedTuple):
 
 
 async def frames_to_video(values: Mapping[str, Any], context: CommandContext) -> None:
-    """Make a video of a job's frames. If it is only a preview, the task succeeds without it."""
+    """Make a video of a job's frames.
+
+    The task succeeds without a preview, and without a final video that was requested afterwards:
+    the job has its frames.
+    """
     video = _Video(Parameters("frames-to-video", values), context)
+    is_final = values.get(worker_commands.IS_FINAL_PARAMETER) is True
     try:
-        await video.make()
+        await (video.make_final() if is_final else video.make())
     except CommandFailed as error:
-        if values.get(worker_commands.IS_PREVIEW_PARAMETER) is not True:
+        if not is_final and values.get(worker_commands.IS_PREVIEW_PARAMETER) is not True:
             raise
-        await context.remark(Notice(remarks.NO_PREVIEW, {"why": str(error)}))
+        code = remarks.NO_FINAL_VIDEO if is_final else remarks.NO_PREVIEW
+        await context.remark(Notice(code, {"why": str(error)}))
 
 
 class _Video:
@@ -139,6 +147,45 @@ class _Video:
             ]  # fmt: skip
             await self._run(argv)
 
+    async def make_final(self) -> None:
+        """Make the video in Blender, which knows the scene's settings, and only of all frames."""
+        folders = self._context.folders
+        frames = await self._all_frames(folders.lost if folders else ())
+        async with _temporary_folder(self._context) as folder:
+            request = self._video_request(
+                frames, folder, SCENE_SETTINGS, pictures=_needs_blender(frames)
+            )
+            request = replace(request, is_final=True, folder=str(folder))
+            for made in await self._encode_in_blender(request, folder):
+                target = place_of(made, self._output)
+                try:
+                    await drives.wait(target, put_in_place, made, target)
+                except OSError as error:
+                    raise CommandFailed(
+                        f"“{target}” cannot be written: {error.strerror or error}. Close it in "
+                        "other programs, or make room on its disk."
+                    ) from error
+        if folders and folders.may_lack_retouches:
+            await self._context.remark(Notice(remarks.RETOUCHES_UNKNOWN))
+
+    async def _all_frames(self, lost: Sequence[str]) -> list[Frame]:
+        """`lost`: results that no machine has. Raises `CommandFailed` if a frame is missing."""
+        name = Path(self._pattern).name
+        lost_files = (Path(one) for one in lost if fnmatch.fnmatch(Path(one).name, name))
+        if lost_frames := _select_rendered(lost_files, self._rendered).found:
+            numbers = format_frames(frame.number or 0 for frame in lost_frames)
+            raise CommandFailed(
+                f"Neither the output folder nor a connected machine has {_named(numbers)} any "
+                "more. Connect the machines that are off, or re-render what is missing."
+            )
+        frames = await self._find_frames()
+        if frames.missing:
+            raise CommandFailed(
+                f"The output folder lacks {_named(frames.missing)}. Put back or re-render what is "
+                "missing."
+            )
+        return frames.found
+
     def _video_request(
         self, frames: Sequence[Frame], folder: Path, video: str = "", *, pictures: bool
     ) -> VideoRequest:
@@ -159,11 +206,16 @@ class _Video:
 
     async def _make_with_blender(self, frames: Sequence[Frame], video: str, folder: Path) -> None:
         request = self._video_request(frames, folder, video, pictures=_needs_blender(frames))
-        for path in await run_in_blender(request, self._source, folder, self._context):
-            if (ffmpeg := self._context.programs.ffmpeg) is not None:
-                await tag_colours(path, ffmpeg.path, folder, self._context)
+        for path in await self._encode_in_blender(request, folder):
             if self._context.folders is None:
                 await drives.wait(path, mark_as_farms, path)
+
+    async def _encode_in_blender(self, request: VideoRequest, folder: Path) -> list[str]:
+        videos = await run_in_blender(request, self._source, folder, self._context)
+        if (ffmpeg := self._context.programs.ffmpeg) is not None:
+            for path in videos:
+                await tag_colours(path, ffmpeg.path, folder, self._context)
+        return videos
 
     async def _prepare_inputs(self, frames: list[Frame], folder: Path) -> tuple[list[Frame], str]:
         """Return frames that FFmpeg can read, and the sound file; "" if there is no sound.
@@ -206,6 +258,14 @@ class _Video:
         return None, []
 
     async def _frames(self) -> list[Frame]:
+        frames = await self._find_frames()
+        if frames.missing:
+            await self._context.remark(
+                Notice(remarks.VIDEO_GAPS, {"frames": _named(frames.missing)})
+            )
+        return frames.found
+
+    async def _find_frames(self) -> VideoFrames:
         try:
             frames = await drives.wait(self._pattern, find_frames, self._pattern, self._rendered)
             if (folders := self._context.folders) is not None:
@@ -218,12 +278,7 @@ class _Video:
             raise CommandFailed(f"The frames cannot be listed: {error}") from error
         if not frames.found:
             raise CommandFailed(f"There are no frames at {self._pattern}.")
-        if frames.missing:
-            noun = "frame" if frames.missing.isdigit() else "the frames"
-            await self._context.remark(
-                Notice(remarks.VIDEO_GAPS, {"frames": f"{noun} {frames.missing}"})
-            )
-        return frames.found
+        return frames
 
     def _with_renamed(self, frames: VideoFrames, outputs: str) -> VideoFrames:
         frames = with_renamed_frames(frames, self._pattern, self._rendered, outputs)
@@ -261,6 +316,10 @@ async def _temporary_folder(context: CommandContext) -> AsyncIterator[Path]:
         raise CommandFailed(
             f"This machine cannot write temporary files for the video: {error}. Make room there."
         ) from error
+
+
+def _named(frames: str) -> str:
+    return f"{'frame' if frames.isdigit() else 'the frames'} {frames}"
 
 
 def _needs_blender(frames: Sequence[Frame]) -> bool:
@@ -501,7 +560,7 @@ async def tag_colours(video: str, ffmpeg: str, temp: Path, context: CommandConte
     await run_logged([ffmpeg, "-hide_banner", "-i", video], context, on_output=parse_output)
     if is_tagged:
         return
-    tagged = temp / f"video{Path(video).suffix}"
+    tagged = temp / f"tagged{Path(video).suffix}"
     argv = [
         ffmpeg, "-y", "-v", "error", "-i", video, "-map", "0", "-c", "copy", "-bsf:v",
         _BLENDER_COLOUR_TAGS, str(tagged),

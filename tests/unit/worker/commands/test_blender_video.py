@@ -273,3 +273,36 @@ def test_sound_follows_the_frames_unless_they_have_a_step(
     frames: list[int], runs: list[tuple[int, int]]
 ) -> None:
     assert sound_runs(frames) == runs
+
+
+async def test_a_final_video_has_the_chosen_settings_or_else_is_a_good_mp4(
+    program: BlenderProgram, tmp_path: Path
+) -> None:
+    await asyncio.to_thread(make, program, tmp_path, "make_picture_scenes")
+    context = RecordingContext(programs=Programs((program,), installed()))
+
+    async def make_final(kind: str, frames: str, scene: str) -> None:
+        order = values(tmp_path / kind, kind, frames, isFinal=True, sound=True)
+        order["outputFile"] = f"{tmp_path}/{kind}-final.mp4"
+        order["renderedBy"].append(scene)
+        await run_command("frames-to-video", order, context)
+
+    for frame in range(5, 10):
+        picture(tmp_path / "png" / f"{frame:06}.png", frame, (33, 16))
+    (video := tmp_path / "png-final.mp4").write_text("the artist's")
+    await make_final("png", "5-10", "Scene")
+    assert "lacks frame 10" in context.remarks.pop()
+    await make_final("png", "5-9", "Scene")
+    assert (tmp_path / "png-final.mp4.old").read_text() == "the artist's"
+    assert [round(red / 10) for red, _, _ in colours(video)] == [5, 6, 7, 8, 9]
+    pictures, sound = streams_of(video)
+    facts = [pictures[name] for name in ("codec_name", "pix_fmt", "width", "r_frame_rate")]
+    assert (*facts, sound["codec_name"]) == ("h264", "yuv420p", 34, "10/1", "aac")
+    assert loud_from(video) == pytest.approx(0.1, abs=0.05)
+
+    await make_final("exr", "5,6", "chosen")
+    video = tmp_path / "exr-final.mov"
+    assert [one["codec_name"] for one in streams_of(video)] == ["qtrle", "pcm_s16le"]
+    assert len(colours(video)) == 2
+    with Image.open(tmp_path / "exr-final.decoded/000001.png") as shown:
+        assert shown.getpixel((9, 9)) == pytest.approx((175, 175, 175, 128), abs=3)
