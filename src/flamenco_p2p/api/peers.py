@@ -18,7 +18,7 @@ from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import Farm, caller_of, read_body, read_job_id
 from flamenco_p2p.farm.errors import FarmError, Refused, Unknown
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.ids import NodeId, parse_id, parse_task_id
+from flamenco_p2p.farm.ids import JobId, NodeId, parse_id, parse_task_id
 from flamenco_p2p.files.artifacts.store import ArtifactStore
 from flamenco_p2p.system.background import run_cancellable
 from flamenco_p2p.system.disk import PIECE_BYTES
@@ -274,6 +274,14 @@ async def expect_scene(farm: Farm, body: wire.ExpectedScene) -> None:
     if (worker := farm.worker()) is not None:
         variables = farm.manager.settings.variables
         await worker.start_blender_early(body.saved_by, body.device, variables, is_own=False)
+
+
+async def store_folder_frames(
+    farm: Farm, job_id: JobId, body: wire.ResultFiles
+) -> wire.ResultFiles:
+    if (checkout := (await farm.manager.job_control.job(job_id)).spec.checkout) is None:
+        raise Unknown("The job's frames are in a shared folder.")
+    return wire.ResultFiles(await farm.transfers.folder_frames.store(job_id, checkout, body.files))
 
 
 async def view_shared_folder(request: web.Request, farm: Farm) -> wire.SharedFolder:

@@ -24,6 +24,7 @@ TagId = NewType("TagId", bytes)
 TASK_BITS = 24
 MAX_TASK_NUMBER = (1 << TASK_BITS) - 1
 FIRST_ADDED_TASK = 1 << (TASK_BITS - 1)
+FINAL_VIDEO_TASK = MAX_TASK_NUMBER  # added frames never get the last number
 UUID: Final = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 """Matches the text of an id."""
 

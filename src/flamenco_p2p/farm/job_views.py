@@ -59,6 +59,7 @@ class ActionKind(StrEnum):
     PAUSE = "pause"
     RENDER_AGAIN = "render-again"  # on the artist's machine, from the files as they are now
     OPEN_FOLDER = "open-folder"  # elsewhere: download
+    MAKE_FINAL_VIDEO = "make-final-video"
 
 
 class Action(Struct, frozen=True, omit_defaults=True):
@@ -111,6 +112,7 @@ class JobView(Struct, frozen=True, kw_only=True, omit_defaults=True):
     `kind`: works, waits, paused, fails, done or over. `share`: from 0 to 1. `action`: the next one.
     `main`: that, or else the usual one in its state. While results of a completed job are late, its
     `state` is waiting, and `done` counts what has arrived.
+    `offers`: what people can do besides, without any need; only a job's whole view has them.
     `undelivered`: how many results are not in their folder yet. Of a set: `states`, such as
     "9 done, 2 failed"; `expected_until_ms`: until then, its missing jobs may still arrive.
     """
@@ -130,6 +132,7 @@ class JobView(Struct, frozen=True, kw_only=True, omit_defaults=True):
     action: Action | None = None
     main: Action | None = None
     notices: tuple[JobNotice, ...] = ()
+    offers: tuple[Action, ...] = ()
     undelivered: int = 0
     states: str = ""
     expected_until_ms: int = 0

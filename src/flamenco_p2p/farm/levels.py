@@ -62,5 +62,6 @@ KEPT_FRAMES = RESTARTED_HOLDS  # a job can take frames from an earlier version
 
 FRAME_KEYS: Final = 16
 """A completed attempt records the keys of its frames, and the state of its shared files."""
+FINAL_VIDEOS = FRAME_KEYS  # a finished job can get a task that makes a video of its frames
 SHARED_FILES = FRAME_KEYS  # a job records the state in which they were submitted
 CHECK_FOLDERS = FRAME_KEYS  # the copies for the check of kept frames are not among the frames

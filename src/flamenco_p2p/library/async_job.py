@@ -342,6 +342,10 @@ class AsyncJob(JobFields):
         text = frames_text(frames)
         return await self._change(lambda farm: farm.ask_for_frames(self.id, text))
 
+    async def make_final_video(self) -> Self:
+        """Make the final video from the frames of a finished job."""
+        return await self._change(lambda farm: farm.call(routes.MAKE_FINAL_VIDEO, self.id))
+
     async def set_priority(self, priority: int) -> Self:
         """Set its priority, 0 to 100."""
         priority = require("priority", priority, int, "a number from 0 to 100")

@@ -140,6 +140,7 @@ class Job(JobFields):
     cancel = _action(AsyncJob.cancel)
     requeue = _action(AsyncJob.requeue)
     render_frames = _action(AsyncJob.render_frames)
+    make_final_video = _action(AsyncJob.make_final_video)
     set_priority = _action(AsyncJob.set_priority)
     set_note = _action(AsyncJob.set_note)
     set_done_by = _action(AsyncJob.set_done_by)

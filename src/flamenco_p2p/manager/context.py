@@ -20,6 +20,7 @@ from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.store.reads.history import FailureReads, TaskHistory
 from flamenco_p2p.store.reads.lists import Lists, TaskSummaries
+from flamenco_p2p.store.reads.videos import VideoReads
 
 
 class ManagerContext(Struct, frozen=True, kw_only=True):
@@ -50,6 +51,7 @@ class ManagerPart:
         self._history = TaskHistory(context.reads)
         self._failure_reads = FailureReads(context.reads)
         self._lists = Lists(context.reads)
+        self._videos = VideoReads(context.reads)
         self._task_summaries = TaskSummaries(context.reads)
         self._live_state = context.live_state
         self._claims = context.live_state.claims

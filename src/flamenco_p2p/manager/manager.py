@@ -31,6 +31,7 @@ from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.files.transfer_watch import TransferWatch
 from flamenco_p2p.manager.housekeeping import Check, Housekeeping
 from flamenco_p2p.manager.jobs.control import JobControl, JobRemoval
+from flamenco_p2p.manager.jobs.final_video import FinalVideos
 from flamenco_p2p.manager.jobs.kept_frames import Keeping
 from flamenco_p2p.manager.jobs.kept_thumbnails import KeptThumbnails
 from flamenco_p2p.manager.jobs.outdated_results import OutdatedResults
@@ -291,6 +292,7 @@ class Manager:
         )
         self.job_removal = JobRemoval(context, node.shaman)
         self.rerendering = Rerendering(context, node.compiler)
+        self.final_videos = FinalVideos(context)
         self.outdated_results = OutdatedResults(context)
         self.job_reports = JobReports(
             context, self.ready_tasks, workers, sleep, queue, self.forecast, self.provider, keeping

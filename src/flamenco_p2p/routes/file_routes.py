@@ -216,6 +216,10 @@ VIEW_SHARED_FOLDER = Route[None, peers.SharedFolder](
     "Get what this node sees in a shared folder.",
     Role.NODE, only=Only.PEERS, errors=(403, 404),
     query={"name": "The name of its two-way variable; empty: the shared storage."})
+STORE_FOLDER_FRAMES = Route[peers.ResultFiles, peers.ResultFiles](
+    "POST", "/api/p2p/v1/peer/jobs/{job_id}/folder-frames", "peers.store_folder_frames",
+    "Store these results of a job as they are in its output folder on this node, with retouches.",
+    Role.NODE, only=Only.PEERS, errors=(403, 404, 503), body_name="list of results")
 EXPECT_SCENE = Route[peers.ExpectedScene, None](
     "POST", "/api/p2p/v1/peer/expected-scenes", "peers.expect_scene",
     "Start Blender for a scene that is being submitted.",

@@ -226,6 +226,10 @@ RERENDER_FRAMES = Route[jobs.FramesWanted, jobs.FramesAskedFor](
     "Re-render frames of a job, or add frames to it.",
     Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409, 413), released_as="askForFrames",
     limit_s=120, body_name="request for frames")
+MAKE_FINAL_VIDEO = Route[None, jobs.FinalVideoTask](
+    "POST", "/api/p2p/v1/jobs/{job_id}/final-video", "jobs.jobs.make_final_video",
+    "Make the final video of a finished job from its frames, or make it again.",
+    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409))
 
 # Reports
 

@@ -11,6 +11,8 @@ from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
 from uuid import NAMESPACE_OID, uuid5
 
+from msgspec.structs import replace
+
 from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable, single_error
 from flamenco_p2p.farm.files import (
     JOB_INPUTS,
@@ -22,7 +24,7 @@ from flamenco_p2p.farm.files import (
     TaskFilesRequest,
     TaskFolders,
 )
-from flamenco_p2p.farm.ids import NodeId, TaskKey
+from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK, NodeId, TaskKey
 from flamenco_p2p.farm.stalls import Purpose
 from flamenco_p2p.files.blobs import workspaces
 from flamenco_p2p.files.blobs.staging import StorageError, StorageFull
@@ -40,6 +42,7 @@ from flamenco_p2p.system.background import background
 from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
 from flamenco_p2p.transfers.file_locations import NoSource
+from flamenco_p2p.transfers.folder_frames import FolderFrames
 from flamenco_p2p.transfers.shared_storage import SharedStorage
 from flamenco_p2p.transfers.stalls import Transfer
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
@@ -67,11 +70,22 @@ class TaskInputs(NamedTuple):
     is_shared: bool
 
 
+class EarlierResults(NamedTuple):
+    """The results that a task uses, by path. The other fields are those of `TaskFolders`."""
+
+    blobs: dict[str, Blob]
+    lost: tuple[str, ...] = ()
+    may_lack_retouches: bool = False
+
+
 class LocalTaskFiles(TransferPart):
     """Implements `TaskFileProvider`."""
 
-    def __init__(self, context: TransferContext, shared_storage: SharedStorage) -> None:
+    def __init__(
+        self, context: TransferContext, shared_storage: SharedStorage, folder_frames: FolderFrames
+    ) -> None:
         super().__init__(context)
+        self._folder_frames = folder_frames
         self.require_shared = shared_storage.require_shared
         self._earlier_results: dict[str, dict[str, Blob]] = {}  # by attempt: results of other tasks
         self._holds: dict[str, ExitStack] = {}  # by attempt: keep its inputs and results
@@ -128,7 +142,11 @@ class LocalTaskFiles(TransferPart):
     async def _open(self, request: TaskFilesRequest, on_progress: ReportProgress) -> TaskFolders:
         await self._fetch_inputs(request, on_progress)
         inputs = await self._add_awaited_results(request, on_progress)
-        earlier_results = await self._fetch_earlier_results(request.task, on_progress)
+        if request.task.no == FINAL_VIDEO_TASK:
+            earlier = await self._fetch_present_frames(request.task, on_progress)
+        else:
+            earlier = EarlierResults(await self._fetch_earlier_results(request.task, on_progress))
+        earlier_results = earlier.blobs
         self._downloader.stalls.forget(Transfer(request.task.job, Purpose.TASK))
         self._earlier_results[request.attempt] = earlier_results
         if request.chunk:
@@ -142,7 +160,7 @@ class LocalTaskFiles(TransferPart):
         )
         if self._node not in await self._files.locations(request.task.job):
             self._report(FileLocation(request.task.job, JOB_INPUTS, 0, ReplicaState.HELD))
-        return folders
+        return replace(folders, lost=earlier.lost, may_lack_retouches=earlier.may_lack_retouches)
 
     def _lay_out(
         self, request: TaskFilesRequest, inputs: TaskInputs, earlier_results: Mapping[str, Blob]
@@ -318,6 +336,20 @@ class LocalTaskFiles(TransferPart):
         await self._fetch(ranges, on_progress, are_ranges=True)
         lost = set(await self._blobs.in_thread(self._blobs.missing, ranges))
         return {path: blob for path, blob in results.items() if blob not in lost}
+
+    async def _fetch_present_frames(
+        self, task: TaskKey, on_progress: ReportProgress
+    ) -> EarlierResults:
+        """Download the frames of a final video. It does not wait for lost ones, but says so."""
+        made = {one.file.path: one.file for one in await self._files.dependency_outputs(task)}
+        frames = [file for path, file in made.items() if not is_video(path)]
+        files, is_compared = await self._folder_frames.present(task.job, frames, on_progress)
+        missing = await self._blobs.in_thread(self._blobs.missing, [one.blob for one in files])
+        nowhere = await self._downloader.unavailable([*missing])
+        blobs = {one.path: one.blob for one in files if one.blob not in nowhere}
+        await self._fetch_results(blobs, on_progress, set())
+        lost = tuple(one.path for one in files if one.blob in nowhere)
+        return EarlierResults(blobs, lost, may_lack_retouches=not is_compared)
 
     async def save_outputs(
         self, request: TaskFilesRequest, only: Collection[str] | None = None

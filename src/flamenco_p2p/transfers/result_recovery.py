@@ -11,7 +11,7 @@ from typing import Final
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import AttemptsMerged, JobChanged
 from flamenco_p2p.farm.files import Blob, FileLocation, OutputFile, ReplicaState
-from flamenco_p2p.farm.ids import JobId, TaskKey
+from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK, JobId, TaskKey
 from flamenco_p2p.farm.jobs import FIRST_EPOCH
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.files import output_folder
@@ -112,8 +112,11 @@ class ResultRecovery(TransferPart):
         """Download what is still needed; return the tasks whose results no connected node has.
 
         Artists may delete or move their results, so these only count if later tasks use them.
+        A final video is no such task: it was requested in order to render nothing.
         """
-        needed = vanished if job.ended else vanished | await self._files.awaited_tasks(job.job)
+        needed = vanished
+        if not job.ended:
+            needed = vanished | await self._files.awaited_tasks(job.job, but_by=FINAL_VIDEO_TASK)
         used = [one for one in delivered if one.task in needed]
         wanted = await asyncio.to_thread(self._missing, used)
         nowhere = await self._downloader.unavailable([one.file.blob for one in wanted])

@@ -31,6 +31,7 @@ from flamenco_p2p.transfers.delivery import Delivery
 from flamenco_p2p.transfers.disk_cache import DiskCache, LocationReporter
 from flamenco_p2p.transfers.download import Downloader
 from flamenco_p2p.transfers.file_locations import Peer
+from flamenco_p2p.transfers.folder_frames import FolderFrames
 from flamenco_p2p.transfers.head_start import HeadStart
 from flamenco_p2p.transfers.local_task_files import LocalTaskFiles
 from flamenco_p2p.transfers.replication import Replicator
@@ -100,7 +101,8 @@ class TransferService:
         self.shared_storage = SharedStorage(
             node, settings.shared_folders, members, self.peers, settings.folder.parent
         )
-        self.task_files = LocalTaskFiles(context, self.shared_storage)
+        self.folder_frames = FolderFrames(context, self.peers, members)
+        self.task_files = LocalTaskFiles(context, self.shared_storage, self.folder_frames)
         self.delivery = Delivery(context, settings.job_title)
         self.result_recovery = ResultRecovery(context, self.delivery)
         self.replicator = Replicator(context, upcoming, temporary, outside)

@@ -210,6 +210,12 @@ class FramesWanted(Struct, frozen=True, kw_only=True):
     frames: str
 
 
+class FinalVideoTask(Struct, frozen=True, kw_only=True):
+    """The id of the task that makes a job's final video."""
+
+    task_id: str
+
+
 class FramesAskedFor(Struct, frozen=True, kw_only=True):
     """The ids of the tasks that were requeued and of those that were added."""
 

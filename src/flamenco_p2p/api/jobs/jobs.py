@@ -310,6 +310,11 @@ async def rerender_frames(
     )
 
 
+async def make_final_video(farm: Farm, job_id: JobId, key: RequestId) -> wire.FinalVideoTask:
+    task = await farm.manager.final_videos.make(job_id, key)
+    return wire.FinalVideoTask(task_id=format_task_id(task))
+
+
 async def set_conditions(
     farm: Farm, job_id: JobId, body: wire.JobConditions, key: RequestId
 ) -> None:

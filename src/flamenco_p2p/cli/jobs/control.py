@@ -167,6 +167,22 @@ def frames(*, job: Job, numbers: str) -> None:
 
 
 @click.command()
+@job_argument
+@farm_options
+def final_video(*, job: Job) -> None:
+    """Make the final video of a finished JOB, without rendering.
+
+    It shows the frames with your retouches, has the scene's sound, and is saved beside the preview
+    with "-final" in its name. It has the scene's video settings, or else is an MP4 of high quality.
+    """
+    call_for_result(routes.MAKE_FINAL_VIDEO, job.id)
+    print_line(
+        f"The final video of {label(job)} is being made. "
+        f"To see its state: flamenco-p2p jobs {short_id(job.id)}"
+    )
+
+
+@click.command()
 @jobs_argument
 @tasks_option
 @click.option("--elsewhere", is_flag=True, help="Move a running TASK, if another can run it.")

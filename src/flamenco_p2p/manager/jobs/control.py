@@ -28,7 +28,15 @@ from flamenco_p2p.farm.decisions import (
 )
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict, FarmError, Refused, Unfitting, Unknown
-from flamenco_p2p.farm.ids import FarmId, JobId, RequestId, TagId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import (
+    FINAL_VIDEO_TASK,
+    FarmId,
+    JobId,
+    RequestId,
+    TagId,
+    TaskKey,
+    WorkerId,
+)
 from flamenco_p2p.farm.jobs import Job, JobEdit, Overrides, Task
 from flamenco_p2p.farm.journal import requested_by
 from flamenco_p2p.farm.levels import DEVICE_NEEDS, EARLIER_END, LATEST_REQUESTS, OVERRIDES
@@ -40,6 +48,7 @@ from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.frames.overrides import check_changed_overrides
 from flamenco_p2p.rules.jobs import status as rules
 from flamenco_p2p.rules.jobs.approval import is_in_review
+from flamenco_p2p.rules.jobs.final_video import is_last_task
 from flamenco_p2p.rules.jobs.job_sets import affected_statuses
 from flamenco_p2p.store.apply.jobs import level_for
 from flamenco_p2p.store.reads.farm import FarmReads
@@ -132,6 +141,11 @@ class JobControl(ManagerPart):
             await self.set_task_status(key, TaskStatus.COMPLETED, "", approval)
         if action in (rules.JobAction.CANCEL, rules.JobAction.FAIL):
             await self._end_stranded_attempts(job_id)
+        if action is rules.JobAction.CANCEL and is_last_task(job, await self._videos.of_job(job)):
+            # The job was finished before, and must not look canceled for the sake of its video.
+            key = TaskKey(job_id, FINAL_VIDEO_TASK)
+            await self.set_task_status(key, TaskStatus.COMPLETED, activity, request)
+            return
         if action is rules.JobAction.FAIL:
             decision = jd.FailJob(job=job_id, epoch=job.epoch, activity=activity, cause=cause)
         else:

@@ -19,6 +19,7 @@ from flamenco_p2p.farm.job_decisions import DismissFailure
 from flamenco_p2p.farm.jobs import Attempt, FrameProgress, Job, Task
 from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.notices import Notice, said
+from flamenco_p2p.farm.notices.remarks import OLD_FINAL_VIDEO
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import Worker
@@ -47,6 +48,7 @@ from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.jobs import waiting_reasons
 from flamenco_p2p.rules.jobs.approval import NOT_APPROVED, PAUSE, PendingPause
 from flamenco_p2p.rules.jobs.estimates import rendering_report
+from flamenco_p2p.rules.jobs.final_video import JobVideos, is_offered
 from flamenco_p2p.rules.jobs.job_summary import RUNS_SCRIPT, was_stopped
 from flamenco_p2p.rules.jobs.job_views import JobFacts, job_view
 from flamenco_p2p.rules.jobs.one_blender import other_choice, version_remark
@@ -115,14 +117,16 @@ class JobReports(ManagerPart):
         """Add what there is to know about a job's results."""
         job, summary = facts.job, facts.summary
         copies = await self._history.copies(job) if job.held_frames else (0, 0.0)
+        videos = await self._videos.of_job(job)
         frames = (one.frame for one in self._running(job.id))
         return structs.replace(
             facts,
             evaluating=sum(bool(one and one.is_evaluating) for one in frames),
             warnings=job.warnings,
-            remarks=await self._remarks(job),
+            remarks=[*await self._remarks(job, videos), *self._remarks_on_videos(job, videos)],
             holds=hold_summary(job, *copies, summary.total if summary.noun == "frame" else 0),
             kept=await self._keeping.summary(job),
+            videos=videos,
             earlier_results=await self._history.earlier_results(job),
             follows_failure=self._live_state.waiting_jobs.follows_failure(job.id),
             held_up=self._live_state.waiting_jobs.held_up_by(job.id),
@@ -142,8 +146,9 @@ class JobReports(ManagerPart):
         frame = leases[0].frame if self._running(job.id) else None
         return frame if frame and frame.is_evaluating is UNSET else None
 
-    async def _remarks(self, job: Job) -> list[Notice]:
-        remarks = [version_remark(job, self._live_state.workers.values()), late_remark(job)]
+    async def _remarks(self, job: Job, videos: JobVideos) -> list[Notice]:
+        late = "" if videos.final else late_remark(job)  # a later request has moved the job's end
+        remarks = [version_remark(job, self._live_state.workers.values()), late]
         if job.status is JobStatus.COMPLETED and job.desired is DesiredState.CANCELED:
             remarks.append("It was canceled, but finished anyway, perhaps by a separated machine.")
         is_script = job.spec.type == RUNS_SCRIPT  # people can stop it before more work is lost
@@ -157,6 +162,11 @@ class JobReports(ManagerPart):
             notices += group_remarks(named)
             notices += await self._remarks_on_shared_files(job)
         return list({str(one): one for one in notices}.values())
+
+    def _remarks_on_videos(self, job: Job, videos: JobVideos) -> list[Notice]:
+        if videos.earlier_maker is None or not is_offered(job, videos):
+            return []
+        return [Notice(OLD_FINAL_VIDEO, {"job": self._live_state.title(*videos.earlier_maker)})]
 
     async def _remarks_on_shared_files(self, job: Job) -> list[Notice]:
         if not job.spec.shared_files or job.spec.type not in saved_again.JOB_TYPES:

@@ -42,6 +42,7 @@ from flamenco_p2p.rules.frames.blender_arguments import (
 from flamenco_p2p.rules.frames.holds import rendered_share
 from flamenco_p2p.rules.frames.overrides import with_samples
 from flamenco_p2p.rules.jobs.approval import is_in_review
+from flamenco_p2p.rules.jobs.final_video import is_last_task
 from flamenco_p2p.rules.jobs.rerendering import TaskPage, number_ranges
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 from flamenco_p2p.rules.queue import deadlines as rules
@@ -133,6 +134,8 @@ class Deadlines(ManagerPart):
         return True
 
     async def _update(self, job: Job, known: DeadlineOutlook, now_ms: int) -> None:
+        if is_last_task(job, await self._videos.of_job(job)):  # the deadline was for its frames
+            return
         if (found := await self._find(job, known, now_ms)) is None:
             return
         is_trying = found.state is DeadlineState.MEASURING and found.end_ms > found.done_by_ms

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import events
-from flamenco_p2p.farm.ids import JobId, WorkerId
+from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK, JobId, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.context import ManagerPart
@@ -24,6 +24,7 @@ from flamenco_p2p.manager.work.task_queue import Queue
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames.holds import HoldOwners, Lane, has_same_holds
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
+from flamenco_p2p.rules.jobs.final_video import can_make
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable
 from flamenco_p2p.store.reads.farm import RejectionReason
 
@@ -74,9 +75,7 @@ class ReadyTasks(ManagerPart):
             chosen = await self._repeated(queue, worker, types) if is_doubted else None
             chosen = chosen or await queue.take(lane, types)
             chosen = chosen or await self._repeated(queue, worker, types)
-            if chosen is None or (
-                is_image and await self._leaves_to_others(worker.id, queue, chosen)
-            ):
+            if chosen is None or await self._leaves_to_others(worker, queue, chosen):
                 continue
             self._fair_queue.choose(worker.id, chosen.task, queue.job)
             if job not in (None, chosen.job):
@@ -90,11 +89,14 @@ class ReadyTasks(ManagerPart):
             return claim
         return None
 
-    async def _leaves_to_others(self, worker: WorkerId, queue: Queue, chosen: Candidate) -> bool:
-        """Return whether a faster machine should get a task, which is then put back."""
+    async def _leaves_to_others(self, worker: Worker, queue: Queue, chosen: Candidate) -> bool:
+        """Return whether a faster or newer machine should get a task, which is then put back."""
         is_left = True  # also if the request ends meanwhile
         try:
-            is_left = await self._images.waits_for_faster(worker, queue.job, chosen.task)
+            if queue.job.spec.type == IMAGE_JOB_TYPE:
+                is_left = await self._images.waits_for_faster(worker.id, queue.job, chosen.task)
+            else:
+                is_left = chosen.task.no == FINAL_VIDEO_TASK and not can_make(worker, self._nodes())
         finally:
             if is_left:
                 queue.windows[chosen.type].add(chosen.position)

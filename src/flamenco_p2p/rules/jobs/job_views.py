@@ -46,6 +46,7 @@ from flamenco_p2p.rules.jobs.awaited_transfers import (
     late_results_notice,
     stalled_machines_notice,
 )
+from flamenco_p2p.rules.jobs.final_video import JobVideos, is_last_task, is_made, is_offered
 from flamenco_p2p.rules.jobs.job_summary import stop_text
 from flamenco_p2p.rules.jobs.plain_views import ALMOST_FULL, KINDS, progress_text
 from flamenco_p2p.rules.jobs.repairs import first_sentence
@@ -58,6 +59,7 @@ _MAY_REPAIR: Final = (*SCHEDULABLE, JobStatus.FAILED)  # a repair would resume t
 _USUAL: Final = {WorkerCode.OFFLINE, WorkerCode.BUSY, WorkerCode.RUNNING, WorkerCode.FREE}
 _NAMED_IF_IN_USE: Final = {WorkerCode.IN_USE, WorkerCode.OFFLINE, WorkerCode.ASLEEP}
 _QUOTING_PYTHON: Final = (SCRIPT, SCRIPT_TO_RUN)
+_SETTLED: Final = (codes.KEPT, codes.FINAL_VIDEO)  # nothing is left to do there
 _WAYS_OUT: Final = {
     Code.HELD_UP: Action(ActionKind.CONTINUE, "Continue anyway"),
     Code.AFTER: Action(ActionKind.START_NOW, "Start now"),
@@ -92,6 +94,7 @@ class JobFacts(Struct, frozen=True, kw_only=True):
     remarks: Sequence[Notice] = ()
     holds: HoldSummary | None = None
     kept: KeptFrames | None = None
+    videos: JobVideos = JobVideos()
     earlier_results: EarlierResults | None = None
     delivery: Notice | None = None
     follows_failure: bool = False  # a job earlier in its chain has failed, or was canceled
@@ -112,10 +115,12 @@ class JobFacts(Struct, frozen=True, kw_only=True):
 def job_view(facts: JobFacts) -> JobView:
     job, summary = facts.job, facts.summary
     notices = (*_waiting(facts), *_failures(facts), *_prospects(facts), *_results(facts))
-    urging = (one for one in notices if one.code != codes.KEPT)  # nothing is left to do there
+    urging = (one for one in notices if one.code not in _SETTLED)
     actions = [*_retry(facts), *(one for notice in urging for one in notice.actions)]
     share = summary.done / max(1, summary.total)
     view = counted_view(job.status, summary, share, notices, next_action(actions))
+    if is_offered(job, facts.videos):
+        view = replace(view, offers=(Action(ActionKind.MAKE_FINAL_VIDEO, "Make final video"),))
     if delivered := facts.delivered:
         view = _with_delivered_counts(view, delivered)
     return replace(view, undelivered=facts.undelivered) if facts.undelivered else view
@@ -292,7 +297,9 @@ def _prospects(facts: JobFacts) -> Iterator[JobNotice]:
         yield shown(Notice(codes.EVALUATING, {"frames": frames}), Topic.OTHER, Severity.INFO)
     has_frames = summary.state is JobState.RENDERING and 0 < summary.total <= summary.done
     if has_frames and json.decode(facts.job.spec.settings).get("fps"):
-        yield shown(Notice(codes.MAKING_VIDEO), Topic.OTHER, Severity.INFO)
+        is_final = is_last_task(facts.job, facts.videos)
+        code = codes.MAKING_FINAL_VIDEO if is_final else codes.MAKING_VIDEO
+        yield shown(Notice(code), Topic.OTHER, Severity.INFO)
     if summary.holds_up:
         notice = said(summary.holds_up, codes.HOLDS_UP)
         yield shown(notice, Topic.OTHER, Severity.INFO, jobs=facts.held_up)
@@ -329,6 +336,9 @@ def _delivery(facts: JobFacts) -> Iterator[JobNotice]:
 
 def _results(facts: JobFacts) -> Iterator[JobNotice]:
     yield from _delivery(facts)
+    if is_made(facts.videos.final) and facts.job.status is JobStatus.COMPLETED:
+        anew = Action(ActionKind.MAKE_FINAL_VIDEO, "Make final video again")
+        yield shown(Notice(codes.FINAL_VIDEO), Topic.OTHER, Severity.INFO, anew)
     if kept := facts.kept:
         too = Action(ActionKind.RENDER_FRAMES, "Render the kept frames, too", kept.frames)
         offers = [] if facts.job.status is JobStatus.CANCELED else [too]

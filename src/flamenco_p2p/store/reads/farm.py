@@ -20,7 +20,16 @@ from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import TaskLeaseChanged
-from flamenco_p2p.farm.ids import AttemptId, FarmId, JobId, NodeId, RequestId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import (
+    FINAL_VIDEO_TASK,
+    AttemptId,
+    FarmId,
+    JobId,
+    NodeId,
+    RequestId,
+    TaskKey,
+    WorkerId,
+)
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.tasks import TaskRole
@@ -301,7 +310,12 @@ class FarmReads(Reader):
     def from_dependency_commands(
         self, db: sqlite3.Connection, key: TaskKey, build: Callable[[Iterator[bytes]], T]
     ) -> T:
-        """Return what `build` makes of the commands of all tasks that a task depends on."""
+        """Return what `build` makes of the commands of all tasks that a task depends on.
+
+        A final video depends on the preview, and has the frames of that.
+        """
+        if key.no == FINAL_VIDEO_TASK and (row := db.execute(READS["task_before"], key).fetchone()):
+            key = TaskKey(key.job, row[0])
         rows = db.execute(READS["commands_before"], key)
         return build(commands for (commands,) in rows)
 

@@ -167,9 +167,11 @@ class FileReads(Reads):
         return {frozenset(nodes) for key in keys if (nodes := _newest_locations(db, *key))}
 
     @query
-    def awaited_tasks(self, db: sqlite3.Connection, job: JobId) -> set[TaskKey]:
-        """Return the tasks whose results unfinished ones will use."""
-        waiting = [no for (no,) in db.execute(FILES["waiting"], (job,))]
+    def awaited_tasks(
+        self, db: sqlite3.Connection, job: JobId, *, but_by: int | None = None
+    ) -> set[TaskKey]:
+        """Return the tasks whose results unfinished ones will use. `but_by`: one to leave out."""
+        waiting = [no for (no,) in db.execute(FILES["waiting"], (job,)) if no != but_by]
         return {TaskKey(job, no) for no in _needed_by(db, job, waiting)}
 
     @query

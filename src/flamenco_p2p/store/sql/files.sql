@@ -36,6 +36,27 @@ SELECT DISTINCT sha, size FROM results WHERE job_id = ? AND path = ?
 -- name: made_video
 SELECT 1 FROM tasks CROSS JOIN results USING (job_id, task_no)
  WHERE job_id = ? AND tasks.role = 'video' LIMIT 1
+-- name: video_tasks
+SELECT tasks.role, task_no, priority FROM tasks
+ WHERE job_id = ? AND task_no <> ? AND tasks.role IN ('video', 'preview')
+-- name: earlier_with_task
+-- The earlier jobs with the same output path that have a task of this number, the newest first.
+SELECT jobs.job_id, jobs.name FROM jobs AS this CROSS JOIN jobs
+ WHERE this.job_id = ?1 AND jobs.created_ms < this.created_ms
+   AND CASE WHEN EXISTS (SELECT 1 FROM tasks WHERE tasks.job_id = jobs.job_id AND task_no = ?2)
+             AND json_valid(CAST(this.settings AS TEXT)) AND json_valid(CAST(jobs.settings AS TEXT))
+            THEN json_extract(CAST(this.settings AS TEXT), '$.render_output_path')
+               = json_extract(CAST(jobs.settings AS TEXT), '$.render_output_path') END
+ ORDER BY jobs.created_ms DESC
+-- name: sharing_output
+-- The other jobs that save their frames to the same files of a shared folder, the newest first.
+WITH shared AS (
+     SELECT job_id, name, created_ms,
+            json_extract(CAST(settings AS TEXT), '$.render_output_path') AS path,
+            json_extract(CAST(settings AS TEXT), '$.format') AS format
+       FROM jobs WHERE checkout = '' AND complete = 1 AND json_valid(CAST(settings AS TEXT)))
+SELECT other.job_id, other.name FROM shared AS own JOIN shared AS other USING (path, format)
+ WHERE own.job_id = ?1 AND other.job_id <> ?1 ORDER BY other.created_ms DESC
 -- name: requeued_result
 SELECT 1 FROM tasks
  WHERE job_id = ?1 AND state <> 3 AND epoch > 1 AND lost = 0

@@ -8,6 +8,8 @@ SELECT 1 FROM jobs WHERE shaman_checkout_id = ? AND delete_requested_ms IS NULL 
 SELECT task_commands.commands FROM dependencies CROSS JOIN task_commands
     ON task_commands.job_id = dependencies.job_id AND task_commands.task_no = dependencies.before_no
  WHERE dependencies.job_id = ? AND dependencies.task_no = ? ORDER BY dependencies.before_no
+-- name: task_before
+SELECT before_no FROM dependencies WHERE job_id = ? AND task_no = ?
 -- name: ready_tasks
 SELECT priority, task_no FROM tasks INDEXED BY tasks_ready
  WHERE job_id = ?1 AND type = ?2 AND ready = 1 AND priority = ?3 AND task_no > ?4

@@ -13,7 +13,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.files import Blob, FolderView, parse_blob
+from flamenco_p2p.farm.files import Blob, FolderView, OutputFile, parse_blob
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
 
 MAX_ASKED: Final = 500
@@ -34,6 +34,12 @@ class ExpectedScene(Struct, frozen=True):
 
     saved_by: tuple[int, int]
     device: DeviceNeed
+
+
+class ResultFiles(Struct, frozen=True):
+    """Results of a job: as rendered in a request, and as their folder has them in its answer."""
+
+    files: Annotated[list[OutputFile], Meta(max_length=MAX_ASKED)]
 
 
 class BlobAvailability(Struct, frozen=True, array_like=True):

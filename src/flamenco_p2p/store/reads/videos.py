@@ -1,0 +1,58 @@
+"""Reads which videos a job has, and whether a shared folder still has its frames."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK, JobId
+from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.farm.levels import FINAL_VIDEOS
+from flamenco_p2p.farm.statuses import JobStatus, TaskState
+from flamenco_p2p.farm.tasks import TaskRole
+from flamenco_p2p.rules.jobs.final_video import JobVideos, is_made, read_preview, replaced_frames
+from flamenco_p2p.store.database import queries
+from flamenco_p2p.store.reads.farm import Reads, query, with_roles
+from flamenco_p2p.store.reads.frames import frame_states
+from flamenco_p2p.store.rows import level_of
+
+FILES, TASKS = queries("files"), queries("tasks")
+
+
+class VideoReads(Reads):
+    @query
+    def of_job(self, db: sqlite3.Connection, job: Job, *, in_any_state: bool = False) -> JobVideos:
+        """Only a completed job is searched unless `in_any_state`: views are requested often."""
+        if level_of(db) < FINAL_VIDEOS:
+            return JobVideos()
+        no = FINAL_VIDEO_TASK
+        final = next(frame_states(db, job.id, no, no, at_least=TaskState.WAITING), None)
+        if job.status is not JobStatus.COMPLETED and not in_any_state:
+            return JobVideos(final=final)
+        tasks = with_roles(db, FILES["video_tasks"], (job.id, no)).fetchall()
+        has_own = any(role == TaskRole.VIDEO for role, _, _ in tasks)
+        if has_own or len(tasks) != 1:
+            return JobVideos(has_own=has_own, final=final)
+        _, preview_no, priority = tasks[0]
+        (commands,) = db.execute(TASKS["commands"], (job.id, preview_no)).fetchone()
+        preview = read_preview(preview_no, priority, commands)
+        return JobVideos(preview, final=final, earlier_maker=_earlier_maker(db, job.id))
+
+    @query
+    def replaced_in_shared_folder(
+        self, db: sqlite3.Connection, job: JobId
+    ) -> tuple[JobId, str, list[int]] | None:
+        """Return the newest job that has replaced frames of this one, its name, and the frames."""
+        own = [*frame_states(db, job)]
+        for other, name in db.execute(FILES["sharing_output"], (job,)).fetchall():
+            if frames := replaced_frames(own, frame_states(db, other)):
+                return JobId(other), name, frames
+        return None
+
+
+def _earlier_maker(db: sqlite3.Connection, job: JobId) -> tuple[JobId, str] | None:
+    """Return the newest earlier job that has made a final video in a job's folder, and its name."""
+    no = FINAL_VIDEO_TASK
+    for other, name in db.execute(FILES["earlier_with_task"], (job, no)).fetchall():
+        if is_made(next(frame_states(db, other, no, no), None)):
+            return JobId(other), name
+    return None
