@@ -22,6 +22,7 @@ SCRIPTS = (
     "src/flamenco_p2p/web/elements/add-machine.js",
     "src/flamenco_p2p/web/elements/frames/full-frame.js",
     "src/flamenco_p2p/web/elements/frames/job-video.js",
+    "src/flamenco_p2p/web/elements/frames/video-buttons.js",
     "src/flamenco_p2p/web/lib/browser/stream-slots.js",
     "src/flamenco_p2p/web/lib/jobs/sets.js",
     "src/flamenco_p2p/web/lib/jobs/views.js",

@@ -143,6 +143,7 @@ class Job:
     dismissed: bool = False  # its failure
     action: Action = Action()
     notices: tuple[Notice, ...] = ()
+    offers: tuple[Action, ...] = ()  # what people can do besides
     settings: Mapping[str, Any] = field(default_factory=dict)
     metadata: Mapping[str, str] = field(default_factory=dict)
     at_work: tuple[str, ...] = ()
@@ -384,6 +385,7 @@ def with_view(job: Job, view: Json) -> Job:
         dismissed=dismissed,
         action=_read(Action, action, jobs=tuple(action.get("jobs") or ())),
         notices=notices,
+        offers=tuple(_read(Action, one) for one in view.get("offers") or ()),
     )
 
 

@@ -39,6 +39,7 @@ PICTURE = 3.8  # height in rows
 WIDE = 260  # pixels; then there is room for text beside the picture
 CHANGE, SAMPLES = "flamenco_p2p.change_job", "flamenco_p2p.choose_samples"
 SUBMIT, FRAMES = "flamenco_p2p.submit_job", "frames"
+FINAL_VIDEO, MAKES_VIDEO = "flamenco_p2p.make_final_video", "make-final-video"
 OLD_FILES = "from the files as they were submitted. For a changed scene, press Render"
 ACTIONS_BY_STATUS = {
     **dict.fromkeys(("active", "queued"), (PAUSE, CANCEL)),
@@ -68,6 +69,7 @@ def draw_newest(layout, width, job, left_out=()):
     widgets.draw_progress(column, job_text(job), job.share)
     if not _draw_remedy(buttons := column.row(align=True), job):
         _draw_results(buttons, job, with_folder=job.has_ended or not job.members)
+    _draw_final_video(layout, job, job.offers)
     notes = job_notes(job, is_submitting=session().submitting is not None)
     if notes := [one for one in notes if one.topic not in left_out]:
         _draw_notes(layout, notes)
@@ -138,9 +140,15 @@ def _draw_results(layout, job, *, with_folder):
         draw_button(layout, "flamenco_p2p.open_folder", "Open Folder", folder=job.folder)
 
 
+def _draw_final_video(layout, job, actions):
+    for action in (one for one in actions if one.kind == MAKES_VIDEO and not job.members):
+        draw_button(layout, FINAL_VIDEO, action.label.title(), "FILE_MOVIE", job=job.id)
+
+
 def draw_menu(layout, job):
     """The harmless entries are first: the menu opens under the pointer."""
     _draw_results(layout, job, with_folder=True)
+    _draw_final_video(layout, job, [*job.offers, *(a for one in job.notices for a in one.actions)])
     layout.separator()
     wishes = [*ACTIONS_BY_STATUS.get(job.status, ())]
     wishes += [REQUEUE] if job.failed and job.status in ("queued", "active") else []
@@ -241,6 +249,18 @@ class FLAMENCO_P2P_OT_repair_job(bpy.types.Operator):
 
     def execute(self, _context):
         return _change_job(self, FarmClient.act, "repair", kind=self.repair)
+
+
+class FLAMENCO_P2P_OT_make_final_video(bpy.types.Operator):
+    """Join the finished frames, with the scene's video settings and sound. Nothing is rendered"""
+
+    bl_idname = "flamenco_p2p.make_final_video"
+    bl_label = "Make Final Video"
+
+    job: StringProperty(options={"HIDDEN"})
+
+    def execute(self, _context):
+        return _change_job(self, FarmClient.act, "final-video", alone=True)
 
 
 class FLAMENCO_P2P_OT_choose_samples(bpy.types.Operator):

@@ -261,14 +261,14 @@ def test_only_a_tasks_own_pictures_are_served(shots, farm):
 
 def test_the_video_of_missing_frames_is_said_to_have_the_others(shots, page):
     follow_link(page, f"/jobs/{shots.jobs['rest']}?frame=20")
-    page.get_by_role("button", name="Video", exact=True).click()
+    page.get_by_role("button", name="Preview video").click()
     expect(page.locator("job-video")).to_contain_text("frames that existed before this job")
     eventually(lambda: page.locator("video").evaluate("(video) => video.played.length"))
 
 
 def test_the_video_plays_and_the_player_holds_frames_over_gaps(shots, page):
     follow_link(page, f"/jobs/{shots.jobs['film']}?frame=1")
-    page.get_by_role("button", name="Video", exact=True).click()
+    page.get_by_role("button", name="Preview video").click()
     eventually(lambda: page.locator("video").evaluate("(video) => video.played.length"))
     expect(page.locator("job-task h2")).to_contain_text("video")
     expect(page.locator("job-video")).to_contain_text("shorter than Play")
@@ -285,7 +285,7 @@ def test_a_video_that_the_farm_cannot_deliver_gives_the_reason(shots, page, inte
     intercept(page, "*/pictures", lambda one: one.answer({"pictures": [unseen]}))
     intercept(page, "*/pictures/*", lambda one: one.answer({"message": "Anna is off."}, 503))
     follow_link(page, f"/jobs/{shots.jobs['film']}?frame=2")
-    video = page.get_by_role("button", name="Video", exact=True)
+    video = page.get_by_role("button", name="Preview video")
     video.press("Enter")
     expect(page.locator("job-video")).to_have_text("Anna is off.")
     video.click()  # a second key stroke so soon would count as the same one
@@ -312,7 +312,7 @@ def test_the_frame_and_the_video_appear_when_their_machine_is_back(
     expect(viewer.get_by_role("status")).to_be_hidden()
     viewer.get_by_role("button", name="Close").click()
     away["message"] = "Anna is off."
-    page.get_by_role("button", name="Video", exact=True).click()
+    page.get_by_role("button", name="Preview video").click()
     expect(page.locator("job-video")).to_have_text("Anna is off.")
     away.clear()
     eventually(lambda: page.locator("video").evaluate("(video) => video.played.length"))

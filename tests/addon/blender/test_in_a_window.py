@@ -154,6 +154,16 @@ def test_the_buttons_of_an_offer_show_accept_and_decline_it(
     assert (seen["scene"], seen["left"]) == (64, "")
 
 
+@pytest.mark.blender
+@pytest.mark.timeout(LIMIT_S + 60)
+def test_one_click_makes_the_final_video(tmp_path: Path) -> None:
+    studio.save_scene(tmp_path / "shot.blend", "scene.render.filepath = '//frames/'")
+    with studio.studio_in(tmp_path / "node", worker=True):
+        script = SCRIPT.with_name("final_video_in_a_window.py")
+        seen = _seen_in_blender(tmp_path, tmp_path / "node", tmp_path / "shot.blend", script)
+    assert seen == {"button": "Make Final Video"}
+
+
 def _pixels(file: Path) -> bytes:
     return Image.open(io.BytesIO(file.read_bytes())).tobytes()
 

@@ -7,7 +7,7 @@ import { pauseFarm } from '../lib/farm/settings.js';
 import { html, nothing, repeat } from '../vendor/lit-html.js';
 import { continueAnyway, removeDeadline } from '../lib/jobs/conditions.js';
 import { copyText } from '../lib/farm/actions.js';
-import { RETRY, acceptSamples, allowCpu, folderOf, openFolder, pathOf, repairJobs, runJobAction, setOverrides, setPriority, setTag } from '../lib/jobs/jobs.js';
+import { RETRY, acceptSamples, allowCpu, folderOf, makeFinalVideo, openFolder, pathOf, repairJobs, runJobAction, setOverrides, setPriority, setTag } from '../lib/jobs/jobs.js';
 import { groupBy, jobsIn } from '../lib/jobs/sets.js';
 import { about, viewOf, wholePath, wholeView } from '../lib/jobs/views.js';
 import { changeTags, runMachineAction } from '../lib/machines/machines.js';
@@ -54,6 +54,7 @@ const ACTIONS = {
   'set-priority': ['Raise its priority above all other jobs', (all, { value }) => setPriority(all, Number(value))],
   'remove-deadline': ['Render it as it is', (all) => Promise.all(all.map(removeDeadline))],
   'render-frames': ['Render them with the present overrides', (all, { value = '' }) => Promise.all(all.map((job) => renderFrames(job, value)))],
+  'make-final-video': ['From the finished frames, with the scene’s video settings and sound', makeFinalVideo],
   'switch-on': ['For the rest of the job. The farm has tried it on a frame', switchTo(true)],
   'switch-off': ['For the rest of the job', switchTo(false)],
 };

@@ -10,7 +10,7 @@ import './full-frame.js';
 import './job-video.js';
 import { cachedGet } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../vendor/lit-html.js';
+import { html, keyed } from '../../vendor/lit-html.js';
 import { otherVersions } from '../../lib/jobs/jobs.js';
 import { frameText, interruption, runningWork, workOn } from '../../lib/machines/machines.js';
 import { Component } from '../../lib/component.js';
@@ -20,6 +20,7 @@ import { NO, ROLE, STATUS, taskId } from '../../lib/jobs/tasks.js';
 import { titleOf } from '../../lib/jobs/summary.js';
 import { formatTime } from '../../lib/format.js';
 import { thumbnailUrl } from '../job-parts.js';
+import { videoButtons, videosOf } from './video-buttons.js';
 
 /** @typedef {import('./full-frame.js').Source} Source */
 
@@ -36,7 +37,7 @@ class FrameView extends Component {
   #split = 50; // percent
 
   get topics() {
-    return ['route', 'shown-frame', 'thumbnails', 'tasks', 'work', 'clock'];
+    return ['route', 'shown-frame', 'thumbnails', 'tasks', 'work', 'clock', `jobs/${route.id}`];
   }
 
   get #fullFrame() {
@@ -61,7 +62,7 @@ class FrameView extends Component {
     const versions = job ? otherVersions(job) : [];
     const { other, source = null, note = '' } = this.#isComparing && own ? this.#compared(versions, own.frame) : {};
     const many = (farm.tasks?.thumbnails.size ?? 0) > 1;
-    const video = videoTask();
+    const video = videosOf(job).find(({ task }) => task === shownFrame().task);
     if (!video || this.#videoAt !== place()) this.#videoAt = '';
     const opens = own !== null && !this.#videoAt;
     const comparison = html`<button class="quiet" ?hidden=${!versions.length || !opens} aria-pressed=${String(this.#isComparing)} title="Compare with another job of the same file"
@@ -73,7 +74,7 @@ class FrameView extends Component {
         @keydown=${(/** @type {KeyboardEvent} */ event) => this.#videoAt || this.#onKey(event)}
         @click=${(/** @type {MouseEvent} */ event) => opens && this.#open(pointIn(event))}
         @pointermove=${(/** @type {PointerEvent} */ event) => source && this.#moveSplit(event)}>
-        ${video && this.#videoAt ? html`<job-video task=${taskId(route.id, video[NO])}></job-video>`
+        ${video && this.#videoAt ? keyed(video.task, html`<job-video task=${taskId(route.id, video.task)}></job-video>`)
           : url ? html`<img src=${url} alt=${`Frame ${frame} of ${job?.name ?? ''}`} draggable="false">`
           : html`<p class="dim">${whyNoPicture(frame)}</p>`}
         ${opens && url && source ? html`<img class="before" src=${source.preview} alt=${`Frame ${frame} of ${other?.name}, the other job`} draggable="false">` : ''}
@@ -82,7 +83,7 @@ class FrameView extends Component {
         <button class="quiet" data-quick ?hidden=${!many} aria-pressed=${String(this.#playing > 0)} @click=${() => this.#toggle()}>
           ${this.#playing ? stopMark : playMark}${this.#playing ? 'Stop' : 'Play'}
         </button>
-        <button class="quiet" ?hidden=${!video} aria-pressed=${String(this.#videoAt !== '')} @click=${() => this.#toggleVideo()}>Video</button>
+        ${videoButtons(job, this.#videoAt ? video : undefined, (task) => this.#toggleVideo(task))}
         ${comparison}
         ${opens && source ? html`<input type="range" aria-label="How much of the other job is shown" .value=${String(this.#split)}
             @input=${(/** @type {any} */ event) => ((this.#split = Number(event.target.value)), this.redraw())}>
@@ -112,14 +113,15 @@ class FrameView extends Component {
     this.#fullFrame?.open(centre);
   }
 
-  #toggleVideo() {
+  /** Play the video of a task; without one, or if it plays already, show the frame again. @param {number} [video] */
+  #toggleVideo(video) {
     this.#stop();
-    const [video, { frame, followsNewest }] = [videoTask(), shownFrame()];
-    if (video && !this.#videoAt) {
-      this.#frameBeforeVideo = followsNewest ? null : frame;
-      showTask(video[NO]);
-    } else showFrame(this.#frameBeforeVideo);
-    this.#videoAt = this.#videoAt ? '' : place();
+    const { frame, task, followsNewest } = shownFrame();
+    const plays = video !== undefined && !(this.#videoAt && task === video);
+    if (!this.#videoAt) this.#frameBeforeVideo = followsNewest ? null : frame;
+    if (plays) showTask(video);
+    else showFrame(this.#frameBeforeVideo);
+    this.#videoAt = plays ? place() : '';
     this.redraw();
   }
 
@@ -184,7 +186,6 @@ class FrameView extends Component {
 }
 
 const place = () => `${route.id}/${shownFrame().task}`;
-const videoTask = () => farm.tasks?.rows.findLast((row) => ['video', 'preview'].includes(row[ROLE]) && row[STATUS] === 'completed');
 
 /** Return the point of the picture that was clicked, from 0 to 1. @param {MouseEvent} event */
 function pointIn({ target, offsetX, offsetY }) {

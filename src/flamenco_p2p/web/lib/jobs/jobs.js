@@ -212,6 +212,10 @@ export function setPriority(all, priority) {
 export const allowCpu = (all) =>
   runAction(all, (job) => request('POST', `/api/p2p/v1/jobs/${job.id}/allow-cpu`), said('may be rendered on CPUs.'));
 
+/** @param {Job[]} all */
+export const makeFinalVideo = (all) =>
+  runAction(all, (job) => request('POST', `/api/p2p/v1/jobs/${job.id}/final-video`), () => 'The final video is being made. No frame is rendered.');
+
 /** Render what is left of a job with other values than its file has. @param {Job} job @param {Record<string, unknown>} overrides */
 export function setOverrides(job, overrides) {
   const before = job.overrides ?? {};

@@ -16,7 +16,7 @@ import { followTopic } from '../component.js';
  * @typedef {{
  *   status: string, state: string, kind: string, progress: string, short_progress: string, share: number,
  *   done: number, total: number, noun: string, machines?: number, failures?: string, needs_attention?: boolean,
- *   action?: Action, main?: Action, notices?: Notice[], undelivered?: number, expected_until_ms?: number
+ *   action?: Action, main?: Action, offers?: Action[], notices?: Notice[], undelivered?: number, expected_until_ms?: number
  * }} View
  */
 
