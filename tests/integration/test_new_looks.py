@@ -11,6 +11,7 @@ import pytest
 from flamenco_p2p.files.images import pixel_digest
 from tests.integration.studio import final_status, patiently
 from tests.integration.terminal import Farm
+from tests.integration.test_back_to_version import version
 from tests.integration.test_broken_machines import statuses
 from tests.integration.test_new_versions import SUBMIT, Shot, pictures
 from tests.projects.blenders import NEW, make
@@ -78,6 +79,8 @@ def test_the_submission_and_the_job_say_so_and_files_shows_the_size(shot):
     said = shot.farm.run(*SUBMIT, CHANGED, "--wait")
     assert "only get the new look, without rendering: 1-8" in said.stdout + said.stderr
     assert "has given 8 frames the new look" in said.stdout + said.stderr
+    newest = shot.farm.answer("jobs")["jobs"][-1]
+    assert version(shot, newest)["changes"].startswith("the exposure changed and the node")
     size = sum(one.stat().st_size for one in raw_passes(shot.farm))
     assert shot.farm.answer("files")["raw_passes_bytes"] == size > 0
 
@@ -195,8 +198,8 @@ def test_a_later_override_or_a_shared_file_that_is_saved_again_is_rendered(shot)
 def test_pictures_become_a_video_without_a_render_or_raw_passes(shot, first, switched_off):
     shot.save(first)
     shot.render()
-    for version in ("video", "other codec"):
-        shot.save(version)
+    for name in ("video", "other codec"):
+        shot.save(name)
         job = shot.farm.answer("submit", "shot/shot.blend", CHANGED, "--wait")
         assert shot.kept(job)["count"] == 8
     if first == "first":

@@ -14,7 +14,10 @@ from typing import Final
 
 import msgspec
 
+from flamenco_p2p.farm.notices import Notice
+from flamenco_p2p.farm.notices import changes as codes
 from flamenco_p2p.farm.text import join_names
+from flamenco_p2p.rules.changes.comparison import Changes
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.store.local import FileVersion
 from flamenco_p2p.submit import fingerprints
@@ -25,6 +28,17 @@ from flamenco_p2p.system.disk import read_json, write_quickly
 
 _MOST_NAMED: Final = 3
 _NOTHING: Final = "nothing changed"
+_COLOURS: Final = {
+    "exposure": "the exposure",
+    "gamma": "the gamma",
+    "look": "the look",
+    "view_transform": "the view transform",
+    **dict.fromkeys(("curves", "use_curve_mapping"), "the colour curves"),
+    **dict.fromkeys(
+        ("use_white_balance", "white_balance_temperature", "white_balance_tint"),
+        "the white balance",
+    ),
+}
 
 
 async def changes_in(comparison: Comparison, source: JobSource) -> str:
@@ -58,12 +72,29 @@ async def _causes(sources: JobSources, old: JobSource, new: JobSource) -> list[s
     files, in_scene = _changed_files(old, new), list[str]()
     blends = {file.path for file, _ in new.blends.values()}
     if blends & files and (scene := await fingerprints.between(sources, old, new)):
-        in_scene = [f"{one} changed" for one in (*scene.named, *scene.besides)]
+        in_scene = [f"{one} changed" for one in _parts(scene, old, new)]
         files -= blends
     in_files = [f"{_name(path)} changed" for path in sorted(files)]
     is_explained = bool(in_scene or blends & files)
     in_request = _changes_of_request(old, new, is_scene_changed=is_explained)
     return [*dict.fromkeys((*in_scene, *in_files, *in_request))]
+
+
+def _parts(changes: Changes, old: JobSource, new: JobSource) -> list[object]:
+    """Name the colour management instead of the whole scene, whose setting it is."""
+    colours = [_COLOURS[key] for key in differing_keys(_view(old), _view(new)) if key in _COLOURS]
+    label = codes.label(f"SC{new.job['settings'].get('scene')}")
+    whole = Notice(codes.DATA_BLOCK, {"what": f"the {label}"})
+    named = (one for one in changes.named if not (colours and one == whole))
+    return [*colours, *named, *changes.besides]
+
+
+def _view(source: JobSource) -> dict[str, object]:
+    """Other job types may have another setting of this name."""
+    try:
+        return msgspec.json.decode(str(source.job["settings"].get("view_settings")), type=dict)
+    except msgspec.MsgspecError:
+        return {}
 
 
 def _changed_files(old: JobSource, new: JobSource) -> set[bytes]:
