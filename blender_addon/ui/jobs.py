@@ -72,7 +72,8 @@ def draw_newest(layout, width, job, left_out=()):
         versions.draw_revert(buttons, job)
     elif not _draw_remedy(buttons, job):
         _draw_results(buttons, job, with_folder=job.has_ended or not job.members)
-    _draw_final_video(layout, job, job.offers)
+    if not job.as_version.is_replaced:
+        _draw_final_video(layout, job, job.offers)
     notes = job_notes(job, is_submitting=session().submitting is not None)
     versions.draw_changes(layout, job)
     if chosen := versions.chosen_instead(job):  # that is no reason for a warning
@@ -97,6 +98,7 @@ def draw_row(layout, job, *, is_replaced):
     versions.draw_revert(layout, job)
     if is_chosen:
         _draw_results(layout.row(align=True), job, with_folder=True)
+        _draw_final_video(layout, job, job.offers)
     if not is_replaced:
         if any(
             one.is_problem or one.actions or one.topic in ("waiting", "delivery") for one in notes

@@ -62,7 +62,7 @@ def test_the_final_video_has_retouches_survives_a_kill_and_follows_new_frames(
     (folder / "0002.png").unlink()
     newer = farm.answer(*submit, "--frames", "1-3")["id"]
     (notice,) = (one for one in view_of(farm, newer)["notices"] if "final" in one["code"])
-    assert "shows the frames of “shot v1”" in notice["details"]
+    assert "is of another version" in notice["details"]
     library.job(newer).make_final_video().wait()
     assert red_frames(video) == [False] * 3
     assert "old-final-video" not in [one["code"] for one in view_of(farm, newer)["notices"]]

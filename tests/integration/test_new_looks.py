@@ -13,8 +13,10 @@ from tests.integration.studio import final_status, patiently
 from tests.integration.terminal import Farm
 from tests.integration.test_back_to_version import version
 from tests.integration.test_broken_machines import statuses
+from tests.integration.test_kept_by_keys import save_with_backup
 from tests.integration.test_new_versions import SUBMIT, Shot, pictures
 from tests.projects.blenders import NEW, make
+from tests.projects.shots import paint
 from tests.small_disk import small_disk
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
@@ -66,7 +68,7 @@ def video(job):
 def test_each_new_look_equals_a_full_render(shot, way):
     first = shot.render("--way", way)
     for look in ("graded", "darker"):
-        shot.save(look)
+        save_with_backup(shot, look)
         second = shot.render(CHANGED, "--way", way)
         assert finished_again(shot, second) == 8
     assert len(raw_passes(shot.farm)) == 8
@@ -77,10 +79,11 @@ def test_the_submission_and_the_job_say_so_and_files_shows_the_size(shot):
     shot.render()
     shot.save("graded")
     said = shot.farm.run(*SUBMIT, CHANGED, "--wait")
-    assert "only get the new look, without rendering: 1-8" in said.stdout + said.stderr
-    assert "has given 8 frames the new look" in said.stdout + said.stderr
+    assert "to finish without rendering: 1-8" in said.stdout + said.stderr
+    assert "has finished 8 frames without rendering" in said.stdout + said.stderr
     newest = shot.farm.answer("jobs")["jobs"][-1]
-    assert version(shot, newest)["changes"].startswith("the exposure changed and the node")
+    changes = version(shot, newest)["changes"]
+    assert changes == "the exposure changed, the node group “Look” changed"
     size = sum(one.stat().st_size for one in raw_passes(shot.farm))
     assert shot.farm.answer("files")["raw_passes_bytes"] == size > 0
 
@@ -94,6 +97,17 @@ def test_a_version_for_review_with_a_burnt_in_date_is_finished_without_it(shot):
     assert pictures(final) == pictures(shot.render())
     shot.save("for review")
     assert finished_again(shot, shot.render(CHANGED)) == 0
+
+
+def test_a_retouched_frame_that_is_made_anew_is_named(shot):
+    first = shot.render()
+    (frame,) = Path(first["settings"]["render_output_path"]).parent.glob("*3.png")
+    paint(frame, "red")
+    shot.save("video")
+    said = shot.farm.run("submit", "shot/shot.blend", CHANGED, "--wait")
+    text = " ".join((said.stdout + said.stderr).split())
+    assert "made anew, too: 3." in text
+    assert "Frames to render" not in text
 
 
 def test_file_output_nodes_follow(shot):
@@ -181,15 +195,21 @@ def test_the_setting_switches_them_off(shot, switched_off):
     assert raw_passes(shot.farm) == []
 
 
-def test_a_later_override_or_a_shared_file_that_is_saved_again_is_rendered(shot):
+def test_a_shared_file_that_is_saved_again_is_rendered(shot):
     options = "--way", "shared", CHANGED
     shot.render(*options)
-    shot.save("graded")
-    job = shot.farm.answer(*SUBMIT, *options, "--paused")
+    save_with_backup(shot, "graded")
+    said = shot.farm.run(*SUBMIT, *options, "--paused")
+    assert "without rendering: 1-8" in said.stdout + said.stderr
+    job = shot.farm.answer("jobs")["jobs"][-1]
     shot.save("graded and fixed")
     assert finished_again(shot, resumed(shot, job)) == 0
+
+
+def test_passes_do_not_count_after_a_later_override(shot):
+    shot.render()
     shot.save("darker")
-    job = shot.farm.answer(*SUBMIT, *options, "--paused")
+    job = shot.farm.answer(*SUBMIT, CHANGED, "--paused")
     shot.farm.run("override", job["id"], "samples=2")
     assert finished_again(shot, resumed(shot, job)) == 0
 

@@ -11,8 +11,6 @@ from pathlib import Path
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.picture_contents import contents
 
-PAIRS_PER_BLENDER = 10
-
 
 def try_pairs(blender, folder, **wanted):
     """Return what `in_blender` finds for some `seeds` or `pairs`, with the files that differ."""
@@ -46,9 +44,9 @@ def main():
         (folder := given.folder or Path(temporary, "pairs")).mkdir()
         if given.nodes:
             results = try_pairs(blender, folder, nodes=True)
-        # Without a graphics card, the driver crashes after many scenes with EEVEE.
-        for at in range(0, 0 if given.nodes else len(seeds), PAIRS_PER_BLENDER):
-            results += try_pairs(blender, folder, seeds=seeds[at : at + PAIRS_PER_BLENDER])
+        # Without a graphics card, the driver may crash if one Blender draws with several engines.
+        for seed in () if given.nodes else seeds:
+            results += try_pairs(blender, folder, seeds=[seed])
     for one in results:
         if one["differing"] or not one["is_finished_again"]:
             print(one)  # noqa: T201

@@ -487,7 +487,10 @@ def existing_output(
     unrecorded = [name for name in names if not _is_one_of(folder / name, delivered.get(name, ()))]
     others = [name for name in drives.each(unrecorded) if not has_output_mark(str(folder / name))]
     if not writes_there and (wanted.replace or not others):
-        files = {name: blob_of(folder / name) for name in unrecorded}
+        retouched = {name for name in others if delivered.get(name)}
+        for name in retouched:  # no render could bring these back
+            move_aside(str(folder / name), unfinished=False)
+        files = {name: blob_of(folder / name) for name in unrecorded if name not in retouched}
         records.release(folder, files, _to_release(wanted, delivered) if by_node else delivered)
     return ExistingOutput(existing=names, others=others)
 

@@ -111,7 +111,7 @@ class OldFiles:
         if others == len(self.paths):
             text += "; the old files get names that end in “.old”"
         elif others:
-            text += f"; {others:,} of the old files, not written by the farm, get the ending “.old”"
+            text += f"; {others:,} of the old files, not written by the farm, will end in “.old”"
         return f"{text}."
 
 

@@ -58,6 +58,8 @@ _NO_VERSION: Final = (
     "frames to keep."
 )
 
+_WHY_RENDERED: Final = "Frames to render, as they have changed or have no raw passes"
+
 
 class NewVersion(NamedTuple):
     changes: ChangedFrames
@@ -161,7 +163,7 @@ def with_new_look(changes: ChangedFrames, finished_again: Collection[int]) -> Ch
     rendered = {*listed_frames(changes.frames)}.difference(finished_again)
     notice = Notice(codes.NEW_LOOK, {
         "finished": _some(finished_again),
-        "rendered": f" Frames to render: {_some(rendered)}." if rendered else "",
+        "rendered": f" {_WHY_RENDERED}: {_some(rendered)}." if rendered else "",
         "kept": f" The others are kept from job {short_id(changes.job_id)}." * bool(changes.kept),
     })  # fmt: skip
     listed = format_frames(finished_again)

@@ -100,7 +100,7 @@ class KeptFrameFiles:
             of_job = await drives.run(output, self._suited, of_job, _absolute(settings, output))
             found |= await self._restamped(of_job, origins)
         is_checked = keep.proved and os.environ.get("FLAMENCO_P2P_CHECK_KEPT") != "0"
-        is_checked &= not (renders_video(settings) and found.keys() == {*frames})
+        is_checked &= not (renders_video(settings) and wanted == {*frames})
         checked = rules.checked_frames(frames, wanted, found.keys()) if is_checked else set()
         checked -= self._deeper
         kept = {frame: files for frame, files in found.items() if frame not in checked}

@@ -248,7 +248,7 @@ class SubmissionRun:
         kept = listed_frames(job["keep"]["frames"]) if changes else ()
         try:
             lost = await self._retry(files.add_to_job)
-            if unexpected_frames := {*lost} - files.unsuited - self._raw_passes.keys():
+            if unexpected_frames := {*lost} - files.unsuited:
                 frames = truncate(format_frames(unexpected_frames))
                 found.append(problems.problem(warnings.SOME_NOT_KEPT, frames=frames))
         except (FarmError, OSError) as error:

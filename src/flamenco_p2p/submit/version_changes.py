@@ -14,13 +14,12 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices import changes as codes
 from flamenco_p2p.farm.text import join_names
-from flamenco_p2p.rules.changes.comparison import Changes
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.store.local import FileVersion
 from flamenco_p2p.submit import fingerprints
+from flamenco_p2p.submit.blend.fingerprint_messages import SceneChanges
 from flamenco_p2p.submit.earlier_versions import BESIDES_PICTURES, other_surroundings
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
 from flamenco_p2p.submit.out_of_date import Comparison, differing_keys, differing_settings
@@ -80,12 +79,11 @@ async def _causes(sources: JobSources, old: JobSource, new: JobSource) -> list[s
     return [*dict.fromkeys((*in_scene, *in_files, *in_request))]
 
 
-def _parts(changes: Changes, old: JobSource, new: JobSource) -> list[object]:
+def _parts(changes: SceneChanges, old: JobSource, new: JobSource) -> list[str]:
     """Name the colour management instead of the whole scene, whose setting it is."""
     colours = [_COLOURS[key] for key in differing_keys(_view(old), _view(new)) if key in _COLOURS]
     label = codes.label(f"SC{new.job['settings'].get('scene')}")
-    whole = Notice(codes.DATA_BLOCK, {"what": f"the {label}"})
-    named = (one for one in changes.named if not (colours and one == whole))
+    named = (one for one in changes.named if not (colours and one == f"the {label}"))
     return [*colours, *named, *changes.besides]
 
 

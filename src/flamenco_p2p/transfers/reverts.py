@@ -27,6 +27,7 @@ from flamenco_p2p.rules.files.transfer_mode import local_path
 from flamenco_p2p.rules.frames.blender_arguments import is_frame_of_video
 from flamenco_p2p.rules.frames.frame_state import IfTaken
 from flamenco_p2p.rules.frames.image_slices import is_range_file
+from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.store.reads.files import JobWithFiles
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.background import repeat
@@ -295,5 +296,7 @@ class Reverts(TransferPart):
         return await drives.run(survey.folder, self._existing, survey.folder, others)
 
     def _existing(self, folder: Path, paths: Set[str]) -> tuple[str, ...]:
+        """Videos come first: a message names only a few, and these may go to a client."""
         names = (delivered_path(path, self._platform) for path in drives.each(paths))
-        return tuple(sorted(name for name in names if os.path.lexists(folder / name)))
+        existing = (name for name in names if os.path.lexists(folder / name))
+        return tuple(sorted(existing, key=lambda name: (not is_video(name), name)))

@@ -60,7 +60,7 @@ def test_frames_of_the_artist_are_replaced_only_once_agreed(home: OutputFolder) 
         home.put(name, "newer", NEXT)
     assert home.files() == {
         "0001.png": "newer", "0002.png": "newer",
-        "0003.png": "painted again", "0003 (farm).png": "newer",
+        "0003.png": "painted again", "0003 (farm).png": "newer", "0003.png.old": "painted",
     }  # fmt: skip
 
 

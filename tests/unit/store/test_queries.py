@@ -50,7 +50,7 @@ SCANS_ALLOWED = {
     "files.holders_of_inputs": "a row per job and node that has its files, by a partial index",
     "files.held_and_rendered_twice": "only in the minute after a reconnection",
     "files.travelling": "jobs, not tasks; there are thousands, not millions",
-    "files.earlier_with_task": "as above; for the whole view of a completed job",
+    "files.versions_with_task": "as above; for the whole view of a completed job",
     "files.sharing_output": "as above; when a person asks for a final video",
     "files.lost": "only requeued tasks, by a partial index",
     "history.jobs_at_work": "jobs, not tasks; when a node starts, and after a merge",

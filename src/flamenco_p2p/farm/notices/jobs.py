@@ -78,8 +78,8 @@ HOLDS = row("holds", "Held frames are rendered once", section="holds")
 SPEED_UP = row("speed-up", "Faster with {setting}", section=_FASTER)
 KEPT = row("kept", "{frames} kept from {source}", "It has kept {frames} {why}: {versions}.")
 FINISHED_AGAIN = row(
-    "finished-again", "{frames} only got the new look",
-    "It has given {frames} the new look without rendering.",
+    "finished-again", "{frames} finished without rendering",
+    "It has finished {frames} without rendering.",
     section="shots#another-look-without-rendering",
 )  # fmt: skip
 SPEED_UP_LATER = row(

@@ -51,8 +51,8 @@ NO_PREVIEW = row("no-preview", "There is no preview video", "There is no preview
     section=_VIDEOS)
 NO_FINAL_VIDEO = row("no-final-video", "The final video could not be made",
     "The final video could not be made. {why}", section=_VIDEOS)
-OLD_FINAL_VIDEO = row("old-final-video", "The final video is out of date",
-    "The final video in the output folder shows the frames of “{job}”. Make a new one.",
+OLD_FINAL_VIDEO = row("old-final-video", "The final video is of another version",
+    "The final video in the output folder is of another version.",
     section=_VIDEOS)
 RETOUCHES_UNKNOWN = row("retouches-unknown", "The final video may lack retouches",
     "The output folder could not be reached, so the final video may lack retouches of its frames. "

@@ -19,8 +19,8 @@ NONE = _row("renders-none", "No frame has to be rendered",
 CURRENT = _row("is-current", "No frame has changed",
     "No frame has changed since job {job}, so no job is needed.")
 ALL = _row("renders-all", "All frames are rendered", "All frames are rendered{because}. {obstacle}")
-NEW_LOOK = row("new-look", "Only the look has changed: {finished}",
-    "Frames that only get the new look, without rendering: {finished}.{rendered}{kept}",
+NEW_LOOK = row("new-look", "Finished without rendering: {finished}",
+    "Frames to finish without rendering: {finished}.{rendered}{kept}",
     section="shots#another-look-without-rendering")
 BY_KEYS = _row("renders-changed", "The changed frames are rendered",
     "Frames may differ from job {job}{because}. The submission finds and renders only those.")

@@ -124,7 +124,7 @@ class JobReports(ManagerPart):
             facts,
             evaluating=sum(bool(one and one.is_evaluating) for one in frames),
             warnings=job.warnings,
-            remarks=[*await self._remarks(job, videos), *self._remarks_on_videos(job, videos)],
+            remarks=await self._remarks(job, videos),
             holds=hold_summary(job, *copies, summary.total if summary.noun == "frame" else 0),
             kept=await self._keeping.summary(job),
             finished_again=await self._keeping.count_finished_again(job),
@@ -163,12 +163,9 @@ class JobReports(ManagerPart):
             named = ((self._worker_name(by) if by else "", one) for by, one in noted)
             notices += group_remarks(named)
             notices += await self._remarks_on_shared_files(job)
+        if videos.is_made_by_other and is_offered(job, videos):
+            notices.append(Notice(OLD_FINAL_VIDEO))
         return list({str(one): one for one in notices}.values())
-
-    def _remarks_on_videos(self, job: Job, videos: JobVideos) -> list[Notice]:
-        if videos.earlier_maker is None or not is_offered(job, videos):
-            return []
-        return [Notice(OLD_FINAL_VIDEO, {"job": self._live_state.title(*videos.earlier_maker)})]
 
     async def _remarks_on_shared_files(self, job: Job) -> list[Notice]:
         if not job.spec.shared_files or job.spec.type not in saved_again.JOB_TYPES:

@@ -14,7 +14,7 @@ import msgspec
 
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict, Refused
-from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK, JobId
+from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.notices.remarks import NO_FINAL_VIDEO
 from flamenco_p2p.farm.statuses import JobStatus, TaskState
@@ -43,13 +43,13 @@ class Preview(NamedTuple):
 class JobVideos(NamedTuple):
     """`has_own`: the job's type makes a final video. `final`: the requested one, if any.
 
-    `earlier_maker`: id and name of an earlier job that has made one in the same folder.
+    `is_made_by_other`: another version has made one in the same folder.
     """
 
     preview: Preview | None = None
     has_own: bool = False
     final: FrameState | None = None
-    earlier_maker: tuple[JobId, str] | None = None
+    is_made_by_other: bool = False
 
     @property
     def is_requested(self) -> bool:

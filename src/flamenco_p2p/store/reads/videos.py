@@ -35,7 +35,7 @@ class VideoReads(Reads):
         _, preview_no, priority = tasks[0]
         (commands,) = db.execute(TASKS["commands"], (job.id, preview_no)).fetchone()
         preview = read_preview(preview_no, priority, commands)
-        return JobVideos(preview, final=final, earlier_maker=_earlier_maker(db, job.id))
+        return JobVideos(preview, final=final, is_made_by_other=_is_made_by_other(db, job.id))
 
     @query
     def replaced_in_shared_folder(
@@ -49,10 +49,8 @@ class VideoReads(Reads):
         return None
 
 
-def _earlier_maker(db: sqlite3.Connection, job: JobId) -> tuple[JobId, str] | None:
-    """Return the newest earlier job that has made a final video in a job's folder, and its name."""
+def _is_made_by_other(db: sqlite3.Connection, job: JobId) -> bool:
+    """Return whether another version has made a final video in a job's folder."""
     no = FINAL_VIDEO_TASK
-    for other, name in db.execute(FILES["earlier_with_task"], (job, no)).fetchall():
-        if is_made(next(frame_states(db, other, no, no), None)):
-            return JobId(other), name
-    return None
+    others = db.execute(FILES["versions_with_task"], (job, no)).fetchall()
+    return any(is_made(next(frame_states(db, other, no, no), None)) for (other,) in others)
