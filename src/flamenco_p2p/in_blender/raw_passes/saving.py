@@ -68,8 +68,8 @@ class PassSaver:
             self._file_bytes = status.st_size
             read_pass_file(path)
             name = digest_of(path)
-            is_cheap = self._cost.add_saved(frame_s, writing_s + time.perf_counter() - began_s)
-            if not is_cheap or status.st_size > request["room_bytes"]:
+            self._cost.add_saved(frame_s, writing_s + time.perf_counter() - began_s)
+            if not self._cost.goes_on or status.st_size > request["room_bytes"]:
                 return ""
             path.replace(Path(request["folder"], name + SUFFIX))
         except OSError:  # the folder was deleted

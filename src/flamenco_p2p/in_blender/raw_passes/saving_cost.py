@@ -11,18 +11,16 @@ _REMEMBERED = 3
 
 
 class SavingCost:
-    """The account of one Blender for one file. The first frame finds out the cost."""
+    """The account of one Blender for one file. The first frames find out the cost."""
 
     def __init__(self) -> None:
         self.goes_on = True
         self._costs_s: deque[float] = deque(maxlen=_REMEMBERED)
 
-    def add_saved(self, frame_s: float, cost_s: float) -> bool:
-        """Return whether the frame's passes are kept."""
+    def add_saved(self, frame_s: float, cost_s: float) -> None:
         self._costs_s.append(cost_s)
         usual_s, is_known = min(self._costs_s), len(self._costs_s) == _REMEMBERED
         self.goes_on = usual_s < frame_s * (_MOST_SHARE if is_known else _SHARE_OF_STALL)
-        return usual_s < frame_s * _MOST_SHARE
 
     def add_unsaved(self, frame_s: float) -> None:
         if self._costs_s and min(self._costs_s) < frame_s * _SHARE_TO_RESUME:
