@@ -77,7 +77,7 @@ def test_a_loop_is_rendered_once_and_each_frame_records_its_key(
 ) -> None:
     save_scene(tmp_path / "shot.blend", LOOP + FREE_KEYS)
     assert "of 30 frames were copied as holds." in submit(farm, tmp_path, 30)
-    recorded = {one.frame: one.key for each in completions(tmp_path) for one in each.keys}
+    recorded = {one.frame: one.keys for each in completions(tmp_path) for one in each.keys}
     keys = [recorded[frame] for frame in range(1, 31)]
     assert [*map(keys.index, keys)] == [0, 1, 2, 3, 4] * 6
 

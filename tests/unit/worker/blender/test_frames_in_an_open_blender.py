@@ -449,7 +449,7 @@ def test_blender_ends_with_the_program_that_started_it(
         "bpy.app.handlers.render_stats.append(lambda text, *_: print(text, flush=True))"
     )
     request = dict.fromkeys(RenderRequest.__annotations__, "")
-    request |= dict.fromkeys(("batch_limit_s", "holds", "image"))
+    request |= dict.fromkeys(("batch_limit_s", "holds", "raw_passes", "image"))
     request |= {"frames": [1], "output": f"{tmp_path}/####"}
     message = {"mark": "MARK", "render": request}
     argv = [
