@@ -116,7 +116,7 @@ def test_the_repeats_of_a_loop_are_copies(program: BlenderProgram, tmp_path: Pat
     assert (held.holds.copied, held.holds.finding) == (9, HoldFinding.CHECKED)
     assert dict(held.holds.repeats) == {frame + 1: frame % 5 + 1 for frame in range(5, 15)}
     assert contents(tmp_path / "held") == contents(tmp_path / "rendered")
-    keys = [one.keys for one in held.keys]
+    keys = [one.keys.of_file for one in held.keys]
     assert [one.frame for one in held.keys] == [*range(1, 16)]
     assert [*map(keys.index, keys)] == [0, 1, 2, 3, 4] * 3
     assert not [line for line in held.output() if keys[0] in line or "keys of" in line]
