@@ -31,6 +31,7 @@ FILES = (
     "tests/unit/transfers/test_output_delivery.py",
     "tests/unit/transfers/test_result_recovery.py",
     f"{_HOLDS}::test_copies_are_the_files_of_a_render[embedded-formats]",
+    "tests/unit/in_blender/test_looks.py",
     "tests/unit/in_blender/test_script_reads.py",
     "tests/unit/worker/blender/test_reads.py",
     "tests/unit/worker/commands/test_file_management.py",
