@@ -95,8 +95,10 @@ ON_EACH_WHEEL = (
     "tests/unit/in_blender/test_viewport.py",
     "tests/unit/worker/blender/test_held_frames.py::test_copies_are_the_files_of_a_render",
     "tests/unit/worker/blender/test_held_overrides.py::test_frames_look_as_if_the_artist_had_changed_the_file[embedded-noded]",
+    "tests/unit/worker/blender/test_held_frames.py::test_the_search_for_holds_leaves_persistent_data_alone",
     "tests/unit/worker/blender/test_open_animation.py",
     "tests/unit/worker/blender/test_same_as_blender.py",
+    "tests/unit/worker/blender/test_untouched_scene.py",
     "tests/unit/worker/commands/test_blender_video.py",
 )
 """Repeated with each of today's wheels, besides the tests with the mark `bpy`."""

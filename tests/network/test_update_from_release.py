@@ -10,7 +10,7 @@ from tests.network.lab.studio import Studio
 from tests.software.installations import why_missing
 from tests.software.scenarios import Scenarios
 
-LAST_RELEASE = "2173952644bcf6339ce7e7e3c7ef06d92cf296b3"  # 0.3.0
+LAST_RELEASE = "b2e6c73a96b056225b594bbfd086f8c2cc99381a"  # 0.4.0
 
 
 @pytest.mark.blender

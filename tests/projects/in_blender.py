@@ -87,6 +87,20 @@ def add_file_output(tree: Any, source: Any, folder: str, name: str, file: str = 
     return node
 
 
+def link_scene(scene: Any, blendfile: str) -> None:
+    """Move a scene with all scripts into a library, and save a file that only links it."""
+    name, library = scene.name, str(Path(blendfile).with_name("linked scene.blend"))
+    for text in bpy.data.texts:
+        scene[text.name] = text
+    bpy.ops.wm.save_as_mainfile(filepath=library)
+    bpy.ops.wm.read_homefile(use_empty=True, use_factory_startup=True)
+    bpy.ops.wm.save_as_mainfile(filepath=blendfile)
+    with bpy.data.libraries.load(library, link=True, relative=True) as (_, into):
+        into.scenes = [name]
+    bpy.context.window.scene = into.scenes[0]
+    bpy.ops.wm.save_mainfile()
+
+
 def evaluate_settings(scene: Any, blendfile: str, settings: str) -> tuple[dict[str, Any], Any]:
     """Return a job's settings for a scene, and error messages for those without a value.
 

@@ -19,7 +19,8 @@ from random import Random
 import bpy
 
 sys.path.append(str(Path(__file__).parent))
-from random_outputs import choose_outputs
+from in_blender import link_scene
+from random_outputs import choose_outputs, own_colour_space
 from random_scene import ALWAYS, Scene, choose_parts
 
 HERE = Path(__file__).parent
@@ -34,13 +35,18 @@ def make(folder: Path, seed: int) -> None:
     blendfile = str(folder / "scene.blend")
     bpy.ops.wm.save_as_mainfile(filepath=blendfile)  # so that paths can begin with it
     parts = [*choose_parts(random), *choose_outputs(Random(f"outputs {seed}"))]
-    names = [part.__name__ for part in parts]
+    later = Random(f"later {seed}")  # apart, so that the seeds keep their other parts
+    parts += [own_colour_space] * (later.random() < 0.3)
+    is_linked = later.random() < 0.15
+    names = [part.__name__ for part in parts] + ["linked"] * is_linked
     (folder / "parts.txt").write_text(" ".join(names), encoding="utf-8")
     for part in (*ALWAYS, *parts):
         part(made)
     made.scene.frame_set(made.scene.frame_current)
     bpy.ops.file.make_paths_relative()
     bpy.ops.wm.save_as_mainfile(filepath=blendfile, compress=random.random() < 0.3)
+    if is_linked:
+        link_scene(made.scene, blendfile)
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ from pathlib import Path
 import bpy
 
 sys.path.append(str(Path(__file__).parent))
-from in_blender import add_compositor, add_file_output, use_quick_eevee
+from in_blender import add_compositor, add_file_output, link_scene, use_quick_eevee
 
 LAST_FRAME = 24
 
@@ -84,6 +84,18 @@ for event in ("render_init", "render_pre", "render_post", "render_write"):
     once_in(getattr(bpy.app.handlers, event))
 """
 
+CLEARS_HANDLERS = """
+import bpy
+
+def clear(scene, *_):
+    if scene.frame_current > 1:
+        for event in {events}:
+            getattr(bpy.app.handlers, event).clear()
+
+clear.forgets_frames = True
+bpy.app.handlers.frame_change_post.append(clear)
+"""
+
 scene = None
 
 
@@ -136,6 +148,27 @@ def rebuilding():
 
 def leaving():
     add_text(REMOVES_ITSELF)
+
+
+def clears_last_handlers():
+    add_text(CLEARS_HANDLERS.format(events=("render_write",)))
+
+
+def clears_all_handlers():
+    add_text(CLEARS_HANDLERS.format(events=("render_pre", "render_stats", "render_write")))
+
+
+def clears_all_but_progress():
+    add_text(CLEARS_HANDLERS.format(events=("render_pre", "render_write")))
+
+
+def fur():
+    """Add uncombed hair, which grows in the pose of the first frame."""
+    cube = scene.objects["Cube"]
+    settings = cube.modifiers.new("", "PARTICLE_SYSTEM").particle_system.settings
+    settings.type, settings.count, settings.hair_length = "HAIR", 40, 2
+    settings.radius_scale = 0.3
+    animate(cube, "scale", (0.3, 1, 1), (3, 1, 1))
 
 
 def sparks():
@@ -244,6 +277,11 @@ def cycles():
 
 def persistent():
     scene.render.use_persistent_data = True
+
+
+def linked():
+    """Link the scene from another file. This part comes last."""
+    link_scene(scene, file)
 
 
 file, *parts = sys.argv[sys.argv.index("--") + 1 :]

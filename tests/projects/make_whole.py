@@ -191,7 +191,7 @@ def usd_layers(folder: Path) -> None:
 def linked_scene(folder: Path) -> None:
     """The open scene is linked. The file's own, and another linked one, have the same name."""
     for name, colour in (("a", (0, 1, 0)), ("b", (0, 0, 1))):
-        new_scene()
+        new_scene(frames=2)  # only after a second frame does a job close its animation for a video
         plane("ball", colour)
         save(folder / f"{name}.blend")
     new_scene()

@@ -208,6 +208,14 @@ def node_templates(made: Scene) -> None:
     node.file_name = name
 
 
+def own_colour_space(made: Scene) -> None:
+    """Save formats such as OpenEXR in another colour space than the scene's."""
+    image = made.scene.render.image_settings
+    if image.has_linear_colorspace:
+        image.color_management = "OVERRIDE"
+        image.linear_colorspace_settings.name = "ACEScg" if IS_5 else "Linear ACEScg"
+
+
 def output_off(made: Scene) -> None:
     """Turn the Output panel off, so that only File Output nodes save."""
     if not len(strips(made.scene)):  # else the compositor does not run

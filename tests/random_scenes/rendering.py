@@ -174,12 +174,12 @@ def _content(path: Path) -> bytes:
         return content[int.from_bytes(content[4:8], "big") :]
     if content[3::-1] in _DPX_AND_CINEON:
         return content[int.from_bytes(content[4:8], "little") :]
-    return _TIMES.sub(b"", content)
+    return TIMES.sub(b"", content)
 
 
 # Blender 5 notes the date in TIFF. Cycles notes how long it took in PNG, where a checksum follows,
 # in OpenEXR and in JPEG.
-_TIMES: Final = re.compile(
+TIMES: Final = re.compile(
     rb"\d{4}:\d\d:\d\d \d\d:\d\d:\d\d\0"
     rb"|(?<=_time)(?:\0\d\d:\d\d\.\d\d....|\0string\0....\d\d:\d\d\.\d\d|:\d\d:\d\d\.\d\d)",
     re.DOTALL,

@@ -118,6 +118,7 @@ class Programs(Struct, frozen=True):
     something. `without_optix`: the .blend files, with their needs, that CUDA rendered after OptiX
     had failed. `denoised_by_processor`: those for which the card had no memory left to denoise.
     `without_keys`: the rounds of jobs (`HoldOrder`) whose keys have ended a Blender.
+    `in_safe_mode`: the jobs in which a Blender has given up, or saved a frame unasked.
     All copies share these.
     """
 
@@ -136,6 +137,7 @@ class Programs(Struct, frozen=True):
     without_optix: set[tuple[str, DeviceNeed]] = field(default_factory=set)
     denoised_by_processor: set[str] = field(default_factory=set)
     without_keys: set[str] = field(default_factory=set)
+    in_safe_mode: set[str] = field(default_factory=set)
 
     def without(self, commands: Collection[tuple[str, ...]]) -> Programs:
         others = (one for one in self.blenders if one.argv not in commands)

@@ -78,10 +78,17 @@ class HeldFrames:
                 self._rendered = KeptFrame(self._scene, frame, seconds)
         return is_due
 
+    @property
+    def needs_keys_at_start(self) -> bool:
+        """Whether keys are due before the first frame of the open file."""
+        return self._search is not None and self._search.is_due_at_start
+
     def make_keys(self, frame: int, most_s: float) -> None:
-        """Make the keys that are due after a frame, outside any render call."""
+        """Make the keys that are due before or after a frame, outside any render call."""
         with self._on_error(self.give_up):
-            if self._search is not None:
+            if self._search is not None and self._search.is_due_at_start:
+                self._search.run_at_start(frame, most_s)
+            elif self._search is not None:
                 self._search.run(frame, most_s, can_copy=self._can_copy)
         if self._can_copy and self._equal.needs_fixed_seed:
             self._report({"finding": HoldFinding.NEEDS_FIXED_SEED})

@@ -1,4 +1,8 @@
-"""Make the keys of a job's frames between its renders, as far as `key_budget` allows."""
+"""Make the keys of a job's frames between its renders, as far as `key_budget` allows.
+
+A key pass makes Cycles free its Persistent Data, without which later frames may look different. So
+such a scene gets its keys before its first frame, or none.
+"""
 
 from __future__ import annotations
 
@@ -10,10 +14,13 @@ from ..console import print_lines
 from ..keys.key_pass import make_keys
 from ..keys.obstacles import check_handlers
 from ..protocol import lines
+from ..scene import compositor
 from .equal_frames import EqualFrames
 from .key_budget import FIRST_FRAMES, KeyBudget, KeyPass, PassCost
 from .pass_cost import WorkClock
 from .resting_frames import first_resting_frame
+
+_LOOKED_AT = 4  # frames; with motion blur, the first ones of a hold differ
 
 
 class KeySearch:
@@ -30,7 +37,22 @@ class KeySearch:
 
     def is_due(self, frame: int) -> bool:
         """Return whether a pass should follow a rendered frame."""
+        if _keeps_data(self._scene):
+            return False
         return self._next_pass(frame, self._cost()) is not None
+
+    @property
+    def is_due_at_start(self) -> bool:
+        """Whether `run_at_start` should come before the first frame of the open file."""
+        return self._resting_frame is not None and _keeps_data(self._scene)
+
+    def run_at_start(self, frame: int, most_s: float) -> None:
+        """Look for a hold where keyframes rest, and go on if there is one. Raises `NoKeys`."""
+        end_s = time.monotonic() + most_s
+        self._add_keys(self._equal.without_key(self._resting_frame or 0, _LOOKED_AT), most_s)
+        others = self._equal.without_key(frame, len(self._equal.frames))
+        if self._equal.held and others and (left_s := end_s - time.monotonic()) > 0:
+            self._add_keys(others, left_s)
 
     def run(self, frame: int, most_s: float, *, can_copy: bool) -> None:
         """Run the passes that are due, outside any render call. Raises `NoKeys`."""
@@ -41,14 +63,19 @@ class KeySearch:
                 break
             clock, held = WorkClock(), equal.held
             frames = self._frames_after(frame, due.frames)
-            keys = make_keys(self._scene, frames, min(due.limit_s, left_s))
-            reasons = [one.numbered_by for one in keys.values()]
-            if not equal.keys and all(reasons):
-                print_lines(f"{lines.NO_HOLDS}{reasons[0]} may change each frame.")
-            equal.add(keys)
+            keyed = self._add_keys(frames, min(due.limit_s, left_s))
             found = equal.held - held if can_copy else 0
-            self.budget.add_pass(cost, clock.seconds(), keyed=len(keys), held=found)
+            self.budget.add_pass(cost, clock.seconds(), keyed=keyed, held=found)
             cost = cost._replace(interruption_s=0.0)
+
+    def _add_keys(self, frames: list[int], limit_s: float) -> int:
+        """Run one pass; return how many frames have got a key."""
+        keys = make_keys(self._scene, frames, limit_s)
+        reasons = [one.numbered_by for one in keys.values()]
+        if not self._equal.keys and all(reasons):
+            print_lines(f"{lines.NO_HOLDS}{reasons[0]} may change each frame.")
+        self._equal.add(keys)
+        return len(keys)
 
     def _next_pass(self, frame: int, cost: PassCost) -> KeyPass | None:
         return self.budget.next_pass(
@@ -64,3 +91,9 @@ class KeySearch:
             return frames
         likely = self._equal.without_key(resting, most)
         return list(dict.fromkeys([frames[0], *likely]))[:most]
+
+
+def _keeps_data(scene: Any) -> bool:
+    """Return whether Cycles keeps what it has prepared for a frame, in any scene of the picture."""
+    renders = (one.render for one in compositor.composed_scenes(scene))
+    return any(render.engine == "CYCLES" and render.use_persistent_data for render in renders)

@@ -38,15 +38,15 @@ class SetTimer:
     def __init__(self) -> None:
         self._evaluation_s = 0.0
         self._reading_s: dict[str, float] = {}  # by view layer
-        self._preparation_s: float | None = None  # until the first sample
+        self._has_timed = False
 
     @contextmanager
     def timing(self) -> Iterator[None]:
         """Time the frame that is rendered in this context, if it is the first."""
-        if self._preparation_s is not None:
+        if self._has_timed:
             yield
             return
-        frame = evaluation = WorkClock()
+        evaluation = WorkClock()
 
         def begin_evaluation(*_: Any) -> None:
             nonlocal evaluation
@@ -59,27 +59,17 @@ class SetTimer:
             if is_safe and graph.view_layer.name not in self._reading_s:
                 self._reading_s[graph.view_layer.name] = _reading_s(graph)
 
-        def on_statistics(text: object, *_: Any) -> None:
-            if self._preparation_s is None and "Sample " in str(text):
-                self._preparation_s = frame.seconds()
-
         handlers = bpy.app.handlers
         with (
             handling(handlers.frame_change_pre, begin_evaluation),
             handling(handlers.frame_change_post, end_evaluation),
-            handling(handlers.render_stats, on_statistics),
         ):
             yield
-        if self._preparation_s is None:  # older Blenders give no text to handlers
-            self._preparation_s = frame.seconds()
+        self._has_timed = True
 
     def pass_cost(self, scene: Any) -> PassCost:
         """The end of an animation evaluates the set for the viewport, and engines forget theirs."""
-        render, again_s = scene.render, 0.0
-        if render.engine in DRAWING_ENGINES:
-            again_s = self._evaluation_s
-        elif render.use_persistent_data:
-            again_s = self._preparation_s or 0.0
+        again_s = self._evaluation_s if scene.render.engine in DRAWING_ENGINES else 0.0
         start_s = self._evaluation_s + sum(self._reading_s.values())
         return PassCost(start_s, self._evaluation_s + again_s)
 

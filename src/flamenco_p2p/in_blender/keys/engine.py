@@ -9,11 +9,12 @@ from typing import Any, ClassVar
 import bpy
 
 from ..handlers import handling, muted
-from ..rendering.render_calls import changed, set_frame_unnoticed, switch_camera
+from ..rendering.render_calls import set_frame_unnoticed, switch_camera
+from ..temporary_changes import changed
 from .obstacles import render_handlers
 
 # Blender would leave out view layers, save a cache, and crash in Freestyle without a picture.
-_SWITCHED_OFF = ("use_single_layer", "use_render_cache", "use_freestyle")
+_SWITCHED_OFF = {"use_single_layer": False, "use_render_cache": False, "use_freestyle": False}
 
 
 class _KeyEngine(bpy.types.RenderEngine):  # type: ignore[misc]
@@ -82,10 +83,6 @@ def _mute_handlers(stack: ExitStack, scene: Any) -> None:
 def _use_engine(stack: ExitStack, scene: Any) -> None:
     with suppress(ValueError):  # the engine is registered already
         bpy.utils.register_class(_KeyEngine)
-    stack.enter_context(changed(scene.render, engine=_KeyEngine.bl_idname))
-    switches = [(scene.render, name) for name in _SWITCHED_OFF]
-    # Blender draws Grease Pencil over the picture of any engine.
-    switches += ((layer, "use_grease_pencil") for layer in scene.view_layers)
-    for owner, name in switches:
-        if getattr(owner, name, False):
-            stack.enter_context(changed(owner, **{name: False}))
+    stack.enter_context(changed(scene.render, engine=_KeyEngine.bl_idname, **_SWITCHED_OFF))
+    for layer in scene.view_layers:  # Blender draws Grease Pencil over the picture of any engine
+        stack.enter_context(changed(layer, use_grease_pencil=False))

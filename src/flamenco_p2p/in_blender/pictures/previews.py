@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import time
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -12,25 +11,24 @@ import bpy
 
 from ..console import print_lines
 from ..protocol import lines
+from ..temporary_changes import changed
 
 _PREVIEW_FORMATS = ("OPEN_EXR", "OPEN_EXR_MULTILAYER", "HDR", "DPX", "CINEON")
-_PREVIEW_QUALITY = 90
 _PREVIEW_SHARE = 0.05
 """Previews may take this share of Blender's time; else quick frames would wait long for them."""
 
 _PREVIEW_CREDIT_S = 3.0  # the first previews take longer
-_PREVIEW_SETTINGS = (
-    "media_type",
-    "file_format",
-    "color_mode",
-    "color_depth",
-    "quality",
-    "views_format",  # a JPEG has one view
-)
+_PREVIEW_SETTINGS = {
+    "media_type": "IMAGE",  # since 5.0
+    "file_format": "JPEG",
+    "quality": 90,
+    "views_format": "INDIVIDUAL",  # with MULTIVIEW, Blender gets stuck after some frames
+}
 
 _began_s = time.perf_counter()
 _previews_s = 0.0  # the time that previews have taken so far
 
+are_allowed = True
 previews_all = False
 """Each frame gets a preview, whatever that costs; else those of earlier results would stay."""
 
@@ -39,7 +37,8 @@ def wants_preview(scene: Any) -> bool:
     """Return whether the next frame needs a preview, and there is time for it."""
     budget_s = _PREVIEW_CREDIT_S + _PREVIEW_SHARE * (time.perf_counter() - _began_s)
     has_time = previews_all or _previews_s <= budget_s
-    return scene.render.image_settings.file_format in _PREVIEW_FORMATS and has_time
+    is_needed = scene.render.image_settings.file_format in _PREVIEW_FORMATS
+    return is_needed and has_time and are_allowed
 
 
 def save_preview(scene: Any, frame: int) -> None:
@@ -61,27 +60,17 @@ def save_preview(scene: Any, frame: int) -> None:
 
 
 def save_picture(scene: Any, path: Path) -> None:
-    """Save what was just rendered as a JPEG, with the scene's view transform."""
-    settings = scene.render.image_settings
-    before = [
-        (name, getattr(settings, name)) for name in _PREVIEW_SETTINGS if hasattr(settings, name)
-    ]
-    try:
-        if hasattr(settings, "media_type"):  # since 5.0
-            settings.media_type = "IMAGE"
-        settings.file_format = "JPEG"
-        settings.quality = _PREVIEW_QUALITY
-        settings.views_format = "INDIVIDUAL"  # with MULTIVIEW, Blender gets stuck after some frames
+    """Save what was just rendered as a JPEG, with the scene's view transform.
+
+    A temporary scene cannot lend its format: Blender would save that scene's result.
+    """
+    with changed(scene.render.image_settings, **_PREVIEW_SETTINGS):
         try:
             bpy.data.images["Render Result"].save_render(os.fspath(path), scene=scene)
         except RuntimeError:  # Blender looks for a file with the name of the frame
             _keep_first_view(scene, path)
             if not path.exists():
                 raise
-    finally:
-        for name, value in before:
-            with suppress(TypeError):
-                setattr(settings, name, value)
 
 
 def _keep_first_view(scene: Any, path: Path) -> None:

@@ -22,6 +22,9 @@ END_BATCH = "end batch"
 NO_REQUESTS_STATUS = 75
 """Blender ends with this status if a program that starts it keeps stdin for itself."""
 
+GAVE_UP_STATUS = 76
+"""Blender ends with this status if its next frame could be wrong, or is one that nobody wants."""
+
 KEPT_HOLDS = 3
 """Each Blender keeps the pictures of at least so many holds."""
 
@@ -54,6 +57,7 @@ class RenderRequest(TypedDict):
     frames: Sequence[int]
     frames_before: bool  # the file's scripts must see all earlier frames first
     previews_all: bool  # each frame gets a preview, whatever that costs
+    in_safe_mode: bool  # each frame gets a call of its own, and no preview
     batch_limit_s: float | None  # None: the frames are one task
     outputs: str  # the folder that is delivered; "" with shared files
     checkout: str  # the folder of the job's copied files; "" with shared files

@@ -22,6 +22,7 @@ DENOISED = "Denoised by the processor in at most "
 PREVIEW = "Preview: "
 EMPTY_SLICES = "The slices stay empty: "
 NO_HOLDS = "Every frame is rendered, even if it is held: "
+GIVES_UP = "Error: Blender ends, as "
 KEYS_BEGIN = "The keys of frames are being made."
 KEYS_END = "The keys of frames are made."
 

@@ -14,7 +14,7 @@ import sys
 import time
 from array import array
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +24,7 @@ from ..pictures import previews
 from ..protocol import lines
 from ..protocol.frames import RangeFacts
 from ..scene import compositor
+from ..temporary_changes import changed
 from . import range_merging
 from .range_limits import (
     OTHER_DENOISER,
@@ -173,8 +174,7 @@ class ImageSession:
 
         bpy.utils.register_class(Ranges)
         try:
-            with _Changes() as changes:
-                changes.set(scene.render, engine=Ranges.bl_idname)
+            with changed(scene.render, engine=Ranges.bl_idname):
                 yield
         finally:
             bpy.utils.unregister_class(Ranges)
@@ -198,45 +198,22 @@ def _add_denoise_node(scene: Any, cycles: Any, guides: Sequence[str]) -> None:
     tree.links.new(node.outputs[0], result)
 
 
-class _Changes:
-    """Changes settings for a while, and restores them at the end."""
+class _Changes(ExitStack):
+    """Changes settings until it is closed."""
 
     def __init__(self) -> None:
-        self._before: list[tuple[Any, str, Any]] = []
+        super().__init__()
         self._wanted: dict[tuple[Any, str], Any] = {}
-
-    def __enter__(self) -> _Changes:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.undo()
-
-    def keep(self, owner: Any, *names: str) -> None:
-        """Restore these settings in the end, the last one first."""
-        self._before += [
-            (owner, name, getattr(owner, name)) for name in names if hasattr(owner, name)
-        ]
 
     def set(self, owner: Any, **values: Any) -> None:
         """Change settings, as far as this Blender has them."""
-        known = {name: value for name, value in values.items() if hasattr(owner, name)}
-        self.keep(owner, *known)
-        for name, value in known.items():
-            setattr(owner, name, value)
-            self._wanted[owner, name] = getattr(owner, name)
+        self.enter_context(changed(owner, **values))
+        known = (name for name in values if hasattr(owner, name))
+        self._wanted |= {(owner, name): getattr(owner, name) for name in known}
 
     def are_in_place(self) -> bool:
         """Return whether no keyframe, driver or script has changed them again."""
         return all(getattr(*setting) == value for setting, value in self._wanted.items())
-
-    def undo(self) -> None:
-        """Restore all settings, the last one first."""
-        for owner, name, value in reversed(self._before):
-            if getattr(owner, name) != value:
-                with suppress(TypeError):  # it had none of the values that Blender offers
-                    setattr(owner, name, value)
-        self._before = []
-        self._wanted = {}
 
 
 def _save_as_exr(scene: Any, path: Path, *, has_layers: bool, bits: int = 32) -> None:
@@ -246,8 +223,7 @@ def _save_as_exr(scene: Any, path: Path, *, has_layers: bool, bits: int = 32) ->
     unfinished = path.with_name("unfinished.exr")
     path.parent.mkdir(parents=True, exist_ok=True)
     with _Changes() as changes:
-        _keep_format(changes, settings)
-        _Changes().set(
+        changes.set(
             settings,
             media_type="MULTI_LAYER_IMAGE" if has_layers else "IMAGE",
             file_format="OPEN_EXR_MULTILAYER" if has_layers else "OPEN_EXR",
@@ -257,20 +233,9 @@ def _save_as_exr(scene: Any, path: Path, *, has_layers: bool, bits: int = 32) ->
             use_exr_interleave=True,
         )
         if getattr(settings, "color_management", "") == "OVERRIDE":  # changing it loses settings
-            settings.linear_colorspace_settings.name = "Non-Color"
+            changes.set(settings.linear_colorspace_settings, name="Non-Color")
         bpy.data.images["Render Result"].save_render(str(unfinished), scene=scene)
     unfinished.replace(path)
-
-
-def _keep_format(changes: _Changes, settings: Any) -> None:
-    """Have an image format restored at the end.
-
-    Each of these settings may change the ones before it, so they are restored in the other order.
-    """
-    if getattr(settings, "color_management", "") == "OVERRIDE":
-        changes.keep(settings.linear_colorspace_settings, "name")
-    changes.keep(settings, "use_exr_interleave", "exr_codec", "color_depth", "color_mode")
-    changes.keep(settings, "file_format", "media_type")
 
 
 def _pixels(share: float, size: int) -> int:
@@ -324,7 +289,7 @@ class _ImageRanges:
 
     def close(self) -> None:
         """Let Cycles forget the scene."""
-        self._lasting.undo()
+        self._lasting.close()
 
     def render_slices(self, first: int, end: int, slices: int) -> None:
         """Render slices of the image; none: a sketch. Print its time and its picture."""
@@ -337,9 +302,7 @@ class _ImageRanges:
         began_s = time.perf_counter()
         self.render(part)
         picture = Path(bpy.app.tempdir, part.file_name).with_suffix(".jpg")
-        with _Changes() as changes:
-            _keep_format(changes, self.scene.render.image_settings)
-            previews.save_picture(self.scene, picture)
+        previews.save_picture(self.scene, picture)
         shown = RangeFacts(
             kind=part.kind,
             first=part.first,

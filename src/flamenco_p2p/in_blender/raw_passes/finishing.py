@@ -14,7 +14,7 @@ import bpy
 
 from ..protocol.raw_passes import SUFFIX
 from ..rendering.pass_pixels import transfer
-from ..rendering.render_calls import changed
+from ..temporary_changes import changed
 from .pass_file import Pass, PassFile, digest_of, read_pass_file
 
 

@@ -62,7 +62,7 @@ class FramePasses:
     def close(self) -> None:
         """Give the scene its own settings again, after the end of its animation."""
         self._finisher.close()
-        self._saver.prepare(None)
+        self._saver.close()
 
     def _why_not(self) -> str:
         if self._sequence.needs_earlier_frames:

@@ -10,13 +10,14 @@ import os
 import shutil
 import time
 import uuid
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
 import bpy
 
 from ..protocol.raw_passes import INCOMING_FOLDER, SUFFIX, PassRequest
+from ..temporary_changes import changed
 from .pass_file import digest_of, read_pass_file
 from .saving_cost import SavingCost
 
@@ -34,6 +35,8 @@ class PassSaver:
         self._can_write = True
         self._file_bytes = 0
         self._incoming: Path | None = None
+        self._changes = ExitStack()
+        self._own_folder = bpy.context.preferences.filepaths.render_cache_directory
 
     @property
     def is_saving(self) -> bool:
@@ -52,7 +55,16 @@ class PassSaver:
             if not self._has_room(request):
                 self._delete_incoming()
         if self._scene.render.use_render_cache != self.is_saving:
-            self._scene.render.use_render_cache = self.is_saving
+            self._changes.close()
+            self._changes.enter_context(
+                changed(self._scene.render, use_render_cache=self.is_saving)
+            )
+
+    def close(self) -> None:
+        """Give the scene and Blender their own settings for the render cache again."""
+        self._delete_incoming()
+        self._changes.close()
+        bpy.context.preferences.filepaths.render_cache_directory = self._own_folder
 
     def keep(self, request: PassRequest, frame_s: float) -> str:
         """Take the passes of the frame that was saved just now; return their name, or ""."""

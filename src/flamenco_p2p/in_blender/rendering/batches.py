@@ -15,9 +15,10 @@ from ..protocol.frames import RenderRequest
 class Batch:
     """A batch consists of frames that are tasks of their own. After each, a line names its files.
 
-    The batch ends early when its time is over. Inside `with`, Blender's messages are passed on
-    frame by frame, because each line would wake the node. A crash loses the last messages, but that
-    frame is then rendered on its own.
+    The batch ends early when its time is over. After the first frame, Blender's messages are passed
+    on frame by frame, because each line would wake the node. A crash loses the last messages, but
+    that frame is then rendered on its own. The node must see the first frame, which alone has no
+    time limit.
     """
 
     def __init__(self, request: RenderRequest) -> None:
@@ -32,8 +33,6 @@ class Batch:
         flush_output()
         self._messages = tempfile.TemporaryFile(buffering=0)
         self._real_output = os.fdopen(os.dup(1), "wb")
-        for descriptor in (1, 2):
-            os.dup2(self._messages.fileno(), descriptor)
 
     def __exit__(self, *_: object) -> None:
         self.pass_on()
@@ -76,3 +75,5 @@ class Batch:
         new = sorted(path.replace(os.sep, "/") for path in files - self._known_files)
         self._known_files = files
         self.pass_on(f"{lines.FRAME_FINISHED}{json.dumps(new)}\n")
+        for descriptor in (1, 2):
+            os.dup2(self._messages.fileno(), descriptor)

@@ -24,7 +24,8 @@ from ..scene.motion_times import motion_times
 from ..scene.simulations import moves_bodies
 from ..scripts.script_memory import handlers_after_frame
 from ..tables.engines import DRAWING_ENGINES
-from .render_calls import changed, render_frames, set_frame_unnoticed
+from ..temporary_changes import changed
+from .render_calls import render_frames, set_frame_unnoticed
 
 _ONLY_FOR_PICTURES = (
     "render_init",

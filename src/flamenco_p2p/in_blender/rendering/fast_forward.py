@@ -30,6 +30,7 @@ def can_fast_forward(scene: Any) -> bool:
         goes_on_from_frame_to_frame(scene)
         and (render.engine in DRAWING_ENGINES or _changes_only_with_time(scene))
         and can_skip(scene)
+        and scene.library is None  # see `set_frame_unnoticed`; a marked scene crashes Cycles here
         and scene.frame_step == 1
         and len(scene.view_layers) == 1
         and compositor.composed_scenes(scene) == [scene]

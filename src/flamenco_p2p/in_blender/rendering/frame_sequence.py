@@ -71,6 +71,10 @@ class FrameSequence:
         """Whether no effect of the frames outlasts opening the file again."""
         return not (self._runs_python or self.needs_earlier_frames)
 
+    @property
+    def has_begun(self) -> bool:
+        return self._last_frame is not None
+
     def can_continue(self, frame: int) -> bool:
         """Return whether a frame looks right after the last one, without opening the file again."""
         if self._fast_forwards:

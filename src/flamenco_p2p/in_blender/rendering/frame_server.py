@@ -23,6 +23,7 @@ import bpy
 
 from ..console import end_answer, print_lines, silence
 from ..devices.device_choice import count_cards, is_drawn
+from ..giving_up import report_to_node
 from ..protocol import lines
 from ..protocol.frames import (
     END_BATCH,
@@ -85,6 +86,7 @@ def _answer_question(message: QuestionMessage) -> None:
 
 async def _serve(messages: Iterator[Message], *, file_is_open: bool) -> None:
     """Answer each message in turn. A request with other arguments begins a new session."""
+    report_to_node()
     session = RenderSession(file_is_open=file_is_open)
     arguments = None
     for message in messages:

@@ -8,11 +8,13 @@ An animation only goes forward. If a handler set another frame, compositor, sequ
 scene's own keyframes would still be those of Blender's counter. Instead, Blender skips the frames
 in between, as it finds empty files for them in a temporary folder. It looks for existing frames
 where the output path has pointed at the start, but saves where that points at present.
+
+Only these handlers stop the call. So Blender gives up before a frame that is not awaited, and the
+node watches what it saves, in case a script has removed them (`worker/blender/asked_frames`).
 """
 
 from __future__ import annotations
 
-import os
 import tempfile
 import types
 from collections.abc import Callable, Coroutine, Generator
@@ -22,12 +24,14 @@ from typing import Any
 
 import bpy
 
-from ..console import end_answer, silence
+from ..console import silence
+from ..giving_up import give_up
 from ..handlers import call_handlers, handling, muted
 from ..outputs.paths import escape_braces
 from ..scene.sequencer import all_strips
 from ..tables.engines import BUILT_IN_ENGINES
-from .render_calls import call_animation, changed, set_frame_unnoticed
+from ..temporary_changes import changed
+from .render_calls import call_animation, set_frame_unnoticed
 from .render_events import RenderEvents
 
 _LAST_FRAME = 1_048_574  # Blender has no later one
@@ -66,7 +70,7 @@ class OpenAnimation:
         self._step: int = scene.frame_step
         self._most_steps = _MOST_STEPS if can_skip(scene) else 1
         self._frame = 0  # the one that is awaited, or was saved last
-        self._is_saved = False
+        self._is_awaited = self._is_saved = False
         self.is_open = False
         self._file_of_frame_0 = Path()  # in the folder where Blender looks for existing frames
         self._until_begun = ExitStack()  # of the awaited frame
@@ -90,6 +94,7 @@ class OpenAnimation:
             self._skip(range(last_frame + self._step, frame, self._step))
             self._follow_frame()
             _update_view_layers()
+        self._is_awaited = True
         await self._return_to_blender()
         return self._is_saved
 
@@ -112,6 +117,8 @@ class OpenAnimation:
             folder = tempfile.TemporaryDirectory(dir=bpy.app.tempdir, ignore_cleanup_errors=True)
             self._folder = Path(self._until_returned.enter_context(folder))
             self._instead_of(bpy.app.handlers.render_init, self._begin)
+            guard = handling(bpy.app.handlers.render_pre, self._require_awaited_frame)
+            self._until_returned.enter_context(guard)
             try:
                 with suppress(RuntimeError):  # Blender has printed the reason, and goes on
                     call_animation(self._scene, self._frame, _LAST_FRAME)
@@ -172,12 +179,18 @@ class OpenAnimation:
     def _begin_frame(self, *_: Any) -> None:
         self._until_begun.close()
         if self._scene.frame_current != self._frame:
-            # It would save a frame that nobody has asked for. A new Blender begins with this one.
-            end_answer(f"Error: Blender has gone on to frame {self._scene.frame_current}.")
-            os._exit(1)
+            self._give_up()
         self._instead_of(bpy.app.handlers.render_write, self._end_frame)
 
+    def _require_awaited_frame(self, *_: Any) -> None:
+        if not self._is_awaited:
+            self._give_up()
+
+    def _give_up(self) -> None:
+        give_up(f"it has gone on to frame {self._scene.frame_current}, which nobody has asked for")
+
     def _end_frame(self) -> None:
+        self._is_awaited = False
         call_handlers(bpy.app.handlers.render_write, self._scene)
         self._until_saved.close()
         self._events.end()

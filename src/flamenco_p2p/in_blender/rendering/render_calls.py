@@ -81,26 +81,18 @@ def call_animation(scene: Any, first: int, last: int) -> None:
 def set_frame_unnoticed(scene: Any, frame: int, subframe: float | None = None) -> None:
     """Set a scene's present frame without marking the scene as changed.
 
-    An assignment would mark it, and its animation would then overrule what scripts set.
+    An assignment would mark it, and its animation would then overrule what scripts set. A linked
+    scene needs one all the same, as `foreach_set` passes over linked data without an error.
     """
     scenes = bpy.data.scenes
     for name, value in (("frame_current", frame), ("frame_subframe", subframe)):
-        if value is not None:
+        if value is None:
+            continue
+        if scene.library is None:
             values = [value if other == scene else getattr(other, name) for other in scenes]
             scenes.foreach_set(name, values)
-
-
-@contextmanager
-def changed(owner: Any, **values: Any) -> Iterator[None]:
-    """Give properties other values in a context."""
-    before = {name: getattr(owner, name) for name in values}
-    try:
-        for name, value in values.items():
-            setattr(owner, name, value)
-        yield
-    finally:
-        for name, value in before.items():
-            setattr(owner, name, value)
+        elif getattr(scene, name) != value:
+            setattr(scene, name, value)
 
 
 def use_camera_of(scene: Any, frame: int) -> None:

@@ -103,6 +103,7 @@ class RenderSession:
         if bpy.app.version >= (4, 0) and _print_progress not in bpy.app.handlers.render_stats:
             bpy.app.handlers.render_stats.append(_print_progress)
         previews.previews_all = request["previews_all"]
+        previews.are_allowed = not request["in_safe_mode"]
         if request["image"] is not None:
             self._render_image(scene, sequence, request["frames"][0], request["image"])
             return 0  # its time says nothing about frames
@@ -221,15 +222,13 @@ class RenderSession:
         keeps_files = request["files_may_change"] and not scene.render.use_overwrite
         with render_outputs.paths_of_render(scene) if keeps_files else nullcontext():
             frames = [frame for frame in request["frames"] if not skips_existing(scene, frame)]
-        needs_own_calls = keeps_files and _claims_files(scene)
+        needs_own_calls = request["in_safe_mode"] or (keeps_files and _claims_files(scene))
         stays_open = open_animation.can_stay_open(scene) and not needs_own_calls
         rendered, passes = 0, self._passes
         for frame in frames:
             is_saved = holds is not None and holds.copy(frame)
             if not is_saved:
-                is_finished_again = passes is not None and await passes.prepare(
-                    frame, request["raw_passes"]
-                )
+                is_finished_again = await self._prepare(sequence, frame, request, batch, holds)
                 rendered += not is_finished_again
                 began_s = time.perf_counter()
                 is_ready = not stays_open or sequence.is_ready_for(frame)
@@ -254,6 +253,21 @@ class RenderSession:
             _print_keys(holds, frames)
         return rendered
 
+    async def _prepare(
+        self,
+        sequence: FrameSequence,
+        frame: int,
+        request: RenderRequest,
+        batch: Batch | None,
+        holds: HeldFrames | None,
+    ) -> bool:
+        """Do what comes before a frame that is no copy; return whether it is finished again."""
+        if self._passes is not None and await self._passes.prepare(frame, request["raw_passes"]):
+            return True
+        if holds is not None and holds.needs_keys_at_start and not sequence.has_begun:
+            await self._make_keys(sequence, frame, batch, holds)
+        return False
+
     async def _offer_for_holds(
         self,
         sequence: FrameSequence,
@@ -267,15 +281,20 @@ class RenderSession:
             return
         flush_output()
         if holds.add_render(frame, seconds):
-            end_answer(lines.KEYS_BEGIN)
-            if batch is not None:  # the node must have that line if Blender crashes
-                batch.pass_on()
-            await sequence.interrupt()
-            holds.make_keys(frame, _LONGEST_KEYS_S if batch is None else _LONGEST_KEYS_IN_BATCH_S)
-            if self._files and self._files != files_on_disk():  # keys have read the new content
-                holds.give_up("a file has changed during the render")
-            end_answer(lines.KEYS_END)
+            await self._make_keys(sequence, frame, batch, holds)
         holds.end_render()
+
+    async def _make_keys(
+        self, sequence: FrameSequence, frame: int, batch: Batch | None, holds: HeldFrames
+    ) -> None:
+        end_answer(lines.KEYS_BEGIN)
+        if batch is not None:  # the node must have that line if Blender crashes
+            batch.pass_on()
+        await sequence.interrupt()
+        holds.make_keys(frame, _LONGEST_KEYS_S if batch is None else _LONGEST_KEYS_IN_BATCH_S)
+        if self._files and self._files != files_on_disk():  # keys have read the new content
+            holds.give_up("a file has changed during the render")
+        end_answer(lines.KEYS_END)
 
 
 def _print_keys(holds: HeldFrames | None, frames: Sequence[int]) -> None:

@@ -139,9 +139,15 @@ def check_saved_frames(saved: Iterable[str]) -> str | None:
     return " ".join(problems) or None
 
 
+def results_below(folder: str) -> Iterator[str]:
+    """Yield the path of each result anywhere below a folder. Blocks."""
+    for parent, _, names in os.walk(folder):
+        yield from (str(Path(parent, name)) for name in names if not is_backup(name))
+
+
 def has_files(folder: str) -> bool:
     """Return whether there is a result anywhere below a folder. Blocks."""
-    return any(not is_backup(name) for _, _, names in os.walk(folder) for name in names)
+    return any(results_below(folder))
 
 
 def file_identity(path: str) -> tuple[int, ...]:

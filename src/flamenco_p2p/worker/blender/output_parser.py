@@ -101,6 +101,8 @@ class ParsedLine(Struct, frozen=True):
     kept: str | None = None
     """A frame of this run that existed already and stays."""
     step: bool = False
+    ends_frame: bool = False
+    """The line has a time in Blender's own form, unlike the seconds that scripts print."""
     issue: BlenderIssue | None = None
     rendering_s: float = 0.0
     saving_s: float = 0.0
@@ -149,7 +151,9 @@ class BlenderOutput:
             self.finished += 1
             saving_s = _seconds(took[2] or "0")
             rendering_s = max(0.001, _seconds(took[1]) - saving_s)  # Blender counts hundredths
-            return ParsedLine(step=True, rendering_s=rendering_s, saving_s=saving_s)
+            return ParsedLine(
+                step=True, ends_frame=":" in took[1], rendering_s=rendering_s, saving_s=saving_s
+            )
         if _APPENDED.search(line):
             self._written += 1
         elif _NOTHING_TO_DO.search(line):

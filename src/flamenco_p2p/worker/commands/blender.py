@@ -230,6 +230,7 @@ async def _render(
                 "frames": request.frames,
                 "frames_before": False,
                 "previews_all": context.is_repeated,
+                "in_safe_mode": False,
                 "batch_limit_s": BATCH_LIMIT_S if is_batch else None,
                 "outputs": "" if context.folders is None else context.folders.outputs,
                 "node_folders": node_folders,

@@ -25,13 +25,19 @@ from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.check_copies import copies_folder
 from flamenco_p2p.files.images import name_artists_file
 from flamenco_p2p.in_blender.protocol import lines
-from flamenco_p2p.in_blender.protocol.frames import NO_REQUESTS_STATUS, JumpFacts, RenderRequest
+from flamenco_p2p.in_blender.protocol.frames import (
+    GAVE_UP_STATUS,
+    NO_REQUESTS_STATUS,
+    JumpFacts,
+    RenderRequest,
+)
 from flamenco_p2p.rules.files.origins import ORIGINS_PLACE, Origins
 from flamenco_p2p.rules.frames.kept import COMPARED_FOLDER
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender import frame_files, output_parser
+from flamenco_p2p.worker.blender.asked_frames import AskedFrames
 from flamenco_p2p.worker.blender.frame_sources import FrameSources
 from flamenco_p2p.worker.blender.kept_check import differs_from_earlier
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput, Effect, first_sample_s
@@ -65,6 +71,10 @@ class CannotStayOpen(OpenBlenderFailed):
     """Only a Blender that ends after its frames may succeed. It evaluates no earlier ones."""
 
 
+class _SavedUnasked(OpenBlenderFailed):
+    """An open Blender has saved a frame that nobody has asked for."""
+
+
 @dataclass(eq=False)
 class BlenderRun:
     _context: CommandContext
@@ -88,6 +98,7 @@ class BlenderRun:
         self._progress_logged_s = steady_s()
         self._reads = self._context.resident_blender.reads
         self._sources = FrameSources()
+        self._asked: AskedFrames | None = None  # while an animation may be open
         self._origins: Origins | None = None
         self._may_be_check = True
         self._result_paths: ResultPaths | None = None
@@ -193,16 +204,15 @@ class BlenderRun:
 
         A Blender that is being ended may still save one.
         """
-        before = set(await drives.wait(self._blendfile, frame_files.matching_files, self._patterns))
+        before, results = await drives.wait(self._blendfile, self._present_files)
         try:
             yield
         except Failed as error:
+            if isinstance(error, _SavedUnasked):  # its files would be delivered with the others
+                await drives.wait(self._blendfile, self._delete_results_besides, results)
             output = self._output
-            new = (
-                set(await drives.wait(self._blendfile, frame_files.matching_files, self._patterns))
-                - before
-            )
-            doubtful = sorted({*output.doubtful, *new} - set(output.saved))
+            frames, _ = await drives.wait(self._blendfile, self._present_files)
+            doubtful = sorted({*output.doubtful, *(frames - before)} - set(output.saved))
             for line in await drives.wait(
                 self._blendfile, frame_files.move_doubtful_frames_aside, doubtful
             ):
@@ -211,6 +221,18 @@ class BlenderRun:
             error.parts[:0] = await self._remarks_on_reads()
             raise
 
+    def _present_files(self) -> tuple[set[str], set[str]]:
+        """Return the run's frames, and all results in the task's own folder, if any. Blocks."""
+        folders = self._context.folders
+        results = () if folders is None else frame_files.results_below(folders.outputs)
+        return {*frame_files.matching_files(self._patterns)}, {*results}
+
+    def _delete_results_besides(self, earlier: set[str]) -> None:
+        """Delete the run's results. In a shared folder they stay, as others write there. Blocks."""
+        _, results = self._present_files()
+        for path in results - earlier:
+            Path(path).unlink(missing_ok=True)
+
     async def _request(self, setup: Setup, request: RenderRequest) -> tuple[bool, int]:
         """Return whether Blender was running before, and the exit status for these frames."""
         context, resident = self._context, self._context.resident_blender
@@ -218,6 +240,9 @@ class BlenderRun:
         self._sources = FrameSources(setup.file)
         if request["holds"] and request["holds"]["round"] in context.programs.without_keys:
             request = {**request, "holds": None}
+        if context.job_id in context.programs.in_safe_mode:
+            request = _in_safe_mode(request)
+        self._asked = None if request["in_safe_mode"] or request["image"] else AskedFrames(request)
         async with resident.lock:
             is_open = resident.is_open_for(setup)
             was_started = is_open or resident.can_reopen_for(setup) or resident.early.fits(setup)
@@ -237,9 +262,24 @@ class BlenderRun:
                 if was_started and not error.has(*output_parser.LACKS_SOMETHING):
                     raise OpenBlenderFailed.like(error) from error
                 raise
+            except _SavedUnasked:
+                await self._enter_safe_mode()
+                raise
+            finally:
+                self._asked = None
+            if status == GAVE_UP_STATUS and not request["in_safe_mode"]:
+                await self._enter_safe_mode()
+                raise OpenBlenderFailed("It has ended, so that it saves no wrong frame.")
             self._check_key_pass()
             context.measured(resident.cost)
         return was_started, status
+
+    async def _enter_safe_mode(self) -> None:
+        self._context.programs.in_safe_mode.add(self._context.job_id)
+        await self._context.log(
+            "note: this machine goes on with the job in safe mode: with a call for each frame, and "
+            "without holds, raw passes or previews from Blender."
+        )
 
     def _check_key_pass(self) -> None:
         """Raise `OpenBlenderFailed` if a key pass has not ended. This machine then makes none."""
@@ -339,6 +379,8 @@ class BlenderRun:
     async def _parse_line(self, line: str) -> None:
         context = self._context
         parsed = self._output.parse_line(line)
+        if self._asked is not None and self._asked.is_exceeded_by(parsed):
+            raise _SavedUnasked("It has saved a frame that nobody has asked for.")
         context.denoises_on_card |= line == lines.DENOISES_ON_CARD
         if parsed.saved is not None:
             path = await _absolute(parsed.saved)
@@ -464,6 +506,18 @@ class BlenderRun:
                 name_artists_file, self._output.saved, outputs=folders.outputs, opened=opened,
                 shown=shown, flushes=self._context.frame_finished is None,  # batches never resume
             )  # fmt: skip
+
+
+def _in_safe_mode(request: RenderRequest) -> RenderRequest:
+    """Return a request without all for which Blender would change the scene."""
+    image = request["image"]
+    return {
+        **request,
+        "in_safe_mode": True,
+        "holds": None,
+        "raw_passes": None,
+        "image": None if image is None else {**image, "is_whole": True},
+    }
 
 
 async def _absolute(path: str) -> str:

@@ -51,6 +51,20 @@ settings = cube.modifiers.new("Fur", "PARTICLE_SYSTEM").particle_system.settings
 settings.type, settings.count, settings.hair_length, settings.radius_scale = "HAIR", 40, 2, 0.3
 cube.driver_add("scale", 0).driver.expression = "frame / 5"
 """
+ROLLING_ROCK = """
+r.use_persistent_data, r.resolution_x, r.resolution_y = True, 32, 32
+scene.objects["Cube"].modifiers.new("", "SUBSURF").render_levels = 3
+material = bpy.data.materials["Material"]
+owner = material if hasattr(material, "displacement_method") else material.cycles
+owner.displacement_method, tree = "DISPLACEMENT", material.node_tree
+place, noise, height = map(
+    tree.nodes.new, ("ShaderNodeNewGeometry", "ShaderNodeTexNoise", "ShaderNodeDisplacement")
+)
+tree.links.new(place.outputs["Position"], noise.inputs["Vector"])
+tree.links.new(noise.outputs[0], height.inputs["Height"])
+tree.links.new(height.outputs[0], tree.nodes["Material Output"].inputs["Displacement"])
+"""
+"""With Persistent Data, Cycles keeps the displacement of the first frame, although it moves."""
 STEREO = """
 r.use_multiview, r.image_settings.file_format = True, "OPEN_EXR"
 r.image_settings.use_preview = True
@@ -132,6 +146,22 @@ def test_hair_grows_as_before_after_keys_were_made(
     assert len(render(program, tmp_path / "keyed").keys) == 4
     render(program, tmp_path / "rendered", holds=False)
     assert contents(tmp_path / "keyed") == contents(tmp_path / "rendered")
+
+
+@pytest.mark.parametrize("file_format", ["PNG", "OPEN_EXR"])
+@pytest.mark.parametrize(("keys", "copies"), [((1, 2, 4, 6, 8), 2), (range(1, 9), 0)])
+def test_the_search_for_holds_leaves_persistent_data_alone(
+    program: BlenderProgram, tmp_path: Path, file_format: str, keys: range, copies: int
+) -> None:
+    output = f"r.image_settings.file_format, scene.frame_end = {file_format!r}, 8\n"
+    save(program, tmp_path, output + ROLLING_ROCK + stepped(*keys))
+    order = structs.replace(ORDER, frames=((1, 8),))
+    context = RecordingContext(Programs((program,)), hold_order=order)
+    run_tasks(context, tmp_path / "farm", map(str, range(1, 9)))
+    alone = [*program.argv, *OPTIONS, tmp_path / "a.blend", "-o", tmp_path / "alone/#", "-a"]
+    subprocess.run(alone, check=True, timeout=60)
+    assert contents(tmp_path / "farm") == contents(tmp_path / "alone")
+    assert context.holds.copied == copies
 
 
 @pytest.mark.parametrize(("side", "has_keys"), [(2, True), (400, False)])

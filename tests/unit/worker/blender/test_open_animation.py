@@ -19,6 +19,7 @@ from flamenco_p2p.farm.holds import HoldOrder
 from flamenco_p2p.farm.notices import Notice, remarks
 from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.commands import run_command
+from flamenco_p2p.worker.commands.blender_run import OpenBlenderFailed
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from flamenco_p2p.worker.tasks.slot import TaskStopwatch
 from tests.forked_blender import OPTIONS, fork_of
@@ -151,6 +152,45 @@ async def test_frames_are_the_same_in_any_order(shot: Shot, parts: str) -> None:
     await shot.render([1, 3, 9, 11, 5, 7, 23, 13])
     assert len(shot.context.started) == 1
     assert not shot.context.remarks
+
+
+@pytest.mark.parametrize(
+    "parts",
+    [
+        *("", "twos", "fur", "memory", "sparks zone cuts chase", "cycles memory blur"),
+        *("cycles persistent script", "cycles persistent sparks zone", "cycles persistent fur"),
+    ],
+)
+async def test_a_linked_scene_renders_in_any_order(shot: Shot, parts: str) -> None:
+    shot.make(f"{parts} linked")
+    await shot.render([3, 9, 11, 5, 1, 23])
+    assert len(shot.context.started) == 1
+
+
+async def test_a_linked_scene_is_evaluated_once_for_frames_in_a_row(shot: Shot) -> None:
+    evaluations = shot.make("linked")
+    await shot.render(ALL_FRAMES[:8])
+    assert 0 < shot.count(EVALUATED) <= evaluations + 2
+
+
+@pytest.mark.parametrize(
+    "parts", ["clears_last_handlers", "clears_all_handlers", "only_passes clears_all_but_progress"]
+)
+async def test_an_animation_that_runs_on_is_ended_and_the_job_goes_on(
+    shot: Shot, parts: str
+) -> None:
+    shot.make(parts)
+    await shot.render(ALL_FRAMES[:5])
+    assert len(shot.context.started) == 2
+    assert sum("safe mode" in line for line in shot.context.lines) == 1
+
+
+async def test_a_batch_whose_first_frame_runs_on_is_ended(shot: Shot) -> None:
+    """Only its later frames have a time limit."""
+    shot.make("clears_all_handlers")
+    shot.context.frame_finished = lambda _: None
+    with pytest.raises(OpenBlenderFailed, match="nobody has asked for"):
+        await shot.render_task(2)
 
 
 @pytest.mark.parametrize("parts", ["sparks layers memory", "cycles persistent sparks script blur"])
