@@ -21,11 +21,12 @@ from tests.random_scenes.rendering import TIMES
 from tests.unit.worker.recording_context import RecordingContext
 
 FRAMES = range(1, 5)
-# Blender stores when and how it has rendered: as metadata, and in the headers of DPX and Cineon.
+_VALUE = rb"(?:\d{4}/\d\d/\d\d \d\d:\d\d:\d\d|\d\d:\d\d\.\d\d|[\d.]+M)"
+# Blender stores when and how it has rendered: in PNG, where a checksum follows, in OpenEXR and
+# JPEG, and in the headers of DPX and Cineon.
 _OF_THE_MOMENT = re.compile(
-    rb"(Date|RenderTime|Memory)(\0string\0....|\0|:)[0-9/:. ]+M?"
-    rb"(?:(?<=[0-9M])[\s\S]{4}(?=....tEXt))?"
-    rb"|\d{4}:\d\d:\d\d[:\0]+\d\d:\d\d:\d\d",
+    rb"(?:Date|RenderTime|Memory)(?:\0%b....|\0string\0....%b|:%b)" % (_VALUE, _VALUE, _VALUE)
+    + rb"|\d{4}:\d\d:\d\d[:\0]+\d\d:\d\d:\d\d",
     re.DOTALL,
 )
 
