@@ -12,8 +12,8 @@ from tests.versions import embedded_version
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
 
-SEEDS = {"3.4": (1, 3), "5": (2, 47, 74, 40 if embedded_version() < (5, 3) else 12)}
-"""Blender 5.3 crashes by itself in scene 40."""
+SEEDS = {"3.4": (1, 3), "5": (2, 13, 47, 74, 40 if embedded_version() < (5, 3) else 12)}
+"""Scene 13 is linked from another file. Blender 5.3 crashes by itself in scene 40."""
 
 
 @pytest.mark.parametrize("blender", [pytest.param("3.4", marks=pytest.mark.blender), "5"])
