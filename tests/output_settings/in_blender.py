@@ -129,7 +129,7 @@ def cases():
             for name, definition in owner.bl_rna.properties.items():
                 is_colour_space = name == "name" and definition.type == "ENUM"
                 is_left_out = name in NOT_CHANGED or name.startswith("bl_")
-                if is_colour_space or not (definition.is_readonly or is_left_out):
+                if is_colour_space or not (owner.is_property_readonly(name) or is_left_out):
                     for value in other_values(owner, name):
                         yield {"setup": setup, "path": path, "name": name, "value": value}
 
