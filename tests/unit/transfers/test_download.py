@@ -289,11 +289,12 @@ async def test_parts_of_a_large_file_come_from_other_nodes_when_a_source_fails(
     anna, bert, carl = three
     content = os.urandom(10 * MIB)
     (blob,) = await anna.put(content)
-    await bert.put(content)
     Breaks(anna, 2 * MIB, monkeypatch)
     received: list[int] = []
-    await carl.fetching.fetch([blob], received.append)
-    assert anna.gone.is_set()
+    async with asyncio.TaskGroup() as group:
+        group.create_task(carl.fetching.fetch([blob], received.append))
+        await anna.gone.wait()  # a second source could finish the file before she fails
+        await bert.put(content)
     assert await carl.has(blob)
     assert sum(received) < 12 * MIB, "anna's parts were not fetched again"
 
