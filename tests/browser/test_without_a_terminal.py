@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import socket
 import sys
 import tomllib
@@ -147,7 +148,8 @@ def test_another_machine_is_renamed_and_gets_a_lower_disk_limit(page, tmp_path):
         expect(settings.get_by_label("Name")).to_have_value("ben")
         name = 'Büro "2" <b>'
         enter("Name", name)
-        expect(page.locator("machine-view h1")).to_have_text(name)
+        title = re.compile(rf"^\s*{re.escape(name)}\s*(Manager of the farm\s*)?$")  # either may win
+        expect(page.locator("machine-view h1")).to_have_text(title)
         eventually(lambda: workers() == [name])
 
         enter("Disk limit", "5")

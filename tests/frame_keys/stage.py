@@ -156,7 +156,7 @@ def pixels(frame):
     folder = Path(bpy.path.abspath("//pictures"))
     shutil.rmtree(folder, ignore_errors=True)
     calls = of_farm("rendering.render_calls")
-    with calls.changed(scene.render, filepath=f"{folder}/"):
+    with of_farm("temporary_changes").changed(scene.render, filepath=f"{folder}/"):
         calls.call_animation(scene, frame, frame)
     # Metadata comes before the pixels of a PNG.
     parts = (path.read_bytes().partition(b"IDAT")[2] for path in sorted(folder.glob("*.png")))

@@ -47,7 +47,7 @@ def test_saved_files_are_recognised(line: str, path: str) -> None:
 )
 def test_a_rendered_frame_is_one_step(line: str, rendering_s: float, saving_s: float) -> None:
     assert BlenderOutput().parse_line(line) == ParsedLine(
-        step=True, rendering_s=pytest.approx(rendering_s), saving_s=saving_s
+        step=True, ends_frame=True, rendering_s=pytest.approx(rendering_s), saving_s=saving_s
     )
 
 
