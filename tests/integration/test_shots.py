@@ -388,8 +388,10 @@ def test_deleted_test_frames_are_no_lost_results(farm: Farm, film: Film, output)
     submitted = farm.answer("submit", "shots/a.blend", *output, *small)
     job = flamenco_p2p.Farm(data_dir=farm.data_dir).job(submitted["id"])
     eventually(lambda: job.refresh().status in ("paused", "completed"), LIMIT_S)
-    if job.status == "paused":
+    try:
         job.resume()
+    except flamenco_p2p.FarmError:  # the frames that were begun ahead have completed the job
+        assert job.refresh().status == "completed"
     job.wait(LIMIT_S)
     shutil.rmtree(next(folder.rglob("test")))
     assert ask(farm, "GET", f"/jobs/{job.id}/changes").json()["lost_results"] == ""
