@@ -167,6 +167,14 @@ async def test_a_linked_scene_renders_in_any_order(shot: Shot, parts: str) -> No
     assert len(shot.context.started) == 1
 
 
+@pytest.mark.bpy("5.2")
+@pytest.mark.parametrize("forked", [NEW], indirect=True)
+async def test_eevee_renders_a_linked_scene_in_any_order(shot: Shot) -> None:
+    shot.make("eevee fur cuts linked")
+    await shot.render([3, 9, 1])
+    assert len(shot.context.started) == 1
+
+
 async def test_a_linked_scene_is_evaluated_once_for_frames_in_a_row(shot: Shot) -> None:
     evaluations = shot.make("linked")
     await shot.render(ALL_FRAMES[:8])
