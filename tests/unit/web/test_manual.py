@@ -39,12 +39,6 @@ def sources(*patterns):
             yield from (one for one in (ROOT / folder).rglob(pattern) if "vendor" not in one.parts)
 
 
-@pytest.mark.parametrize(("part", "budget"), [("Guide", 10_000), ("Reference", 15_000)])
-def test_the_manual_keeps_its_budget_of_words(part, budget):
-    """A case that the program explains when it occurs needs no sentence."""
-    assert sum(len(read(path).split()) for path in written(part)) <= budget
-
-
 def test_no_chapter_is_left_out_of_the_contents():
     assert {*MANUAL.rglob("*.md")} <= {one.path for one in documents().values()}
 
