@@ -22,6 +22,7 @@ from tests.small_disk import small_disk
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
 
 CHANGED = "--changed-frames"
+REUSED = 7  # of 8 frames; one is rendered as a check
 
 
 @pytest.fixture(scope="module")
@@ -70,7 +71,7 @@ def test_each_new_look_equals_a_full_render(shot, way):
     for look in ("graded", "darker"):
         save_with_backup(shot, look)
         second = shot.render(CHANGED, "--way", way)
-        assert finished_again(shot, second) == 8
+        assert finished_again(shot, second) == REUSED
     assert len(raw_passes(shot.farm)) == 8
     assert pictures(first) != pictures(second) == pictures(shot.render("--way", way))
 
@@ -80,7 +81,7 @@ def test_the_submission_and_the_job_say_so_and_files_shows_the_size(shot):
     shot.save("graded")
     said = shot.farm.run(*SUBMIT, CHANGED, "--wait")
     assert "to finish without rendering: 1-8" in said.stdout + said.stderr
-    assert "has finished 8 frames without rendering" in said.stdout + said.stderr
+    assert "has finished 7 frames without rendering" in said.stdout + said.stderr
     newest = shot.farm.answer("jobs")["jobs"][-1]
     changes = version(shot, newest)["changes"]
     assert changes == "the exposure changed, the node group “Look” changed"
@@ -93,7 +94,7 @@ def test_a_version_for_review_with_a_burnt_in_date_is_finished_without_it(shot):
     shot.render()
     shot.save("first")
     final = shot.render(CHANGED)
-    assert finished_again(shot, final) == 8
+    assert finished_again(shot, final) == REUSED
     assert pictures(final) == pictures(shot.render())
     shot.save("for review")
     assert finished_again(shot, shot.render(CHANGED)) == 0
@@ -116,7 +117,8 @@ def test_file_output_nodes_follow(shot):
 
     shot.render()
     shot.save("graded with passes")
-    assert finished_again(shot, shot.render(CHANGED)) == len(finished := passes()) == 8
+    assert finished_again(shot, shot.render(CHANGED)) == REUSED
+    assert len(finished := passes()) == 8
     for one in shot.folder.rglob("*plain*.png"):
         one.unlink()
     shot.render()
@@ -127,7 +129,7 @@ def test_what_the_engine_sees_is_rendered(shot):
     shot.render()
     shot.save("graded and fixed")
     second = shot.render(CHANGED)
-    assert finished_again(shot, second) == 7
+    assert finished_again(shot, second) == REUSED - 1
     assert pictures(second) == pictures(shot.render())
     shot.save("with mist")
     assert finished_again(shot, shot.render(CHANGED)) == 0
@@ -141,7 +143,7 @@ def test_frames_whose_passes_are_deleted_or_damaged_are_rendered(shot):
     cut.write_bytes(cut.read_bytes()[:900])
     shot.save("graded")
     second = shot.render(CHANGED)
-    assert finished_again(shot, second) == 5
+    assert finished_again(shot, second) == REUSED - 3
     shutil.rmtree(shot.farm.data_dir / "raw-passes")
     assert pictures(second) == pictures(shot.render())
 
@@ -158,7 +160,7 @@ def test_a_disk_that_fills_up_in_mid_job_only_costs_passes(shot):
         assert final_status(shot.farm, first["id"]) == "completed"
         shot.save("graded")
         second = shot.render(CHANGED)
-        assert finished_again(shot, second) == len(raw_passes(shot.farm))
+        assert finished_again(shot, second) == len(raw_passes(shot.farm)) - 1
         assert pictures(second) == pictures(shot.render())
 
 
@@ -175,7 +177,7 @@ def test_frames_go_to_the_machine_with_their_passes_unless_it_is_killed(started,
         started.run("worker", "anna", "wake")
         patiently(lambda: statuses(started)["anna"] == "awake")
         shot.save("graded")
-        assert finished_again(shot, shot.render(CHANGED)) == 8
+        assert finished_again(shot, shot.render(CHANGED)) == REUSED
         node.kill()
     shot.save("darker")
     third = shot.render(CHANGED)
@@ -215,13 +217,13 @@ def test_passes_do_not_count_after_a_later_override(shot):
 
 
 @pytest.mark.parametrize("first", ["first", "deeper"])
-def test_pictures_become_a_video_without_a_render_or_raw_passes(shot, first, switched_off):
+def test_pictures_become_a_video_without_raw_passes(shot, first, switched_off):
     shot.save(first)
     shot.render()
     for name in ("video", "other codec"):
         shot.save(name)
         job = shot.farm.answer("submit", "shot/shot.blend", CHANGED, "--wait")
-        assert shot.kept(job)["count"] == 8
+        assert shot.kept(job)["count"] == REUSED
     if first == "first":
         assert video(job) == video(shot.farm.answer("submit", "shot/shot.blend", "--wait"))
 
@@ -240,5 +242,5 @@ def test_transparent_pictures_are_not_kept_for_a_video_without_alpha(shot):
     shot.render()
     shot.save("transparent video")
     job = shot.farm.answer("submit", "shot/shot.blend", CHANGED, "--wait")
-    assert (shot.kept(job), finished_again(shot, job)) == (None, 8)
+    assert (shot.kept(job), finished_again(shot, job)) == (None, REUSED)
     assert video(job) == video(shot.farm.answer("submit", "shot/shot.blend", "--wait"))

@@ -24,6 +24,7 @@ EDITS = {
     "graded with passes": "grade(1.0); save_passes()",
     "darker": "grade(-1.0)",
     "graded and fixed": "grade(1.0); lift(2)",
+    "with another light": "grade(1.0); bpy.data.lights['Light'].energy *= 2",
     "with mist": "grade(1.0); scene.view_layers[0].use_pass_mist = True",
     "wide pixels": "scene.render.pixel_aspect_x = 2; scene.view_layers[0].use_pass_mist = True",
     "for review": "scene.render.use_stamp = True",

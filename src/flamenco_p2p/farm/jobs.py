@@ -8,6 +8,7 @@ from typing import Annotated, Final
 from msgspec import UNSET, Meta, Struct, UnsetType, structs
 
 from flamenco_p2p.farm.activity import Cause
+from flamenco_p2p.farm.checks import CheckPlan
 from flamenco_p2p.farm.completion import Completion, OpenedFile
 from flamenco_p2p.farm.deadlines import DeadlineOutlook
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
@@ -136,11 +137,13 @@ class FinishAgain(Struct, frozen=True, kw_only=True):
 class PassOrder(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Allows a worker to save raw passes, and to finish frames from those that it `names`.
 
-    `submitted`: in a shared folder, the files for which these passes fit.
+    `submitted`: in a shared folder, the files for which these passes fit. `checked`: named frames
+    that are rendered all the same, and compared with their passes.
     """
 
     names: tuple[tuple[int, PassName], ...] = ()
     submitted: tuple[OpenedFile, ...] = ()
+    checked: tuple[int, ...] = ()
 
 
 class JobSpec(Struct, frozen=True, kw_only=True):
@@ -177,6 +180,7 @@ class JobSpec(Struct, frozen=True, kw_only=True):
     keeps: bool | UnsetType = UNSET  # it began with frames of an earlier version
     shared_files: tuple[OpenedFile, ...] | UnsetType = UNSET  # its .blend and libraries
     finish_again: FinishAgain | UnsetType = UNSET
+    check_plan: CheckPlan | UnsetType = UNSET
 
     @property
     def blender_of_frames(self) -> BlenderNeed | None:

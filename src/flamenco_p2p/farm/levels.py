@@ -66,3 +66,6 @@ FINAL_VIDEOS = FRAME_KEYS  # a finished job can get a task that makes a video of
 SHARED_FILES = FRAME_KEYS  # a job records the state in which they were submitted
 RAW_PASSES = FRAME_KEYS  # an attempt records them, and a job can finish frames again from them
 CHECK_FOLDERS = FRAME_KEYS  # the copies for the check of kept frames are not among the frames
+
+CHECK_PLANS: Final = 17
+"""A job records which frames from earlier versions it checks, also those from raw passes."""

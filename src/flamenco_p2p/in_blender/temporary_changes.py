@@ -41,12 +41,12 @@ _properties_by_type: dict[type, _Properties] = {}
 
 @contextmanager
 def changed(owner: Any, **values: Any) -> Iterator[None]:
-    """Give properties of a scene or its parts other values, as far as this Blender has them.
+    """Give properties of a scene, its parts or nodes other values, as far as this Blender has them.
 
     Afterwards these properties and all that have changed with them are as before, or Blender gives
     up. Other changes, such as those of keyframes and scripts, stay.
     """
-    scene = owner.id_data
+    scene = owner.id_data if isinstance(owner.id_data, bpy.types.Scene) else bpy.context.scene
     wanted = {_Setting(owner, name): one for name, one in values.items() if hasattr(owner, name)}
     settings = [*dict.fromkeys([*wanted, *_watched_settings(scene)])]
     before, links_before = _read(settings), _compositor_links(scene)

@@ -16,6 +16,7 @@ from typing import Final
 from msgspec import UNSET, UnsetType
 
 from flamenco_p2p.farm.activity import Cause
+from flamenco_p2p.farm.checks import CheckPlan
 from flamenco_p2p.farm.completion import Completion, OpenedFile
 from flamenco_p2p.farm.deadlines import DeadlineOutlook
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
@@ -222,6 +223,7 @@ class Jobs(Table, table="jobs"):
     finish_again: FinishAgain | UnsetType = f.merged(
         f.json_text(FinishAgain, UNSET), greatest, level=16
     )
+    check_plan: CheckPlan | UnsetType = f.merged(f.json_text(CheckPlan, UNSET), greatest, level=17)
     complete = f.merged(FLAG, greatest)  # all its tasks are stored
     delete_requested_ms = f.merged(f.optional(TIME), smallest)
     epoch = f.merged(EPOCH, greatest)  # the greatest one that is used in this job

@@ -1,8 +1,8 @@
 """Decide which frames a new version of a shot renders, and which it keeps from an earlier one.
 
 Comparing files needs no Blender, so it names the changes and gives the estimate. At the
-submission, `keys` decide wherever both versions have them. `kept_frames` then looks at the old
-frames themselves, and leaves out those that are missing or retouched.
+submission, `keys` decide wherever both versions have them, and miniatures look where the two
+disagree. `kept_frames` then leaves out the old frames that are missing or retouched.
 """
 
 from __future__ import annotations
@@ -15,16 +15,19 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from msgspec import structs
 
-from flamenco_p2p import routes
+from flamenco_p2p import clock, routes
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.kept import FinishedFrame, Keep, Origin
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices import versions as codes
 from flamenco_p2p.farm.text import join_names
+from flamenco_p2p.in_blender.check import budget
 from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
+from flamenco_p2p.rules.frames.checks import LONGEST_MINIATURES_S, Doubts, overlooked
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
+from flamenco_p2p.rules.frames.keys import Picture as FrameOfJob
 from flamenco_p2p.submit.blend.scan import scan_blend
 from flamenco_p2p.submit.blend.scan_messages import Picture, ScanResult
 from flamenco_p2p.submit.context import SubmissionContext, awaited_ids
@@ -36,7 +39,9 @@ from flamenco_p2p.submit.earlier_versions import (
 )
 from flamenco_p2p.submit.job_scan import is_unchanged
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
+from flamenco_p2p.submit.kept_frames import is_check_wanted
 from flamenco_p2p.submit.keys.key_blender import KeyBlender
+from flamenco_p2p.submit.keys.miniature_check import MiniatureCheck
 from flamenco_p2p.submit.keys.search import KeySearch
 from flamenco_p2p.submit.keys.stored_keys import StoredKeys
 from flamenco_p2p.submit.keys.versions import files_of_new, versions_for_keys
@@ -57,6 +62,8 @@ _NO_VERSION: Final = (
     "frames to keep."
 )
 
+_MINIATURE_DIFFERS: Final = "A check has found that frame {} only seemed unchanged."
+_FILES_DISPROVED: Final = "Blender evaluates other frames differently, too"
 _WHY_RENDERED: Final = "Frames to render, as they have changed or have no raw passes"
 
 
@@ -68,6 +75,7 @@ class NewVersion(NamedTuple):
     obstacle: str = ""  # a sentence on why the scene has no keys
     for_video: Mapping[int, PixelFormat] = {}  # kept frames whose files must prove to be this good
     raw_passes: Mapping[int, tuple[str, FinishedFrame]] = {}  # see `KeySearch`
+    doubts: Doubts = Doubts()
 
 
 class Submitted(NamedTuple):
@@ -159,7 +167,9 @@ async def by_keys(
         if files.manifest is None and await _was_saved(wanted, submitted.scan):
             proof = _Proof(set(), [], _SAVED_MEANWHILE)
             return NewVersion(_described(_Earlier.of(estimate.changes), frames, set(), proof))
-        return await _decided(comparison, search, estimate, frames)
+        decided = await _decided(comparison, search, estimate, frames)
+        check = MiniatureCheck(blender, search, files, context.folder)
+        return await _after_miniatures(decided, check, search.frame_s(), frames)
 
 
 def without_lost(
@@ -190,15 +200,25 @@ async def _was_saved(wanted: SubmissionWanted, scan: ScanResult) -> bool:
 async def _decided(
     comparison: Comparison, search: KeySearch, estimate: NewVersion, frames: set[int]
 ) -> NewVersion:
-    """Keep the frames whose keys are known. The estimate stands for those that lack a key."""
+    """Keep the frames whose keys are known.
+
+    The estimate stands for those that lack a key, unless a key disproves it in another frame.
+    """
     origins = {one.frame: one for one in search.origins()}
-    if same := estimate.keep:
-        for frame in {*listed_frames(same["frames"])} - search.decided_frames(same["job_id"]):
-            origins.setdefault(frame, Origin(frame, same["job_id"], frame))
+    same_job, same = "", set[int]()
+    if estimate.keep:
+        same_job, same = estimate.keep["job_id"], {*listed_frames(estimate.keep["frames"])}
+    compared = search.compared_frames(same_job)
+    if is_disproved := not all(compared.get(frame, True) for frame in same):
+        same = set()
+    for frame in same - compared.keys():
+        origins.setdefault(frame, Origin(frame, same_job, frame))
     counts = Counter(one.job_id for one in origins.values())
     job_id = max(counts, key=counts.__getitem__, default=estimate.changes.job_id)
     has_causes = job_id == estimate.changes.job_id and frames - origins.keys()
     causes = [*estimate.changes.causes] if has_causes else []
+    if has_causes and is_disproved:
+        causes.insert(min(len(causes), 1), _FILES_DISPROVED)
     obstacle = search.obstacle and f"Frames cannot be compared because of {search.obstacle}."
     kept = {*origins}
     earlier = _Earlier(job_id, job_id and await comparison.title(job_id))
@@ -206,13 +226,46 @@ async def _decided(
     keep = Keep(
         job_id=job_id, frames=format_frames(kept), proved=True, origins=(*origins.values(),)
     )
+    raw_passes = search.raw_passes()
+    doubted = (kept - same) | (raw_passes.keys() - kept)
     return NewVersion(
         changes,
         keep=msgspec.to_builtins(keep) if kept else None,
         keys=StoredKeys(search.maker, search.keys) if search.keys else None,
         obstacle=obstacle,
         for_video=dict.fromkeys(search.for_video(), search.pixels) if search.pixels else {},
-        raw_passes=search.raw_passes(),
+        raw_passes=raw_passes,
+        doubts=Doubts(doubted, edits=estimate.changes.causes),
+    )
+
+
+async def _after_miniatures(
+    version: NewVersion, check: MiniatureCheck, frame_s: float, frames: set[int]
+) -> NewVersion:
+    """Let miniatures settle the doubts. If one differs, the version reuses nothing."""
+    doubts = version.doubts
+    if not (doubts.frames and is_check_wanted()):
+        return version
+    origins = msgspec.convert(version.keep, Keep).origins if version.keep else ()
+    kept = {one.frame: FrameOfJob(one.job_id, one.earlier_frame) for one in origins}
+    finished_again = {
+        frame: FrameOfJob(job_id, earlier.frame)
+        for frame, (job_id, earlier) in version.raw_passes.items()
+        if frame not in kept
+    }
+    reused = len(kept) + len(finished_again)
+    limit_s = min(budget.time_for_miniatures_s(reused, frame_s), LONGEST_MINIATURES_S)
+    if not limit_s:
+        return version
+    began_s = clock.steady_s()
+    await check.run({at: kept[at] for at in doubts.frames & kept.keys()}, finished_again, limit_s)
+    if check.differing is not None:
+        why = _MINIATURE_DIFFERS.format(check.differing) + overlooked(doubts.edits)
+        changes = _described(_Earlier.of(version.changes), frames, set(), _Proof(set(), [], why))
+        return NewVersion(changes, keys=version.keys, obstacle=why)
+    spent_share = (clock.steady_s() - began_s) / (reused * frame_s)
+    return version._replace(
+        doubts=Doubts(doubts.frames - check.confirmed, spent_share, doubts.edits)
     )
 
 
@@ -241,7 +294,8 @@ async def _by_files(comparison: Comparison, new: JobSource, scan: ScanResult | N
     if only and (old.frames & frames) - only - kept:
         proof = proof._replace(causes=[f"“{title}” is unfinished", *proof.causes])
     changes = _described(_Earlier(old.job_id, title), frames - kept, kept, proof, stale)
-    return NewVersion(changes, keep if kept else None, format_frames(stale))
+    doubts = Doubts(edits=changes.causes)
+    return NewVersion(changes, keep if kept else None, format_frames(stale), doubts=doubts)
 
 
 def _described(

@@ -24,6 +24,7 @@ import msgspec
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.checks import CheckedFrame
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob, OutputFile
 from flamenco_p2p.farm.kept import MAX_LIST_BYTES, FinishedFrame, FrameFiles, Keep, Origin
@@ -31,7 +32,7 @@ from flamenco_p2p.farm.levels import CHECK_FOLDERS
 from flamenco_p2p.files.check_copies import copies_folder, places_of_copies
 from flamenco_p2p.files.output_mark import has_output_mark, set_output_mark
 from flamenco_p2p.files.partial_files import partial_path
-from flamenco_p2p.files.video_frames import pixel_format, suits_video
+from flamenco_p2p.files.video_frames import suits_video
 from flamenco_p2p.in_blender.formats.image_metadata import edited_header
 from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
 from flamenco_p2p.rules.files.transfer_mode import (
@@ -42,8 +43,8 @@ from flamenco_p2p.rules.files.transfer_mode import (
 )
 from flamenco_p2p.rules.frames import kept as rules
 from flamenco_p2p.rules.frames.blender_arguments import backup_path, is_image
+from flamenco_p2p.rules.frames.checks import Doubts, checked_frames
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
-from flamenco_p2p.rules.frames.output_files import renders_video
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.file_upload import Progress
@@ -55,6 +56,11 @@ from flamenco_p2p.wire.json import decode
 _MARK_MS: Final = 1000  # a mark may move a file's time by this much
 _MOST_FOLDERS: Final = 60  # of jobs that were submitted within as many seconds
 _TIMESTAMP: Final = "{timestamp}"
+
+
+def is_check_wanted() -> bool:
+    """Return whether frames from earlier versions are checked."""
+    return os.environ.get("FLAMENCO_P2P_CHECK_KEPT") != "0"
 
 
 class _OldFile(NamedTuple):
@@ -71,7 +77,8 @@ class KeptFrameFiles:
     """`job`: about to be submitted. `stored`: its copied files by place, if it has any.
 
     `for_video`: frames whose old pictures have another pixel format than the one that they need.
-    `unsuited`: those of them whose pictures have turned out to be worse.
+    `unsuited`: those of them whose pictures have turned out to be worse. `checked`: the frames that
+    are rendered and compared instead of being kept.
     """
 
     _job: AnyJson
@@ -81,8 +88,9 @@ class KeptFrameFiles:
     _temporary: Path  # a folder that lasts as long as the submission
     _job_id: str
     _for_video: Mapping[int, PixelFormat] = field(default_factory=dict)
+    _doubts: Doubts = field(default_factory=Doubts)
+    checked: list[CheckedFrame] = field(default_factory=list)
     unsuited: set[int] = field(default_factory=set)
-    _deeper: set[int] = field(default_factory=set)  # the check cannot compare their pictures
     _level: int = 0  # of the farm
 
     async def add_to_job(self) -> list[int]:
@@ -100,10 +108,9 @@ class KeptFrameFiles:
             of_job = await self._find(job_id, origins, _absolute(settings, output))
             of_job = await drives.run(output, self._suited, of_job, _absolute(settings, output))
             found |= await self._restamped(of_job, origins)
-        is_checked = keep.proved and os.environ.get("FLAMENCO_P2P_CHECK_KEPT") != "0"
-        is_checked &= not (renders_video(settings) and wanted == {*frames})
-        checked = rules.checked_frames(frames, wanted, found.keys()) if is_checked else set()
-        checked -= self._deeper
+        checked: list[int] = []
+        if keep.proved and is_check_wanted():
+            checked = checked_frames(frames, wanted, found.keys(), self._doubts)
         kept = {frame: files for frame, files in found.items() if frame not in checked}
         if kept:
             files = (one for frame in checked for one in found[frame])
@@ -114,6 +121,11 @@ class KeptFrameFiles:
                 raise Refused("They have too many files.")
             job["settings"] = rules.with_task_for_each_frame(settings)
             job["keep"] |= {"files": listed, "node": self._context.target.node}
+            self.checked = [
+                CheckedFrame(one.frame, one.job_id, one.earlier_frame)
+                for origins in keep.origins_of(checked).values()
+                for one in origins.values()
+            ]
         else:
             del job["keep"]
         return sorted(wanted - found.keys())
@@ -217,8 +229,6 @@ class KeptFrameFiles:
             paths, needed = [*map(self._path_of, own)], self._for_video[frame]
             if not (paths and all(at and suits_video(at, needed) for at in paths)):
                 self.unsuited.add(frame)
-            elif any(at and pixel_format(at)["depth"] > needed["depth"] for at in paths):
-                self._deeper.add(frame)
         return {frame: files for frame, files in found.items() if frame not in self.unsuited}
 
     def _path_of(self, file: _OldFile) -> Path | None:

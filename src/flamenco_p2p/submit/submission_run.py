@@ -21,6 +21,7 @@ from msgspec import UNSET, Struct, structs
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.checks import CheckedFrame
 from flamenco_p2p.farm.devices import IMAGE_FORMATS, NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import FarmError, Refused, unexpected
 from flamenco_p2p.farm.files import Blob
@@ -33,6 +34,7 @@ from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
 from flamenco_p2p.rules.files import transfer_mode
 from flamenco_p2p.rules.files.checkout_layout import blender_relative_path
 from flamenco_p2p.rules.files.placement import ExpectedJob
+from flamenco_p2p.rules.frames.checks import Doubts, check_plan
 from flamenco_p2p.rules.frames.frame_ranges import count_frames, format_frames, listed_frames
 from flamenco_p2p.rules.frames.kept import with_task_for_each_frame
 from flamenco_p2p.rules.frames.raw_passes import pass_sources
@@ -58,7 +60,7 @@ from flamenco_p2p.submit.job_scan import (
     refuse_missing_overrides,
     scan_for_job,
 )
-from flamenco_p2p.submit.kept_frames import KeptFrameFiles
+from flamenco_p2p.submit.kept_frames import KeptFrameFiles, is_check_wanted
 from flamenco_p2p.submit.keys.stored_keys import StoredKeys, save_keys
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 from flamenco_p2p.submit.origins_file import origins_file
@@ -103,6 +105,7 @@ class SubmissionRun:
         self._keys: StoredKeys | None = None
         self._for_video: Mapping[int, PixelFormat] = {}
         self._raw_passes: Mapping[int, tuple[str, FinishedFrame]] = {}
+        self._doubts = Doubts()
         self._began_ms = clock.now_ms()
         self._source: job_sources.JobSource | None = None
 
@@ -162,6 +165,7 @@ class SubmissionRun:
                 source = self._source
                 self._source = None  # the node remembers many submissions
                 self._stored, self._for_video, self._raw_passes = {}, {}, {}
+                self._doubts = Doubts()
                 await asyncio.to_thread(sources.forget_oldest)
                 if source.has_fingerprints:
                     from flamenco_p2p.submit import fingerprints
@@ -219,7 +223,7 @@ class SubmissionRun:
         elif found.obstacle:
             scan.problems.append(problems.problem(warnings.NOT_KEPT, why=found.obstacle))
         self._keys, self._for_video = found.keys, found.for_video
-        self._raw_passes = found.raw_passes
+        self._raw_passes, self._doubts = found.raw_passes, found.doubts
         self._set_state(self.state, changes=found.changes)
 
     async def _separate_passes(self, settings: AnyJson) -> None:
@@ -238,12 +242,16 @@ class SubmissionRun:
                 problems.problem(warnings.SAME_PASSES, "", "compositor", who=who)
             )
 
-    async def _keep_frames(self, job: AnyJson) -> None:
-        """Add the files of kept frames to the job. It renders the others, and says why."""
+    async def _keep_frames(self, job: AnyJson) -> list[CheckedFrame]:
+        """Add the files of kept frames to the job; return the frames of their check.
+
+        The job renders the frames that cannot be kept, and says why.
+        """
         job_id = format_id(job_id_for(parse_id(self.key) or b""))
         files = KeptFrameFiles(
-            job, self._output, self._stored, self._context, self._folder, job_id, self._for_video
-        )
+            job, self._output, self._stored, self._context, self._folder, job_id,
+            self._for_video, self._doubts,
+        )  # fmt: skip
         found, changes = self._scan_result.problems, self._view.changes
         kept = listed_frames(job["keep"]["frames"]) if changes else ()
         try:
@@ -261,24 +269,35 @@ class SubmissionRun:
             self._set_state(
                 self.state, changes=without_lost(changes, {*kept}, lost, self._stale_frames)
             )
+        return files.checked
 
-    def _finish_again(self, job: AnyJson) -> None:
-        """Name the raw passes of the frames that are not kept. Those of the check are rendered."""
+    def _finish_again(self, job: AnyJson) -> set[int]:
+        """Name the raw passes of the frames that are neither kept nor their check; return these."""
         changes = self._view.changes
         due = listed_frames(changes.frames) if changes else ()
         frames = {frame: self._raw_passes[frame] for frame in due if frame in self._raw_passes}
+        finished: set[int] = set()
         if changes and (sources := pass_sources(frames)):
             from flamenco_p2p.submit.changed_frames import with_new_look
 
             job["finish_again"] = msgspec.to_builtins(sources)
             job["settings"] = with_task_for_each_frame(job["settings"])
-            finished = [frame for one in sources for frame in listed_frames(one.frames)]
+            finished = {frame for one in sources for frame in listed_frames(one.frames)}
             self._set_state(self.state, changes=with_new_look(changes, finished))
+        return finished
+
+    async def _reuse_frames(self, job: AnyJson) -> None:
+        """Add the frames from earlier versions to the job, with the plan for their check."""
+        checked = await self._keep_frames(job) if job.get("keep") else []
+        finished = self._finish_again(job)
+        if checked or (finished and is_check_wanted()):
+            frames = listed_frames(str(job["settings"].get("frames", "")))
+            job["check_plan"] = msgspec.to_builtins(
+                check_plan(frames, checked, finished, self._doubts)
+            )
 
     async def _submit_job(self, job: AnyJson) -> str:
-        if job.get("keep"):
-            await self._keep_frames(job)
-        self._finish_again(job)
+        await self._reuse_frames(job)
         scan, need = self._scan_result, self._scan_result.device
         if isinstance(name := job["settings"].get("format"), str) and name in IMAGE_FORMATS:
             need = join_device_needs(need, DeviceNeed(features=(name,)))  # to save the frames

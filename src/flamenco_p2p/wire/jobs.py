@@ -12,6 +12,7 @@ import msgspec
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType
 
 from flamenco_p2p.farm import jobs as farm_jobs
+from flamenco_p2p.farm.checks import CheckPlan
 from flamenco_p2p.farm.completion import OpenedFile
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.ids import JobId, WorkerId, format_id, parse_id
@@ -159,6 +160,7 @@ class SubmittedJob(Struct, frozen=True, kw_only=True):
     holds: bool = False
     keep: Keep | UnsetType = UNSET
     finish_again: Annotated[tuple[PassSource, ...], Meta(max_length=MOST_PASS_SOURCES)] = ()
+    check_plan: CheckPlan | UnsetType = UNSET
     shared_files: Annotated[tuple[OpenedFile, ...], Meta(max_length=MAX_AT_ONCE)] = ()
 
     @property

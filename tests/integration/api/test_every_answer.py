@@ -45,7 +45,7 @@ FIELDS_ELSEWHERE = {
     "WorkerAvailability": {"is_asleep"},
     "BatchTask": {"attempt", "epoch", "frame", "task"},
     "HoldOrder": {"frames", "is_checked", "known", "round"},
-    "PassOrder": {"names", "submitted"},
+    "PassOrder": {"checked", "names", "submitted"},
     "ContentName": {"sha", "size"},
     "JobSummary": {
         "can_retry",

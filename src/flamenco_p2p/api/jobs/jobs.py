@@ -131,6 +131,7 @@ async def _read_submission(request: web.Request) -> Submission:
         in_set=submitted.set,
         holds=(submitted.holds and submitted.type in holds.JOB_TYPES) or UNSET,
         shared_files=submitted.shared_files or UNSET,
+        check_plan=submitted.check_plan,
     )
     if submitted.finish_again:
         plan = FinishAgain(sources=submitted.finish_again, overrides=spec.overrides)

@@ -33,9 +33,9 @@ AFTER_ERRORS = frozenset({INCOMPLETE, MISSING, UNREADABLE, NODES_LACK_FILE, PYTH
 REPLACED = row("replaced", "A frame looked wrong, and was replaced",
     "At least one frame from {machine} looked wrong, and was replaced.",
     section="jobs#when-frames-look-wrong")
-KEPT_DIFFERS = row("kept-differs", "No frame is kept, as a check found a difference",
-    "A frame that seemed unchanged has another picture than in the earlier version, so every frame "
-    "is rendered.")
+KEPT_DIFFERS = row("kept-differs", "All frames are rendered, as a check found a difference",
+    "A frame that seemed unchanged has another picture, so every frame is rendered.{overlooked}",
+    section="changed-frames#the-check")
 SIMULATION_MAY_DIFFER = row("simulation-may-differ", "A simulation may jump between frames",
     "A machine could not repeat an unbaked simulation exactly, so it may jump between frames. "
     "Bake it, and render again.", section="rendering#frames-that-depend-on-earlier-ones")

@@ -19,7 +19,7 @@ class Words(NamedTuple):
 
 
 WORDS: Final[dict[str, Words]] = {}
-DEFAULTS: Final[dict[str, object]] = {"machines": "that machine"}
+DEFAULTS: Final[dict[str, object]] = {"machines": "that machine", "overlooked": ""}
 
 
 def row(code: str, line: str, details: str = "", remedy: str = "", section: str = "") -> str:

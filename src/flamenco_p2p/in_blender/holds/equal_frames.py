@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby, islice
 
 from ..protocol.frames import HoldFacts
@@ -56,6 +57,12 @@ class EqualFrames:
         earlier = (one for one in reversed(self.frames) if one < start and one not in self.keys)
         chosen = list(islice(later, most))
         return chosen + sorted(islice(earlier, most - len(chosen)))
+
+    def unfinished_from(self, start: int) -> Iterator[tuple[int, str]]:
+        """Yield the frames from one on that this Blender has not saved, with their known keys."""
+        for frame in self.frames[bisect_left(self.frames, start) :]:
+            if frame in self.keys and frame not in self._finished:
+                yield frame, self.keys[frame]
 
     def facts(self) -> HoldFacts:
         """Return the holds and loops for the manager."""

@@ -14,21 +14,23 @@ from ..console import print_lines
 from ..keys.key_pass import key_maker
 from ..outputs.render_outputs import paths_of_render
 from ..protocol import lines
-from ..protocol.frames import HoldFacts, HoldFinding, HoldRequest
+from ..protocol.frames import CheckFailure, HoldFacts, HoldFinding, HoldRequest
 from ..protocol.keys import NoKeys
 from .equal_frames import EqualFrames
+from .hold_check import HoldCheck
 from .kept_frame import KeptFrame
 from .kept_pictures import KeptPictures
 from .key_budget import PassCost
-from .key_search import KeySearch
+from .key_search import KeySearch, keeps_data
 
-_SECOND_CHECK = 32  # a check follows so many copies, and then each doubling of their number
+_MOST_NAMED = 4
 
 
 class HeldFrames:
     """Finds the holds and loops of one job in the open file, and keeps their pictures.
 
-    After a render come `add_render`, perhaps `make_keys`, and `end_render`.
+    Before a `copy` may come `compare_miniatures`. After a render come `add_render`, perhaps
+    `make_keys`, and `end_render`.
     """
 
     def __init__(self, order: HoldRequest, scene: Any, cost: Callable[[], PassCost]) -> None:
@@ -39,26 +41,55 @@ class HeldFrames:
         self._search: KeySearch | None = None
         self._pictures = KeptPictures()
         self._rendered: KeptFrame | None = None  # until `end_render`
-        self._copies = 0
-        self._next_check = 0
+        self._check = HoldCheck(scene, cost)
         self._can_copy = True
-        self._differs = False
+        self._failure: CheckFailure | None = None
         with self._on_error(self.give_up):
-            self._search = KeySearch(scene, self._equal, cost)
+            self._search = KeySearch(scene, self._equal, self._check.animated, cost)
+
+    def wants_miniatures(self, frame: int) -> bool:
+        """Return whether a frame could be copied, and the time that this saves pays for them."""
+        kept = self._source_of(frame)
+        if kept is None or not self._check.may_afford_miniatures(frame, kept.seconds):
+            return False
+        ahead = len(self._next_copies(frame))
+        has_time = self._check.time_for_miniatures_s(ahead, kept.seconds) > 0
+        return has_time and not keeps_data(self._scene)
+
+    def compare_miniatures(self, frame: int) -> None:
+        """Check the next held frames by their miniatures, outside any render call."""
+        sources, kept = self._next_copies(frame), self._source_of(frame)
+        limit_s = self._check.time_for_miniatures_s(len(sources), kept.seconds if kept else 0.0)
+        with self._on_error(self.give_up):
+            if (differing := self._check.find_difference(sources, limit_s)) is not None:
+                self._fail(differing, sources[differing])
+        self._report({})
+
+    def _next_copies(self, start: int) -> dict[int, int]:
+        """Return held frames from one on, each with the frame whose picture it would get."""
+        firsts: dict[str, int] = {}
+        sources: dict[int, int] = {}
+        for frame, key in self._equal.unfinished_from(start):
+            kept = self._source_of(frame)
+            if (source := kept.frame if kept else firsts.setdefault(key, frame)) != frame:
+                sources[frame] = source
+            if len(sources) == self._check.frames_ahead:
+                break
+        return sources
 
     def copy(self, frame: int) -> bool:
         """Save a frame as a copy if that is possible, and return whether it was."""
-        if self.order["is_checked"]:
-            self._next_check = max(self._next_check, _SECOND_CHECK)
-        kept = self._source_of(frame)
-        if kept is None or self._search is None or self._copies >= self._next_check:
+        kept, is_checked = self._source_of(frame), self.order["is_checked"]
+        if kept is None or self._search is None:
+            return False
+        if self._check.is_due(frame, kept.frame, kept.seconds, job_is_checked=is_checked):
             return False
         with self._on_error(self._stop_copying), paths_of_render(self._scene):
             printed = kept.copy_to(self._scene, frame)
             print_lines(
                 f"Frame {frame} is a copy of frame {kept.frame}: the picture is held.", *printed
             )
-            self._copies += 1
+            self._check.add_copy()
             self._search.budget.add_copy(kept.seconds)
             self._equal.finish(frame)
             self._delete_if_needless(frame)
@@ -99,14 +130,13 @@ class HeldFrames:
             self._rendered = None
             if source := self._source_of(new.frame):
                 with self._on_error(self.give_up):
-                    self._check(new, source)
+                    self._compare(new, source)
             if key := self._equal.keys.get(new.frame):
                 self._pictures.add(key, new)
                 self._delete_if_needless(new.frame)
             else:
                 new.delete()
-        # Each task tells of a difference, as the one that has found it may never be completed.
-        self._report({"finding": HoldFinding.DIFFERS} if self._differs else {})
+        self._report({})
 
     def print_keys(self, frames: Iterable[int]) -> None:
         """Tell the node the keys of saved frames, as far as they are known."""
@@ -140,18 +170,30 @@ class HeldFrames:
         if not self._equal.is_needed(key := self._equal.keys[frame]):
             self._pictures.delete(key)
 
-    def _check(self, new: KeptFrame, source: KeptFrame) -> None:
-        self._differs = True  # this stays if the comparison raises an error
-        self._differs = not source.looks_like(new)
-        if self._differs:
-            self.give_up(f"frame {new.frame} differs from frame {source.frame}")
-            return
-        print_lines(f"Frame {new.frame} was rendered as a check, and equals frame {source.frame}.")
-        self._next_check = max(_SECOND_CHECK, 2 * self._copies)
-        self._report({"finding": HoldFinding.CHECKED})
+    def _compare(self, new: KeptFrame, source: KeptFrame) -> None:
+        is_alike = False  # this stays if the comparison raises an error
+        try:
+            is_alike = source.looks_like(new)
+        finally:
+            if not is_alike:
+                self._fail(new.frame, source.frame)
+        if is_alike:
+            print_lines(
+                f"Frame {new.frame} was rendered as a check, and equals frame {source.frame}."
+            )
+            self._check.add_passed(new.frame, source.frame)
+            self._report({"finding": HoldFinding.CHECKED})
+
+    def _fail(self, frame: int, source: int) -> None:
+        channels = sorted(self._check.animated.differing(frame, source))[:_MOST_NAMED]
+        self._failure = CheckFailure(frame=frame, changes=[f"{one} changed" for one in channels])
+        self.give_up(f"frame {frame} differs from frame {source}")
 
     def _report(self, facts: HoldFacts) -> None:
         """Print facts for the farm, with the holds if it knows fewer."""
+        # Each task tells of a difference, as the one that has found it may never be completed.
+        if self._failure is not None:
+            print_lines(f"{lines.CHECK_FAILED}{json.dumps(self._failure)}")
         if self._can_copy and self._equal.held > self.order["known"]:
             self.order["known"] = self._equal.held
             facts.update(self._equal.facts())

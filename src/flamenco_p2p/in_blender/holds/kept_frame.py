@@ -10,10 +10,11 @@ from typing import Any
 
 import bpy
 
+from ..check.tolerance import look_alike
 from ..devices.device_choice import count_cards
 from ..formats.image_metadata import edited_header
 from ..pictures import previews
-from ..pictures.same_pixels import differ_only_by_noise, pixels
+from ..pictures.same_pixels import read_picture
 from ..protocol import lines
 from ..scene import compositor
 from ..scene.animation import animated_paths
@@ -119,13 +120,10 @@ class KeptFrame:
 
     def _have_same_pixels(self, path: Path, other_path: Path) -> bool:
         """Return whether two files have equal pixels; those of a graphics card may have noise."""
-        ours = pixels(path)
-        theirs = pixels(other_path)
-        if not ours:  # the file has layers; on a card, the frame or its preview decides
+        ours, theirs = read_picture(path), read_picture(other_path)
+        if not ours.values:  # the file has layers; on a card, the frame or its preview decides
             return not self._is_exact
-        if self._is_exact:
-            return ours.tobytes() == theirs.tobytes()
-        return differ_only_by_noise(ours, theirs)
+        return look_alike(ours, theirs, is_exact=self._is_exact)
 
 
 def _animated_settings(scene: Any) -> set[str]:

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from ..check.animated_values import AnimatedValues
 from ..console import print_lines
 from ..keys.key_pass import make_keys
 from ..keys.obstacles import check_handlers
@@ -24,27 +25,30 @@ _LOOKED_AT = 4  # frames; with motion blur, the first ones of a hold differ
 
 
 class KeySearch:
-    """Adds keys to `equal`. `cost`: returns that of a pass, once a frame is rendered."""
+    """Adds to `equal` and `animated`. `cost`: returns that of a pass, once a frame is rendered."""
 
-    def __init__(self, scene: Any, equal: EqualFrames, cost: Callable[[], PassCost]) -> None:
+    def __init__(
+        self, scene: Any, equal: EqualFrames, animated: AnimatedValues, cost: Callable[[], PassCost]
+    ) -> None:
         """Raises `NoKeys` where that is known without interrupting the animation."""
         check_handlers()
         self.budget = KeyBudget(len(equal.frames))
         self._scene = scene
         self._equal = equal
+        self._animated = animated
         self._cost = cost
         self._resting_frame = first_resting_frame(equal.frames)
 
     def is_due(self, frame: int) -> bool:
         """Return whether a pass should follow a rendered frame."""
-        if _keeps_data(self._scene):
+        if keeps_data(self._scene):
             return False
         return self._next_pass(frame, self._cost()) is not None
 
     @property
     def is_due_at_start(self) -> bool:
         """Whether `run_at_start` should come before the first frame of the open file."""
-        return self._resting_frame is not None and _keeps_data(self._scene)
+        return self._resting_frame is not None and keeps_data(self._scene)
 
     def run_at_start(self, frame: int, most_s: float) -> None:
         """Look for a hold where keyframes rest, and go on if there is one. Raises `NoKeys`."""
@@ -70,7 +74,7 @@ class KeySearch:
 
     def _add_keys(self, frames: list[int], limit_s: float) -> int:
         """Run one pass; return how many frames have got a key."""
-        keys = make_keys(self._scene, frames, limit_s)
+        keys = make_keys(self._scene, frames, limit_s, animated=self._animated)
         reasons = [one.numbered_by for one in keys.values()]
         if not self._equal.keys and all(reasons):
             print_lines(f"{lines.NO_HOLDS}{reasons[0]} may change each frame.")
@@ -93,7 +97,7 @@ class KeySearch:
         return list(dict.fromkeys([frames[0], *likely]))[:most]
 
 
-def _keeps_data(scene: Any) -> bool:
+def keeps_data(scene: Any) -> bool:
     """Return whether Cycles keeps what it has prepared for a frame, in any scene of the picture."""
     renders = (one.render for one in compositor.composed_scenes(scene))
     return any(render.engine == "CYCLES" and render.use_persistent_data for render in renders)

@@ -12,6 +12,7 @@ from typing import Any
 
 import bpy
 
+from ..check.animated_values import AnimatedValues
 from ..console import silence
 from ..protocol.keys import FrameKey, KeySet, NoKeys
 from ..scene import compositor
@@ -33,17 +34,22 @@ def key_maker() -> str:
 
 
 def make_keys(
-    scene: Any, frames: Sequence[int], limit_s: float = math.inf, *, is_earlier: bool = False
+    scene: Any,
+    frames: Sequence[int],
+    limit_s: float = math.inf,
+    *,
+    is_earlier: bool = False,
+    animated: AnimatedValues | None = None,
 ) -> dict[int, FrameKey]:
     """Return the keys of as many frames, in their order, as fit into the time; at least one.
 
     Raises `NoKeys`. It must be called outside any render, and frees Cycles' persistent data.
-    `is_earlier`: see `Survey`.
+    `is_earlier`: see `Survey`. `animated`: records the values of these frames.
     """
     deadline_s = time.perf_counter() + limit_s
     try:
         with silence(1), silence(2):
-            return _make_keys(scene, frames, deadline_s, is_earlier=is_earlier)
+            return _make_keys(scene, frames, deadline_s, animated, is_earlier=is_earlier)
     except NoKeys:
         raise
     except Exception as error:
@@ -52,7 +58,12 @@ def make_keys(
 
 
 def _make_keys(
-    scene: Any, frames: Sequence[int], deadline_s: float, *, is_earlier: bool
+    scene: Any,
+    frames: Sequence[int],
+    deadline_s: float,
+    animated: AnimatedValues | None,
+    *,
+    is_earlier: bool,
 ) -> dict[int, FrameKey]:
     obstacles.check_handlers()
     named = (getattr(node, "scene", None) for node in compositor.nodes(scene))
@@ -71,7 +82,7 @@ def _make_keys(
         now_s = time.perf_counter()
         end_s = now_s + (deadline_s - now_s) / (layer_count - len(layers))
         wanted = list(layers[-1]) if layers else frames
-        layers.append(_keys_of_layer(engine, graph, surveys[graph.scene], wanted, end_s))
+        layers.append(_keys_of_layer(engine, graph, surveys[graph.scene], wanted, end_s, animated))
 
     for one in surveys:
         visit_layers(one, visit)
@@ -81,13 +92,20 @@ def _make_keys(
 
 
 def _keys_of_layer(
-    engine: Any, graph: Any, survey: Survey, frames: Sequence[int], end_s: float
+    engine: Any,
+    graph: Any,
+    survey: Survey,
+    frames: Sequence[int],
+    end_s: float,
+    animated: AnimatedValues | None,
 ) -> dict[int, LayerKey]:
     obstacles.check_cycles(graph)
     maker = LayerKeys(engine, graph, survey)
     keys = {}
     for frame in frames:
         keys[frame] = maker.key_of(frame)
+        if animated is not None:
+            animated.record(frame, graph, survey.blocks)
         if time.perf_counter() >= end_s:
             break
     check_failures(graph, survey.blocks)

@@ -1,66 +1,70 @@
-"""Compare pictures, with the noise that graphics cards add."""
+"""Read the files of pictures, and compare them with the tolerance of the check."""
 
 from __future__ import annotations
 
 import json
 from array import array
 from pathlib import Path
+from typing import NamedTuple
 
 import bpy
 
+from ..check.tolerance import Picture, look_alike
 from ..console import print_lines
 from ..protocol import lines
 from ..protocol.pictures import ComparisonRequest
 from .conversion import flattened
-from .outliers import LARGEST_NOISE, MEAN_NOISE, Picture, differ_only_by_outliers
 
 
-def pixels(path: Path | str) -> array[float]:
-    """Return the values of a picture; none if it has layers."""
-    return _read(path).values
+class _Stored(NamedTuple):
+    picture: Picture
+    has_bytes: bool  # 8 bits for each value
 
 
-def _read(path: Path | str) -> Picture:
+def read_picture(path: Path | str) -> Picture:
+    """Return the values that a file stores; none if it has layers."""
+    return _read(path).picture
+
+
+def _read(path: Path | str) -> _Stored:
     """Not every Blender has NumPy."""
     image = bpy.data.images.load(str(path))
     try:
+        image.colorspace_settings.is_data = True  # else Blender makes 16 bits linear, but not 8
         count = len(image.pixels)  # this reads the file
         values = array("f", bytes(0 if image.type == "MULTILAYER" else 4 * count))
         if values:
             image.pixels.foreach_get(values)
-        return Picture(image.size[0], image.size[1], values)
+        return _Stored(Picture(image.size[0], image.size[1], values), not image.is_float)
     finally:
         bpy.data.images.remove(image)
 
 
-def differ_only_by_noise(first: array[float], second: array[float]) -> bool:
-    """Return whether the values of two pictures are equal but for a graphics card's noise."""
-    if len(first) != len(second):
-        return False
-    pairs = zip(first, second, strict=True)
-    noise = array("f", (abs(a - b) / max(1, abs(a)) for a, b in pairs if a != b))
-    return max(noise, default=0) <= LARGEST_NOISE and sum(noise) <= MEAN_NOISE * len(first)
-
-
-def _main_picture(path: str) -> Picture:
+def _main_picture(path: str) -> _Stored:
     """Return a picture; if it has layers, the layer that previews show."""
-    if (found := _read(path)).values:
+    if (found := _read(path)).picture.values:
         return found
     # Unpacking runs the generator to its end, where it removes its scene.
     (found,) = map(_read, flattened([path], Path(bpy.app.tempdir, "flat.exr"), []))
-    if not found.values:
+    if not found.picture.values:
         raise ValueError(f"{path} is no picture")
     return found
+
+
+def _files_look_alike(paths: tuple[str, str]) -> bool:
+    """A video may keep frames that have more bits than its new ones."""
+    first, second = map(_main_picture, paths)
+    if first.has_bytes == second.has_bytes:
+        return look_alike(first.picture, second.picture)
+    return look_alike(_rounded(first.picture), _rounded(second.picture))
+
+
+def _rounded(picture: Picture) -> Picture:
+    return picture._replace(values=array("f", (round(255 * one) / 255 for one in picture.values)))
 
 
 def compare(request_file: Path) -> None:
     """Print a line if all pairs of pictures of a `ComparisonRequest` look the same."""
     request: ComparisonRequest = json.loads(request_file.read_bytes())
-
-    def look_the_same(first: Picture, second: Picture) -> bool:
-        if request["across_devices"]:
-            return differ_only_by_outliers(first, second)
-        return differ_only_by_noise(first.values, second.values)
-
-    if all(look_the_same(*map(_main_picture, pair)) for pair in request["pairs"]):
+    if all(map(_files_look_alike, request["pairs"])):
         print_lines("", lines.SAME_PICTURES)

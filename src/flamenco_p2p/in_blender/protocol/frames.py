@@ -121,6 +121,13 @@ class HoldFacts(TypedDict, total=False):
     repeats: Sequence[tuple[int, int]]
 
 
+class CheckFailure(TypedDict):
+    """A frame has another picture than its key has promised."""
+
+    frame: int
+    changes: Sequence[str]  # those that the key has not noticed, as far as they are known
+
+
 class JumpFacts(TypedDict):
     """What it has cost that a Blender left out frames before the one that follows."""
 

@@ -30,6 +30,7 @@ KEYS_END = "The keys of frames are made."
 FRAME_FINISHED = "This frame of the batch is finished: "  # the paths of its files
 RANGE_PICTURE = "Picture of a range: "  # its path, and `frames.RangeFacts`
 HOLDS = "Holds: "  # `frames.HoldFacts`
+CHECK_FAILED = "A check has found a difference: "  # `frames.CheckFailure`
 FRAME_KEY = "Key of a frame: "  # the frame, its `keys.KeySet`, and their maker
 RAW_PASSES = "Raw passes: "  # `raw_passes.PassFacts`
 OPENED_FILES = "Opened files: "  # for each, its name, its size, and its time in milliseconds

@@ -27,4 +27,3 @@ ConversionAnswer = TypedDict(
 
 class ComparisonRequest(TypedDict):
     pairs: list[tuple[str, str]]  # of paths
-    across_devices: bool  # two devices may have rendered a pair

@@ -18,6 +18,7 @@ class PassRequest(TypedDict):
     folder: str
     room_bytes: int  # for new ones
     names: Sequence[tuple[int, str]]  # frames, each with the passes to finish it from
+    checked: Sequence[int]  # these frames are rendered all the same, and compared with their passes
     submitted: Sequence[tuple[str, int, int]]  # the shared files, as `shared_files.FileVersion`
 
 

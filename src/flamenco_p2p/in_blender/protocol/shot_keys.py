@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import TypedDict
 
 from .keys import KeySet
+from .miniatures import MiniatureRequest
 
 
 class KeyRequest(TypedDict):
@@ -20,6 +21,7 @@ class KeyRequest(TypedDict):
     format: str
     addons: dict[str, str]  # the titles of those that machines must have themselves, by module
     answer_path: str
+    miniatures: MiniatureRequest | None
 
 
 class PixelFormat(TypedDict):
@@ -38,3 +40,5 @@ class KeyAnswer(TypedDict):
     can_finish_again: bool  # from raw passes
     stamps: dict[int, dict[str, str]]  # the metadata that depends on the frame, if it is known
     obstacle: str
+    miniatures: list[int]  # the frames that have got one
+    working_s: float  # on the frames, without the time for opening the file

@@ -7,12 +7,14 @@ from collections.abc import Sequence
 from typing import Any
 
 from ..console import print_lines
+from ..devices.device_choice import count_cards
 from ..protocol import lines
 from ..protocol.raw_passes import PassFacts, PassRequest
 from ..protocol.shared_files import FileVersion, was_saved_again
 from ..rendering.frame_sequence import FrameSequence
 from .finishing import Finisher, intact_passes
 from .limits import why_no_passes
+from .pass_check import PassCheck
 from .pass_file import PassFile
 from .saving import PassSaver
 
@@ -27,10 +29,14 @@ class FramePasses:
         self._obstacle = why_no_passes(scene)
         self._saver = PassSaver(scene)
         self._finisher = Finisher(scene)
+        self._check = PassCheck()
 
     async def prepare(self, frame: int, request: PassRequest | None) -> bool:
         """Set Blender up for a frame; return whether it is finished again instead of rendered."""
-        file = self._passes_for(frame, request) if request is not None else None
+        file = None
+        if request is not None:
+            is_ordered = frame in request["checked"]
+            file = self._check.begin(self._passes_for(frame, request), is_ordered=is_ordered)
         if file is None:
             await self.use_own_engine()
         else:
@@ -39,7 +45,8 @@ class FramePasses:
             self._finisher.use(file)
             print_lines(f"Frame {frame} is finished again from its raw passes.")
         was_saving = self._saver.is_saving
-        self._saver.prepare(None if file or self._why_not() else request)
+        may_save = not (file or self._why_not())
+        self._saver.prepare(request if may_save else None, is_check=self._check.is_running)
         if self._saver.is_saving != was_saving:
             await self._sequence.close()
         return file is not None
@@ -54,7 +61,13 @@ class FramePasses:
         if request is None:
             return
         is_finished = self._finisher.is_open
-        name = dict(request["names"])[frame] if is_finished else self._saver.keep(request, seconds)
+        has_passed = self._check.is_running and self._check.end(
+            frame, self._saver.written, is_exact=not count_cards(self._scene)
+        )
+        if is_finished or has_passed:
+            name = dict(request["names"])[frame]
+        else:
+            name = self._saver.keep(request, seconds)
         if name:
             facts = PassFacts(frame=frame, name=name, is_finished_again=is_finished)
             print_lines(f"{lines.RAW_PASSES}{json.dumps(facts)}")

@@ -18,7 +18,7 @@ import bpy
 
 from ..protocol.raw_passes import INCOMING_FOLDER, SUFFIX, PassRequest
 from ..temporary_changes import changed
-from .pass_file import digest_of, read_pass_file
+from .pass_file import PassFile, digest_of, read_pass_file
 from .saving_cost import SavingCost
 
 # For each pixel of each view layer and view, until a file shows its size.
@@ -43,16 +43,16 @@ class PassSaver:
         """Whether Blender writes passes. An open animation keeps what it has begun with."""
         return self._incoming is not None
 
-    def prepare(self, request: PassRequest | None) -> None:
-        """Let Blender write the passes of the next frame, if that is allowed and worth it."""
+    def prepare(self, request: PassRequest | None, *, is_check: bool = False) -> None:
+        """Let Blender write the passes of the next frame, if they are checked or worth it."""
         self._delete_incoming()
-        if request is not None and self._can_write and self._cost.goes_on:
+        if request is not None and (is_check or (self._can_write and self._cost.goes_on)):
             folder = Path(request["folder"], INCOMING_FOLDER, uuid.uuid4().hex)
             with suppress(OSError):
                 folder.mkdir(parents=True)
                 self._incoming = folder
                 bpy.context.preferences.filepaths.render_cache_directory = f"{folder}{os.sep}"
-            if not self._has_room(request):
+            if not (is_check or self._has_room(request)):
                 self._delete_incoming()
         if self._scene.render.use_render_cache != self.is_saving:
             self._changes.close()
@@ -65,6 +65,14 @@ class PassSaver:
         self._delete_incoming()
         self._changes.close()
         bpy.context.preferences.filepaths.render_cache_directory = self._own_folder
+
+    def written(self) -> PassFile:
+        """Return the passes of the frame that was saved just now, before `keep`.
+
+        Raises `ValueError` or `OSError` if Blender could not write them.
+        """
+        (path,) = [*self._incoming.iterdir()] if self._incoming else []
+        return read_pass_file(path)
 
     def keep(self, request: PassRequest, frame_s: float) -> str:
         """Take the passes of the frame that was saved just now; return their name, or ""."""

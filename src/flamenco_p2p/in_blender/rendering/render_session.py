@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -226,7 +226,7 @@ class RenderSession:
         stays_open = open_animation.can_stay_open(scene) and not needs_own_calls
         rendered, passes = 0, self._passes
         for frame in frames:
-            is_saved = holds is not None and holds.copy(frame)
+            is_saved = holds is not None and await self._copy(sequence, frame, batch, holds)
             if not is_saved:
                 is_finished_again = await self._prepare(sequence, frame, request, batch, holds)
                 rendered += not is_finished_again
@@ -252,6 +252,16 @@ class RenderSession:
         if batch is None:  # a frame may get its key after a later one
             _print_keys(holds, frames)
         return rendered
+
+    async def _copy(
+        self, sequence: FrameSequence, frame: int, batch: Batch | None, holds: HeldFrames
+    ) -> bool:
+        """Save a held frame as a copy unless the check objects; return whether it was."""
+        if holds.wants_miniatures(frame):
+            if self._passes is not None:
+                await self._passes.use_own_engine()
+            await self._search(sequence, batch, holds, lambda: holds.compare_miniatures(frame))
+        return holds.copy(frame)
 
     async def _prepare(
         self,
@@ -287,11 +297,22 @@ class RenderSession:
     async def _make_keys(
         self, sequence: FrameSequence, frame: int, batch: Batch | None, holds: HeldFrames
     ) -> None:
+        most_s = _LONGEST_KEYS_S if batch is None else _LONGEST_KEYS_IN_BATCH_S
+        await self._search(sequence, batch, holds, lambda: holds.make_keys(frame, most_s))
+
+    async def _search(
+        self,
+        sequence: FrameSequence,
+        batch: Batch | None,
+        holds: HeldFrames,
+        work: Callable[[], None],
+    ) -> None:
+        """Interrupt the animation for keys or miniatures. A crash in these only costs the holds."""
         end_answer(lines.KEYS_BEGIN)
         if batch is not None:  # the node must have that line if Blender crashes
             batch.pass_on()
         await sequence.interrupt()
-        holds.make_keys(frame, _LONGEST_KEYS_S if batch is None else _LONGEST_KEYS_IN_BATCH_S)
+        work()
         if self._files and self._files != files_on_disk():  # keys have read the new content
             holds.give_up("a file has changed during the render")
         end_answer(lines.KEYS_END)

@@ -1,19 +1,24 @@
-"""Make the keys of a shot for a submission, with the settings that workers render it with."""
+"""Make the keys or miniatures of a shot for a submission, with the settings of workers."""
 
 from __future__ import annotations
 
 import json
 import os
 import threading
+import time
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import bpy
 
+from ..check.miniatures import render_miniatures
+from ..check.tolerance import Picture
+from ..devices.device_choice import count_cards
 from ..keys.key_pass import key_maker, make_keys
 from ..overrides import enforcement
 from ..protocol.keys import NoKeys
+from ..protocol.miniatures import Miniature, MiniatureRequest, write_miniature
 from ..protocol.shot_keys import KeyAnswer, KeyRequest, PixelFormat
 from ..raw_passes.limits import why_no_passes
 from ..rendering.scene_settings import set_format
@@ -25,25 +30,55 @@ def answer_and_end(request_path: str) -> None:
     request: KeyRequest = json.loads(Path(request_path).read_bytes())
     _end_with_submission()
     answer = KeyAnswer(
-        maker=key_maker(), keys={}, pixels=None, can_finish_again=False, stamps={}, obstacle=""
+        maker=key_maker(),
+        keys={},
+        pixels=None,
+        can_finish_again=False,
+        stamps={},
+        obstacle="",
+        miniatures=[],
+        working_s=0.0,
     )
     try:
         _require_code_of_workers(request)
         scene = _set_up(request)
-        image = scene.render.image_settings
-        answer["pixels"] = PixelFormat(mode=image.color_mode, depth=int(image.color_depth or 8))
-        answer["can_finish_again"] = not why_no_passes(scene)
-        frames, limit_s = request["frames"], request["limit_s"]
-        keys = make_keys(scene, frames, limit_s, is_earlier=request["is_earlier"])
-        for frame, found in keys.items():
-            answer["keys"][frame] = found.keys
-            with suppress(ValueError):
-                stamps = frame_stamps(scene, frame).items()
-                answer["stamps"][frame] = {name.decode(): text.decode() for name, text in stamps}
+        began_s = time.perf_counter()
+        if (miniatures := request["miniatures"]) is None:
+            _add_keys(answer, scene, request)
+        else:
+            _add_miniatures(answer, scene, request, miniatures)
+        answer["working_s"] = time.perf_counter() - began_s
     except NoKeys as obstacle:
         answer["obstacle"] = str(obstacle)
     Path(request["answer_path"]).write_text(json.dumps(answer), encoding="ascii")
     os._exit(0)
+
+
+def _add_keys(answer: KeyAnswer, scene: Any, request: KeyRequest) -> None:
+    image = scene.render.image_settings
+    answer["pixels"] = PixelFormat(mode=image.color_mode, depth=int(image.color_depth or 8))
+    answer["can_finish_again"] = not why_no_passes(scene)
+    frames, limit_s = request["frames"], request["limit_s"]
+    keys = make_keys(scene, frames, limit_s, is_earlier=request["is_earlier"])
+    for frame, found in keys.items():
+        answer["keys"][frame] = found.keys
+        with suppress(ValueError):
+            stamps = frame_stamps(scene, frame).items()
+            answer["stamps"][frame] = {name.decode(): text.decode() for name, text in stamps}
+
+
+def _add_miniatures(
+    answer: KeyAnswer, scene: Any, request: KeyRequest, wanted: MiniatureRequest
+) -> None:
+    is_exact = not count_cards(scene)
+
+    def save(frame: int, picture: Picture) -> None:
+        write_miniature(Path(wanted["folder"]), frame, Miniature(picture, is_exact))
+        answer["miniatures"].append(frame)
+
+    with suppress(ValueError):  # full frames are checked instead
+        frames, limit_s = request["frames"], request["limit_s"]
+        render_miniatures(scene, frames, limit_s, save, is_raw=wanted["is_raw"])
 
 
 def _end_with_submission() -> None:

@@ -43,6 +43,7 @@ from flamenco_p2p.rules.errors import (
     tasks_to_describe,
 )
 from flamenco_p2p.rules.frames import saved_again
+from flamenco_p2p.rules.frames.checks import with_edits
 from flamenco_p2p.rules.frames.holds import hold_summary
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.jobs import waiting_reasons
@@ -161,7 +162,9 @@ class JobReports(ManagerPart):
         if job.status is JobStatus.COMPLETED or is_script or job.tally.total <= MAX_TASKS_TO_NAME:
             noted = await self._history.completion_remarks(job.id)
             named = ((self._worker_name(by) if by else "", one) for by, one in noted)
-            notices += group_remarks(named)
+            notices += (
+                with_edits(one, job.spec.check_plan or None) for one in group_remarks(named)
+            )
             notices += await self._remarks_on_shared_files(job)
         if videos.is_made_by_other and is_offered(job, videos):
             notices.append(Notice(OLD_FINAL_VIDEO))

@@ -24,7 +24,7 @@ from flamenco_p2p.farm.errors import FarmError, InternalError, NotManager, Refus
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.jobs import NO_CHANGE, ConditionsChange, Job, JobSpec
 from flamenco_p2p.farm.kept import Keep
-from flamenco_p2p.farm.levels import HOLDS, LATEST_REQUESTS, SETS, SHARED_FILES
+from flamenco_p2p.farm.levels import CHECK_PLANS, HOLDS, LATEST_REQUESTS, SETS, SHARED_FILES
 from flamenco_p2p.farm.notices import Notice, warnings
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.farm.text import normalize_name
@@ -121,13 +121,7 @@ class JobSubmitter(ManagerPart):
 
     async def _store(self, submission: Submission, created_ms: int) -> bool:
         """Compile and store a job; return False if another one has its output path."""
-        job, submitted = submission.job, submission.spec
-        if submitted.holds and await self._reads.level() < HOLDS:  # the frames are the same
-            submitted = structs.replace(submitted, holds=UNSET)
-        if submitted.finish_again:
-            submitted = await self._keeping.with_blender_of_passes(submitted)
-        if submitted.shared_files and await self._reads.level() < SHARED_FILES:
-            submitted = structs.replace(submitted, shared_files=UNSET)
+        job, submitted = submission.job, await self._within_level(submission.spec)
         request = compile_request(job, submitted, created_ms, submission.type_etag)
         async with self._compiler.compile(request) as compiled:
             desired = await self._desired_state(submitted)
@@ -157,6 +151,14 @@ class JobSubmitter(ManagerPart):
             change = jd.SetDesiredState(job=job, desired=now, activity="", cause=Cause.OTHER)
             await self._proposer.propose(change)
         return True
+
+    async def _within_level(self, spec: JobSpec) -> JobSpec:
+        """Return a job without what the farm cannot store yet. Its frames are the same."""
+        level = await self._reads.level()
+        if spec.finish_again:
+            spec = await self._keeping.with_blender_of_passes(spec)
+        levels = {"holds": HOLDS, "shared_files": SHARED_FILES, "check_plan": CHECK_PLANS}
+        return structs.replace(spec, **{name: UNSET for name in levels if level < levels[name]})
 
     async def _desired_state(self, spec: JobSpec) -> DesiredState:
         """A job follows an earlier request to its set; from `LATEST_REQUESTS` on, by its rows."""

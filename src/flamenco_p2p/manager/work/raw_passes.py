@@ -40,7 +40,7 @@ class RawPasses(ManagerPart):
         order = claim.pass_order
         if order is None or rules.may_finish_again(queue.job):
             return order
-        return structs.replace(order, names=())
+        return structs.replace(order, names=(), checked=())
 
     async def _new_order(
         self, queue: Queue, claim: Claim, assignment: Assignment
@@ -52,10 +52,18 @@ class RawPasses(ManagerPart):
         if await self._reads.level() < RAW_PASSES:
             return None
         is_retry = claim.chosen is None or claim.chosen.again  # the passes may be the cause
-        tasks = () if is_retry else (assignment.task.no, *(one.task for one in assignment.batch))
-        owned = filter(None, (queue.passes.frame_of(task, claim.worker) for task in tasks))
-        names = tuple((one.frame, one.name) for one in owned)
-        return PassOrder(names=names, submitted=(spec.shared_files or ()) if names else ())
+        names, checked = [], []
+        for task in (assignment.task.no, *(one.task for one in assignment.batch)):
+            owned = queue.passes.frame_of(task, claim.worker)
+            if is_retry or owned is None or not owned.name:
+                queue.passes.begin_again(task)
+                continue
+            names.append((owned.frame, owned.name))
+            plan = spec.check_plan
+            if plan and (queue.passes.is_first_check(task) or owned.frame in plan.finished_again):
+                checked.append(owned.frame)
+        submitted = (spec.shared_files or ()) if names else ()
+        return PassOrder(names=tuple(names), submitted=submitted, checked=tuple(checked))
 
     async def find_owners(self, queue: Queue) -> None:
         """Give a queue its owners, before any of its tasks is chosen."""
@@ -65,8 +73,25 @@ class RawPasses(ManagerPart):
             self.await_owners(queue)
 
     async def _owned_tasks(self, job: Job) -> list[tuple[tuple[int, int], rules.OwnedFrame]]:
+        frames = await self._frames_with_passes(job) | await self._checked_frames(job)
+        tasks = await self._history.untried_frame_tasks(job) if frames else ()
+        return [(at, frames[some[0]]) for some, at in tasks if len(some) == 1 and some[0] in frames]
+
+    async def _checked_frames(self, job: Job) -> dict[int, rules.OwnedFrame]:
+        checked = job.spec.check_plan.kept if job.spec.check_plan else ()
+        makers = {
+            job_id: await KeptReads(self._reads).makers(JobId(parse_id(job_id) or b""))
+            for job_id in {one.job_id for one in checked}
+        }
+        return {
+            one.frame: rules.OwnedFrame(worker, one.frame)
+            for one in checked
+            if (worker := makers[one.job_id].get(one.earlier_frame))
+        }
+
+    async def _frames_with_passes(self, job: Job) -> dict[int, rules.OwnedFrame]:
         if not (job.spec.finish_again and rules.may_finish_again(job)):
-            return []
+            return {}
         frames: dict[int, rules.OwnedFrame] = {}
         of_jobs: dict[str, dict[int, tuple[rules.OwnedFrame, int]]] = {}
         for source in job.spec.finish_again.sources:
@@ -77,15 +102,15 @@ class RawPasses(ManagerPart):
                 owned, ended_ms = of_jobs[source.job_id].get(frame - source.shift, (None, 0))
                 if owned and ended_ms <= source.until_ms:
                     frames[frame] = owned._replace(frame=frame)
-        tasks = await self._history.untried_frame_tasks(job)
-        return [(at, frames[some[0]]) for some, at in tasks if len(some) == 1 and some[0] in frames]
+        return frames
 
     def await_owners(self, queue: Queue) -> None:
         """Leave tasks only to owners that can work on them now."""
         if not queue.passes:
             return
         job, state = queue.job, self._live_state
-        is_wanted = rules.may_finish_again(job) and self._settings.now.raw_passes
+        has_passes = rules.may_finish_again(job) and self._settings.now.raw_passes
+        is_wanted = has_passes or not job.spec.finish_again  # the owners only have checks then
         awake = map(state.worker, state.awake_workers() if is_wanted else ())
         claims = (one for one in self._claims if one.task.job == job.id)
         queue.passes.await_owners(

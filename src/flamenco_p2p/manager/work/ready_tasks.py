@@ -117,7 +117,7 @@ class ReadyTasks(ManagerPart):
     async def check_pass_owners(self, _now_ms: int) -> None:
         """Give others the frames of machines that have raw passes, but do not work on their job."""
         for queue in self._queues.values():
-            if queue.job.spec.finish_again:
+            if queue.job.spec.finish_again or queue.job.spec.check_plan:
                 self._raw_passes.await_owners(queue)
                 if queue.release_unowned():
                     self._wake_ups.wake(WORK_AVAILABLE)

@@ -124,7 +124,7 @@ class Queue:
         self._tests: list[QueuePosition] = []  # the ready tasks before the pause
         self.holds = HoldOwners()
         self.passes = PassOwners()
-        self.knows_owners = not job.spec.finish_again  # of its raw passes
+        self.knows_owners = not (job.spec.finish_again or job.spec.check_plan)  # in `passes`
         self._owned: set[QueuePosition] = set()  # put aside for the owners of holds or raw passes
         self.segments = Segments()
 

@@ -171,7 +171,7 @@ def rendered_share(job: Job, finished: int) -> float:
 def hold_summary(job: Job, copied: int, saved_s: float, frames: int) -> HoldSummary | None:
     """`frames`: how many the job has, with added ones; 0 if that is unknown."""
     if job.hold_finding is HoldFinding.DIFFERS:
-        sentence = "A frame that seemed held had another picture, so every frame is rendered."
+        sentence = "No frame is copied, as a check has found a difference."
     elif job.hold_finding is HoldFinding.NEEDS_FIXED_SEED:
         sentence = (
             "Some frames differ only in their noise. Without the animated seed (Render Properties"

@@ -1,12 +1,11 @@
-"""Decide where kept frames go, which of them the farm checks, and what people read about them."""
+"""Decide where kept frames go, and what people read about them."""
 
 from __future__ import annotations
 
 import hashlib
 import posixpath
 import re
-from collections.abc import Collection, Iterable, Mapping, Sequence, Set
-from itertools import pairwise
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from msgspec import structs
@@ -28,26 +27,9 @@ from flamenco_p2p.rules.frames.output_files import format_of_frames, output_file
 from flamenco_p2p.rules.jobs.blender_needs import version_fits
 
 COMPARED_FOLDER: Final = "kept-frames"  # in the checkout
-MOST_NEIGHBOURS: Final = 16
-FRAMES_PER_SAMPLE: Final = 200
 _SAME_FILES: Final = ("has_previews", "no_extension")
 
 Settings = Mapping[str, Any]
-
-
-def checked_frames(frames: Sequence[int], proved: Set[int], kept: Set[int]) -> set[int]:
-    """Return the kept frames to render as a check: the neighbours of changed ones, and a sample.
-
-    `frames`: all of the job, in order. Some `proved` ones may have no files to keep.
-    """
-    borders = (pair for pair in pairwise(frames) if len(proved & {*pair}) == 1)
-    neighbours = _spread(sorted(kept & {one for pair in borders for one in pair}), MOST_NEIGHBOURS)
-    return neighbours | _spread(sorted(kept - neighbours), 1 + len(kept) // FRAMES_PER_SAMPLE)
-
-
-def _spread(frames: Sequence[int], count: int) -> set[int]:
-    places = ((2 * at + 1) * len(frames) // (2 * count) for at in range(count))
-    return {frames[at] for at in places} if frames else set()
 
 
 def with_task_for_each_frame(settings: Settings) -> dict[str, Any]:

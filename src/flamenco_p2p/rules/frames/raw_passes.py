@@ -1,7 +1,8 @@
 """Decide which frames are finished again from raw passes, and which machine gets them.
 
 Only the machine that has rendered a frame has its passes, so it *owns* the frame's task in a later
-version. This only saves time: whichever machine lacks the passes renders the frame.
+version. This only saves time: whichever machine lacks the passes renders the frame. Likewise, a
+machine owns the check of a picture that it has made, as another device would add its own noise.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ PATIENCE_S: Final = 3.0  # for an owner that is there, but has no task of the jo
 class OwnedFrame(NamedTuple):
     worker: WorkerId
     frame: int
-    name: str  # of its passes
+    name: str = ""  # of its passes; "" for the check of a kept frame
 
 
 def pass_sources(frames: Mapping[int, tuple[str, FinishedFrame]]) -> list[PassSource]:
@@ -52,7 +53,7 @@ def may_finish_again(job: Job) -> bool:
 
 
 class PassOwners:
-    """The unfinished tasks of a job for which some machine has raw passes."""
+    """The unfinished tasks of a job for which some machine has raw passes, or made a picture."""
 
     def __init__(self, tasks: Iterable[tuple[Position, OwnedFrame]] = ()) -> None:
         self._frames: dict[int, OwnedFrame] = {}  # by task
@@ -62,6 +63,7 @@ class PassOwners:
             self._tasks[owned.worker][position[1]] = position
         self._seen_s: dict[WorkerId, float] = {}  # when each owner last had a task of the job
         self._awaited: Set[WorkerId] = frozenset()
+        self._first_check: int | None = None  # a task
 
     def __bool__(self) -> bool:
         return any(self._tasks.values())
@@ -69,6 +71,17 @@ class PassOwners:
     def frame_of(self, task: int, worker: WorkerId) -> OwnedFrame | None:
         owned = self._frames.get(task)
         return owned if owned and owned.worker == worker else None
+
+    def is_first_check(self, task: int) -> bool:
+        """Return whether a task that gets raw passes is the first one, which is always checked."""
+        if self._first_check is None:
+            self._first_check = task
+        return task == self._first_check
+
+    def begin_again(self, task: int) -> None:
+        """Note that a task is rendered without its passes, so that it checks nothing."""
+        if task == self._first_check:
+            self._first_check = None
 
     def tasks_of(self, worker: WorkerId) -> Iterable[Position]:
         return self._tasks.get(worker, {}).values()

@@ -56,16 +56,21 @@ def disproved(
 ) -> tuple[int, ...]:
     """Return all tasks that rest on keys, if a frame has another picture than its key has said.
 
-    Frames that were being finished again at that moment follow when they arrive.
+    Frames that were being finished again at that moment follow when they arrive, by the job's
+    epoch. So that rises even if no task is returned.
     """
-    if not job.keeps:
+    if not (job.keeps or job.check_plan):
         return ()
     results = (decision, *(decision.batch if isinstance(decision, jd.CompleteWithResults) else ()))
     completions = [one.completion for one in results if one.completion]
     differs = any(notice.code == KEPT_DIFFERS for one in completions for notice in one.notices)
     is_late = job.epoch > FIRST_EPOCH and any(one.finished_again for one in completions)
     rows = work.db.execute(tasks.TASKS["finished_again"], (job.id,)) if differs or is_late else ()
-    return (*(no for (no,) in rows), *(_kept_tasks(work, job) if differs else ()))
+    numbers = (*(no for (no,) in rows), *(_kept_tasks(work, job) if differs else ()))
+    if differs and job.check_plan and not numbers and job.epoch == FIRST_EPOCH:
+        job.epoch += 1
+        work.mark_changed(job)
+    return numbers
 
 
 def _kept_tasks(work: UnitOfWork, job: JobRow) -> tuple[int, ...]:

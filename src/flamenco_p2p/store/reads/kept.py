@@ -8,7 +8,7 @@ import msgspec
 
 from flamenco_p2p.farm.completion import KeptSource
 from flamenco_p2p.farm.files import OutputFile
-from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.kept import FinishedFrame
 from flamenco_p2p.rules.frames.blender_arguments import FrameNames
 from flamenco_p2p.rules.frames.frame_state import FrameState, by_frame
@@ -73,6 +73,17 @@ class KeptReads(Reads):
             for frame, state in by_frame(frame_states(db, job)).items()
             if state.worker and not state.is_earlier and (name := _pass_names(state).get(frame))
         }
+
+    @query
+    def makers(self, db: sqlite3.Connection, job: JobId) -> dict[int, WorkerId]:
+        """Return who has rendered a job's frames; for kept ones, that number in their source."""
+        states = by_frame(frame_states(db, job))
+        sources = {one.completion.kept.job for one in states.values() if one.completion.kept}
+        earlier = {source: by_frame(frame_states(db, source)) for source in sources}
+        for frame, state in states.items():
+            if kept := state.completion.kept:
+                states[frame] = earlier[kept.job].get(frame, state)
+        return {frame: state.worker for frame, state in states.items() if state.worker}
 
     @query
     def finished_again(self, db: sqlite3.Connection, job: JobId) -> int:

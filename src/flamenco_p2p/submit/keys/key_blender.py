@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
@@ -15,12 +16,14 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.artist_profile import profile_of_checkout
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
+from flamenco_p2p.in_blender.protocol.miniatures import MiniatureRequest
 from flamenco_p2p.in_blender.protocol.shot_keys import KeyAnswer, KeyRequest
 from flamenco_p2p.rules.files.transfer_mode import CHECKOUT_REFERENCE
 from flamenco_p2p.rules.frames.output_files import format_of_frames, saves_only_passes
@@ -56,15 +59,30 @@ class _Setup(NamedTuple):
 
 @dataclass(eq=False)
 class KeyBlender:
+    """`opening_s`: how long Blender has last needed to start and open a version."""
+
     _program: Sequence[str]
     _context: SubmissionContext
+    opening_s: float = math.inf
 
     @property
     def opens_stored_files(self) -> bool:
         return self._context.workspaces is not None
 
+    async def render_miniatures(
+        self, files: ShotFiles, frames: Sequence[int], limit_s: float, wanted: MiniatureRequest
+    ) -> list[int]:
+        """Return the first frames, which have got a miniature; none if Blender fails."""
+        answer = await self.ask(files, frames, limit_s, miniatures=wanted) if frames else None
+        return answer["miniatures"] if answer else []
+
     async def ask(
-        self, files: ShotFiles, frames: Sequence[int], limit_s: float
+        self,
+        files: ShotFiles,
+        frames: Sequence[int],
+        limit_s: float,
+        *,
+        miniatures: MiniatureRequest | None = None,
     ) -> KeyAnswer | None:
         """Return the keys of the first frames; None if the files are gone, or Blender fails."""
         if not self._program:
@@ -75,6 +93,7 @@ class KeyBlender:
                 self._laid_out(files, folder.name) as setup,
             ):
                 request = _request(files, setup, frames, limit_s, folder / "answer.json")
+                request["miniatures"] = miniatures
                 return await self._run(files, setup, request, folder)
         except (FarmError, OSError) as error:
             log.info("no keys of “%s”: %r", files.source.wanted.blendfile, error)
@@ -104,6 +123,7 @@ class KeyBlender:
         await asyncio.to_thread(request_path.write_bytes, msgspec.json.encode(request))
         argv = [*setup.prefix, *self._program, *self._opening_arguments(files, setup)]
         argv += call_arguments(calls.write_shot_keys, str(request_path))
+        began_s = clock.steady_s()
         async with (
             running_blender(argv, output, setup.variables) as process,
             idle_timeout(IDLE_S) as watch,
@@ -116,6 +136,8 @@ class KeyBlender:
         if answer is None:
             end = (await asyncio.to_thread(output.read_bytes))[-_LOGGED_BYTES:]
             log.warning("Blender has made no keys: %s", end.decode(errors="replace"))
+        else:
+            self.opening_s = clock.steady_s() - began_s - answer["working_s"]
         return answer
 
     def _opening_arguments(self, files: ShotFiles, setup: _Setup) -> list[str]:
@@ -152,4 +174,5 @@ def _request(
         format=format_of_frames(settings),
         addons={one.module: one.title or one.module for one in addons},
         answer_path=str(answer),
+        miniatures=None,
     )

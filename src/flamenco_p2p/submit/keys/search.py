@@ -54,7 +54,7 @@ class KeySearch:
                 read_keys, self._comparison.sources, job_id
             )
         last, *older = self._versions
-        count, frame_s = len(self._new.source.frames), self._frame_s()
+        count, frame_s = len(self._new.source.frames), self.frame_s()
         left_s = _countdown(lambda: rules.time_for_keys_s(count, len(self._found()), frame_s))
         await self._begin_side_by_side(last, left_s())
         while not self.obstacle and (limit_s := left_s() / 2) > 0:
@@ -105,12 +105,22 @@ class KeySearch:
         found = rules.known_pictures(own, earlier, may_move=own)
         return {frame: (job, with_passes[job][old]) for frame, (job, old) in found.items()}
 
-    def decided_frames(self, job_id: str) -> set[int]:
-        """Return the frames that have a key both now and in an earlier job."""
-        versions = (one for one in self._versions if one.source.job_id == job_id)
-        return {frame for one in versions for frame in self.keys.keys() & self._keys_of(one)}
+    def compared_frames(self, job_id: str) -> dict[int, bool]:
+        """Return the frames that have a key now and in an earlier job, and whether it is equal."""
+        return {
+            frame: keys.of_file == self.keys[frame].of_file
+            for version in self._versions
+            if version.source.job_id == job_id
+            for frame, keys in self._keys_of(version).items()
+            if frame in self.keys
+        }
 
-    def _frame_s(self) -> float:
+    async def files_of(self, job_id: str) -> list[ShotFiles]:
+        """Return where an earlier version's files may still be. Raises `FarmError`."""
+        (source,) = (one.source for one in self._versions if one.source.job_id == job_id)
+        return await files_of(self._comparison, source, has_store=self._blender.opens_stored_files)
+
+    def frame_s(self) -> float:
         """Return the mean render time of the last version that has rendered anything."""
         for version in self._versions:
             rendered = (one for one in version.finished.frames if not one.is_finished_again)
@@ -175,10 +185,10 @@ class KeySearch:
         return await self._make_keys_of(version, frames, limit_s)
 
     async def _make_keys_of(self, version: Version, frames: set[int], limit_s: float) -> bool:
-        job_id, has_store = version.source.job_id, self._blender.opens_stored_files
-        for files in await files_of(self._comparison, version.source, has_store=has_store):
+        job_id = version.source.job_id
+        for files in await self.files_of(job_id):
             answer = await self._blender.ask(files, rules.spread_order(frames), limit_s)
-            if answer and answer["keys"] and await self._is_unchanged(files):
+            if answer and answer["keys"] and await self.is_unchanged(files):
                 keys = self._made[job_id].of_maker(answer["maker"]) | answer["keys"]
                 stored = self._made[job_id] = StoredKeys(answer["maker"], keys)
                 await asyncio.to_thread(save_keys, self._comparison.sources, job_id, stored)
@@ -186,7 +196,7 @@ class KeySearch:
         self._given_up.add(job_id)
         return False
 
-    async def _is_unchanged(self, files: ShotFiles) -> bool:
+    async def is_unchanged(self, files: ShotFiles) -> bool:
         """The artist may save while Blender reads from their folder."""
         if files.manifest is not None:
             return True

@@ -84,20 +84,14 @@ def _write_request(folder: Path, wanted: Conversion) -> None:
     (folder / REQUEST_FILE).write_bytes(json.encode(request))
 
 
-async def have_same_pixels(
-    pairs: Iterable[tuple[Path, Path]], programs: Programs, *, on_card: bool
+async def look_the_same(
+    pairs: Iterable[tuple[Path, Path]], programs: Programs, *, is_exact: bool = False
 ) -> bool:
-    """Compare files of one device; a card's with the tolerance of holds. Raises `OSError`."""
+    """Compare files as `check/tolerance.look_alike` does. Raises `OSError`."""
     differing = await asyncio.to_thread(_differing, pairs)
-    if not (differing and on_card):
+    if not differing or is_exact:
         return not differing
-    return await _compare({"pairs": differing, "across_devices": False}, programs)
-
-
-async def look_the_same(pairs: Iterable[tuple[Path, Path]], programs: Programs) -> bool:
-    """Compare files that different devices may have rendered. Raises `OSError`."""
-    differing = await asyncio.to_thread(_differing, pairs)
-    return not differing or await _compare({"pairs": differing, "across_devices": True}, programs)
+    return await _compare({"pairs": differing}, programs)
 
 
 def _differing(pairs: Iterable[tuple[Path, Path]]) -> list[tuple[str, str]]:

@@ -306,7 +306,13 @@ async def _pass_request(context: CommandContext) -> PassRequest | None:
         return None
     folder, room_bytes = await context.file_provider.room_for_raw_passes()
     submitted = [one.version for one in order.submitted]
-    return PassRequest(folder=folder, room_bytes=room_bytes, names=order.names, submitted=submitted)
+    return PassRequest(
+        folder=folder,
+        room_bytes=room_bytes,
+        names=order.names,
+        checked=order.checked,
+        submitted=submitted,
+    )
 
 
 def _image_request(

@@ -18,7 +18,7 @@ from typing import Final
 import msgspec
 
 from flamenco_p2p.clock import steady_s
-from flamenco_p2p.farm.holds import HoldReport
+from flamenco_p2p.farm.holds import HoldFinding, HoldReport
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.notices import Notice, errors, remarks, said
 from flamenco_p2p.files.artifacts.previews import ShownRange
@@ -28,10 +28,12 @@ from flamenco_p2p.in_blender.protocol import lines
 from flamenco_p2p.in_blender.protocol.frames import (
     GAVE_UP_STATUS,
     NO_REQUESTS_STATUS,
+    CheckFailure,
     JumpFacts,
     RenderRequest,
 )
 from flamenco_p2p.rules.files.origins import ORIGINS_PLACE, Origins
+from flamenco_p2p.rules.frames.checks import failure_notice
 from flamenco_p2p.rules.frames.kept import COMPARED_FOLDER
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import read_json
@@ -310,15 +312,8 @@ class BlenderRun:
         if line.startswith(lines.FRAME_FINISHED):
             await self._finish_frame(json.loads(line.removeprefix(lines.FRAME_FINISHED)))
             return
-        if line.startswith(lines.HOLDS) and self._context.hold_order:
-            with suppress(msgspec.DecodeError):  # a script of the file may print anything
-                facts = line.removeprefix(lines.HOLDS)
-                self._context.holds += msgspec.json.decode(facts, type=HoldReport)
-                return
-        if line.startswith(lines.JUMP):
-            with suppress(msgspec.DecodeError):
-                jump = msgspec.json.decode(line.removeprefix(lines.JUMP), type=JumpFacts)
-                self._context.stopwatch.add_jump(jump)
+        with suppress(msgspec.DecodeError):  # a script of the file may print anything
+            if await self._take_facts(line):
                 return
         if line.startswith(lines.RANGE_PICTURE):
             found = msgspec.json.decode(
@@ -345,6 +340,22 @@ class BlenderRun:
             await self._parse_line(line)
         finally:
             await self._context.log(f"pid={self._context.resident_blender.pid} > {line}")
+
+    async def _take_facts(self, line: str) -> bool:
+        """Return whether a line tells of holds, a check or a jump. Raises `DecodeError`."""
+        if line.startswith(lines.HOLDS) and self._context.hold_order:
+            facts = line.removeprefix(lines.HOLDS)
+            self._context.holds += msgspec.json.decode(facts, type=HoldReport)
+        elif line.startswith(lines.CHECK_FAILED):
+            failure = msgspec.json.decode(line.removeprefix(lines.CHECK_FAILED), type=CheckFailure)
+            await self._context.log(f"The check of frame {failure['frame']} has failed.")
+            await self._report_failed_check(failure["changes"])
+        elif line.startswith(lines.JUMP):
+            jump = msgspec.json.decode(line.removeprefix(lines.JUMP), type=JumpFacts)
+            self._context.stopwatch.add_jump(jump)
+        else:
+            return False
+        return True
 
     def _note_evaluating(self, line: str) -> None:
         if earlier := _EARLIER_FRAME.fullmatch(line):
@@ -480,7 +491,13 @@ class BlenderRun:
         saved, folders = self._output.saved, context.folders
         copies = None if folders else copies_folder(self._blendfile, context.job_id)
         if await differs_from_earlier(saved, folders, context.programs, copies):
-            await self._remark(Notice(remarks.KEPT_DIFFERS))
+            await self._report_failed_check()
+
+    async def _report_failed_check(self, changes: Sequence[str] = ()) -> None:
+        """Make the job render all frames, as all kinds of reuse rest on the same keys."""
+        await self._remark(failure_notice(changes))
+        if self._context.hold_order:
+            self._context.holds += HoldReport(finding=HoldFinding.DIFFERS)
 
     async def _report_reads(self, of_frame: Sequence[str] = ()) -> None:
         if self._reads.found:  # most scenes have none

@@ -30,7 +30,7 @@ from flamenco_p2p.system.disk import delete_file
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 from flamenco_p2p.wire.tasks import BatchTask
 from flamenco_p2p.worker.blender.devices import uses_card
-from flamenco_p2p.worker.blender.pictures import have_same_pixels
+from flamenco_p2p.worker.blender.pictures import look_the_same
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.blender_run import OpenBlenderFailed
 from flamenco_p2p.worker.commands.context import CommandContext
@@ -275,7 +275,7 @@ class Comparison(Purpose, CommandContext):
                 on_card = uses_card(self.programs, self.device_need)
                 if self._setting.keeps_pixels and not (
                     usual <= faster
-                    and await have_same_pixels(pairs, self.programs, on_card=on_card)
+                    and await look_the_same(pairs, self.programs, is_exact=not on_card)
                 ):
                     return f"Frame {frame} has other pixels with {self._setting.name}.", 0.0
             except (CommandFailed, OSError) as error:

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from flamenco_p2p.farm.kept import Origin
 from flamenco_p2p.rules.frames import kept
@@ -12,26 +10,6 @@ from flamenco_p2p.rules.frames import kept
 
 def job(path: str, root: str = "/p", **more: object) -> dict:
     return {"render_output_root": root, "render_output_path": path, "format": "PNG", **more}
-
-
-def test_one_changed_range_costs_three_more_frames() -> None:
-    proved = {*range(1, 121)} - {*range(50, 62)}
-    checked = kept.checked_frames(range(1, 121), proved, proved)
-    assert len(checked) == 3
-    assert checked > {49, 62}
-
-
-def test_neighbours_are_those_of_the_job_and_not_of_missing_files() -> None:
-    frames, proved = range(0, 100, 10), {0, 10, 20, 30, 40, 50, 60, 70}
-    assert kept.checked_frames(frames, proved, proved - {10}) == {70, 40}
-
-
-@given(st.sets(st.integers(1, 300)))
-def test_some_kept_frames_are_checked_but_never_many(proved: set[int]) -> None:
-    checked = kept.checked_frames(range(1, 301), proved, proved)
-    assert checked <= proved
-    assert bool(checked) == bool(proved)
-    assert len(checked) <= kept.MOST_NEIGHBOURS + 2
 
 
 @pytest.mark.parametrize(

@@ -9,15 +9,21 @@ def at_opening(script: str) -> str:
 
 
 def in_workers(script: str) -> str:
-    """The same for a script that changes `key_search`. Blender alone does not run it."""
+    """The same for a script that changes `budget` or `key_search`. Blender alone skips it."""
     return at_opening(f"""import os, sys
 if "flamenco_p2p_in_blender" in sys.modules:
+    from flamenco_p2p_in_blender.check import budget
     from flamenco_p2p_in_blender.holds import key_search
     {script}""")
 
 
-FREE_KEYS = in_workers("key_search.KeyBudget._available_s = lambda *_, **__: 1000")
-"""With this change, the speed of the machine does not decide which tiny frames get keys."""
+FREE_KEYS = in_workers(
+    "key_search.KeyBudget._available_s = lambda *_, **__: 1000; budget.SHARE_OF_MINIATURES = 0"
+)
+"""With this change, the speed of the machine decides neither on keys nor on miniatures."""
+
+LONG_FRAMES = in_workers("budget.time_for_miniatures_s = lambda *_: 1000")
+"""With this change, held frames are worth their miniatures, as if each took minutes."""
 
 LOOP = """
 bpy.data.objects["Cube"].driver_add("location", 2).driver.expression = "fmod(frame, 5) / 2"
@@ -44,7 +50,7 @@ bpy.data.objects["Cube"].driver_add("location", 2).driver.expression = "max(0, f
 """
     module = "sys.modules['flamenco_p2p_in_blender.protocol.keys']"
     key = f"{module}.FrameKey({module}.KeySet('a', 'b', 'c'), 'same')"
-    keys = f"key_search.make_keys = lambda _, frames, __: dict.fromkeys(frames, {key})"
+    keys = f"key_search.make_keys = lambda _, frames, *__, **___: dict.fromkeys(frames, {key})"
     return motion + in_workers(keys)
 
 

@@ -180,7 +180,11 @@ bpy.context.object.instance_type, scene.objects["Cube"].parent = "VERTS", bpy.co
 def test_a_blender_that_dies_while_it_makes_keys_fails_no_frame(
     forked_installed: BlenderProgram, tmp_path: Path
 ) -> None:
-    save(forked_installed, tmp_path, in_workers("key_search.make_keys = lambda *_: os._exit(11)"))
+    save(
+        forked_installed,
+        tmp_path,
+        in_workers("key_search.make_keys = lambda *_, **__: os._exit(11)"),
+    )
     context = RecordingContext(Programs((forked_installed,)), hold_order=ORDER)
     run_tasks(context, tmp_path / "held", ["8", "9..11"])
     assert len(list(tmp_path.glob("held/*.png"))) == 4

@@ -1,0 +1,86 @@
+"""Compares miniatures of a new version's frames with those of the earlier frames that they take.
+
+One Blender on this machine renders both, so the machines of the farm do not matter.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import NamedTuple
+
+from flamenco_p2p import clock
+from flamenco_p2p.files.folders import temporary_folder
+from flamenco_p2p.in_blender.check import tolerance
+from flamenco_p2p.in_blender.protocol.miniatures import MiniatureRequest, read_miniature
+from flamenco_p2p.rules.frames.checks import miniature_order
+from flamenco_p2p.rules.frames.keys import Picture
+from flamenco_p2p.submit.keys.key_blender import KeyBlender, ShotFiles
+from flamenco_p2p.submit.keys.search import KeySearch
+
+
+class _Group(NamedTuple):
+    """The frames that one opening of each version compares."""
+
+    job_id: str
+    is_raw: bool
+
+
+@dataclass(eq=False)
+class MiniatureCheck:
+    """One comparison. `confirmed`: frames that look the same. `differing`: one that does not."""
+
+    _blender: KeyBlender
+    _search: KeySearch
+    _new: ShotFiles
+    _folder: Path  # for temporary files
+    confirmed: set[int] = field(default_factory=set)
+    differing: int | None = None
+
+    async def run(
+        self, kept: Mapping[int, Picture], finished_again: Mapping[int, Picture], limit_s: float
+    ) -> None:
+        """Compare as many frames as fit into the time, until one differs. Raises `FarmError`."""
+        groups: dict[_Group, dict[int, int]] = defaultdict(dict)
+        for is_raw, pictures in ((False, kept), (True, finished_again)):
+            for frame, (job_id, earlier) in pictures.items():
+                groups[_Group(job_id, is_raw)][frame] = earlier
+        end_s, left = clock.steady_s() + limit_s, len(kept) + len(finished_again)
+        for group, frames in sorted(groups.items(), key=lambda one: len(one[1])):
+            # Each group has its share of the time that is left, half of it for each version.
+            share_s = (end_s - clock.steady_s()) * len(frames) / left
+            left -= len(frames)
+            rendering_s = share_s / 2 - self._blender.opening_s
+            if self.differing is None and rendering_s > 0:
+                await self._compare(group, frames, rendering_s)
+
+    async def _compare(self, group: _Group, frames: Mapping[int, int], limit_s: float) -> None:
+        """`frames`: each with its earlier number. `limit_s`: for each version."""
+        old = next(iter(await self._search.files_of(group.job_id)), None)
+        if old is None:
+            return
+        order = miniature_order(frames)
+        async with (
+            temporary_folder(self._folder) as of_new,
+            temporary_folder(self._folder) as of_old,
+        ):
+            request = MiniatureRequest(folder=str(of_new), is_raw=group.is_raw)
+            made = await self._blender.render_miniatures(self._new, order, limit_s, request)
+            earlier = [*dict.fromkeys(frames[one] for one in made)]
+            request = MiniatureRequest(folder=str(of_old), is_raw=group.is_raw)
+            both = {*await self._blender.render_miniatures(old, earlier, limit_s, request)}
+            if await self._search.is_unchanged(old):
+                pairs = {one: frames[one] for one in made if frames[one] in both}
+                await asyncio.to_thread(self._judge, pairs, of_new, of_old)
+
+    def _judge(self, pairs: Mapping[int, int], of_new: Path, of_old: Path) -> None:
+        for frame, earlier in sorted(pairs.items()):
+            new, old = read_miniature(of_new, frame), read_miniature(of_old, earlier)
+            is_exact = new.is_exact and old.is_exact
+            if not tolerance.look_alike(old.picture, new.picture, is_exact=is_exact):
+                self.differing = frame
+                return
+            self.confirmed.add(frame)
