@@ -131,15 +131,18 @@ def test_a_frame_is_checked_where_an_edit_has_changed_no_key(
 
 @pytest.mark.usefixtures("short_frames")
 def test_files_keep_no_frame_once_keys_have_disproved_them(farm, versions, tmp_path, monkeypatch):
-    def only_one_frame(files, frame, _keys):
-        return KeySet(*[str(files.is_earlier)] * 3) if frame == 3 else None
+    def one_earlier_key_that_differs(files, frame, keys):
+        if not files.is_earlier:
+            return keys
+        return KeySet(*"abc") if frame == 3 else None
 
-    replace_keys(monkeypatch, only_one_frame)
-    monkeypatch.setattr("flamenco_p2p.rules.frames.keys.time_for_keys_s", lambda *_: 0)
+    replace_keys(monkeypatch, one_earlier_key_that_differs)
     shot = Shot(farm, versions, tmp_path / "shot")
     shot.render()
     shot.save("fixed")
-    assert "kept" not in shot.render(CHANGED)[1]
+    said = farm.run("submit", shot.folder / "shot.blend", *NO_VIDEO, "--no-holds", CHANGED)
+    assert "All frames are rendered" in said
+    assert "evaluates other frames differently" in " ".join(said.split())
 
 
 @pytest.mark.parametrize(
