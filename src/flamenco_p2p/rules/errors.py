@@ -73,6 +73,7 @@ _MESSAGES: Final = {
 }
 _RANKED: Final = [code for name, code in vars(errors).items() if name[0].isupper()]  # its rows
 _OF_MACHINES: Final = frozenset({errors.OUT_OF_MEMORY, errors.DISK_FULL, errors.NO_MODULE})
+_OF_PYTHON: Final = frozenset({errors.SCRIPT, errors.SCRIPT_TO_RUN})
 MEMORY_ERRORS: Final = (errors.OUT_OF_MEMORY, errors.KILLED_FOR_MEMORY, errors.ENDS_PROGRAM)
 _OF_WHOLE_SCENES: Final = (errors.NO_CAMERA, errors.NO_SCENE, errors.NO_FORMAT)
 
@@ -85,7 +86,10 @@ def join_errors(parts: Sequence[Notice], *known: str) -> Notice:
     quoted = [one.values.get(name, "") for one in parts for name in ("text", "why")]
     message = normalize_message(" ".join(map(str, quoted)))
     codes = {code for code, one in _MESSAGES.items() if re.search(one, message, re.IGNORECASE)}
-    codes |= {*known, *(one.code for one in parts)}
+    reported = {*known, *(one.code for one in parts)}
+    if reported & _OF_PYTHON:  # an exception may mention the module `gpu`, whatever the card does
+        codes.discard(errors.CARD_FAILED)
+    codes |= reported
     if codes & _OF_MACHINES:  # the script itself may be right
         codes.discard(errors.SCRIPT_TO_RUN)
     code, *others = [one for one in _RANKED if one in codes] or [errors.UNKNOWN]

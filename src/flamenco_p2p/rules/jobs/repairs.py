@@ -30,17 +30,18 @@ _LABELS: Final = {
     RepairKind.MEMORY: "Render with smaller textures",
     RepairKind.SAMPLES: "Render with half the samples",
 }
+_CYCLES_WANTED_CARD: Final = (
+    errors.NO_CARD, errors.NO_OSL_CARD, errors.CARD_TOO_SMALL, errors.USED_CARD,
+)  # fmt: skip
+"""With these errors, a worker has seen that Cycles was set to a graphics card."""
 _ERRORS: Final = {  # that each may fix, the best first
     RepairKind.CAMERA: (errors.NO_CAMERA,),
     RepairKind.DENOISER: (errors.NO_DENOISER,),
-    RepairKind.CPU: (
-        errors.NO_CARD, errors.NO_OSL_CARD, errors.CARD_TOO_SMALL, errors.CARD_FAILED,
-        errors.USED_CARD,
-    ),
+    RepairKind.CPU: (*_CYCLES_WANTED_CARD, errors.CARD_FAILED),
     RepairKind.MEMORY: MEMORY_ERRORS,
     RepairKind.SAMPLES: (errors.TIME_LIMIT,),
     RepairKind.AGAIN: (errors.MISSING_FILE,),
-}  # fmt: skip
+}
 _TEXTURE_LIMIT: Final = "cycles.texture_limit_render"
 _TEXTURE_SIZES: Final = (2048, 1024, 512)  # one after the other, while memory runs out
 _SAMPLE_PROPERTIES: Final = ("cycles.samples", "eevee.taa_render_samples")
@@ -81,12 +82,22 @@ def repair_of_failure(error: Notice, job: Job) -> Repair | None:
         needs_overrides = kind not in (RepairKind.AGAIN, RepairKind.CPU)
         if needs_overrides and overrides.items() <= job.spec.overrides.items():
             continue
-        if kind is RepairKind.CPU and job.spec.device.cpu_allowed:
+        if kind is RepairKind.CPU and not _would_leave_cards(error, job):
             continue
         if kind is RepairKind.AGAIN and job.spec.checkout and needs_new_file(error):
             continue  # the job has copies
         return Repair(kind=kind, label=_LABELS[kind].format(camera=overrides.get("camera")))
     return None
+
+
+def _would_leave_cards(error: Notice, job: Job) -> bool:
+    """Return whether allowing processors changes a job. Only Cycles on cards can move to them."""
+    need = job.spec.overridden_device
+    if need.cpu_allowed:
+        return False
+    # A scene that the farm has read needs at least its engine. Any other one may be set to GPU.
+    is_scene_known = need.eevee or bool(need.features)
+    return need.gpu or not is_scene_known or error.concerns(*_CYCLES_WANTED_CARD)
 
 
 def overrides_of(kind: RepairKind, job: Job) -> Overrides:
