@@ -16,6 +16,7 @@ from flamenco_p2p.farm.ids import UUID, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import ErrorGroup, Failure
 from flamenco_p2p.farm.notices import Notice, errors, remarks, words
 from flamenco_p2p.farm.text import end_sentence, join_names
+from flamenco_p2p.in_blender.protocol.lines import AddonFailure, addon_fails
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 
 MAX_MESSAGE_LENGTH: Final = 300
@@ -57,8 +58,17 @@ STRICT_CHECK_MESSAGES: Final = (
 _VERIFY_FAILED: Final = re.compile(r"certificate verify failed: (.*?)(?: \(_ssl\.c.*)?$", re.DOTALL)
 
 
+ADDON_ERRORS: Final = {
+    errors.ADDON_WINDOW: AddonFailure.WINDOW,
+    errors.ADDON_OFFLINE: AddonFailure.OFFLINE,
+    errors.ADDON_DOWNLOAD: AddonFailure.DOWNLOAD,
+    errors.ADDON_MODULE: AddonFailure.MODULE,
+    errors.ADDON_FAILS: AddonFailure.OTHER,
+}
+
 # What Blender, Python, FFmpeg, the system and Flamenco's worker say; case is ignored.
 _MESSAGES: Final = {
+    **{code: addon_fails("[^”]*", failure) for code, failure in ADDON_ERRORS.items()},
     errors.OUT_OF_MEMORY: r"out of memory|memoryerror|bad_alloc",
     errors.DISK_FULL: r"no space left|disk (?:is )?full|\bdisk\b.* is full|no room left|"
     r"quota exceeded",
@@ -76,6 +86,8 @@ _OF_MACHINES: Final = frozenset({errors.OUT_OF_MEMORY, errors.DISK_FULL, errors.
 _OF_PYTHON: Final = frozenset({errors.SCRIPT, errors.SCRIPT_TO_RUN})
 MEMORY_ERRORS: Final = (errors.OUT_OF_MEMORY, errors.KILLED_FOR_MEMORY, errors.ENDS_PROGRAM)
 _OF_WHOLE_SCENES: Final = (errors.NO_CAMERA, errors.NO_SCENE, errors.NO_FORMAT)
+# A download may succeed later or elsewhere, also one that has only left a module missing.
+_OF_COPIED_ADDONS: Final = (errors.ADDON_WINDOW, errors.ADDON_OFFLINE, errors.ADDON_FAILS)
 
 
 def join_errors(parts: Sequence[Notice], *known: str) -> Notice:
@@ -238,7 +250,7 @@ def remedy_for(error: Notice, machines: Sequence[str] = ()) -> str:
 
 def needs_new_file(error: Notice) -> bool:
     """Return whether no machine can ever render the job's file: trying again does not help."""
-    return error.code in (*_OF_WHOLE_SCENES, errors.SCRIPT, errors.SCRIPT_TO_RUN)
+    return error.code in (*_OF_WHOLE_SCENES, *_OF_PYTHON, *_OF_COPIED_ADDONS)
 
 
 def concerns_whole_scene(error: Notice) -> bool:

@@ -16,6 +16,7 @@ _REPORTS = "rendering#what-blender-reports"
 _BUILD = "rendering#what-blender-was-built-without"
 _CARDS = "blender#will-it-use-my-graphics-card"
 _DISK = "files#my-disk-is-full"
+_ADDONS = "paths#add-ons"
 _MISSING = "blender#missing-textures-and-other-warnings"
 
 _IN_BLENDER = "In Blender, %s, save the file, and submit the job again."
@@ -25,6 +26,10 @@ _DRIVER = "Restart {machines} and update the graphics driver, or render on the C
 _MORE_MEMORY = "Give the job the tag of machines with more memory, or simplify the scene."
 _NEWER = "On {machines}, install the Blender version that saved the file."
 _PROVIDE = "Make the file available on {machines}, or pack it into the .blend."
+_INSTALL_ADDON = (
+    "install the add-on on {machines}, let it download there once in Blender's window, and submit "
+    "the job without add-ons."
+)
 _READ_LOG = "Read the end of its log, and check that the machine is still on."
 _SCRIPT = "A Python script of the job failed in Blender: {why}"
 _KILLED = "Blender was ended from outside ({signal})"
@@ -36,6 +41,24 @@ OVERRIDE_FAILS = row("override-fails", "An override does not hold", "",
     _FAILS)
 OVERRIDE_REMOVED = row("override-removed", "An override was removed", "",
     "Set it again, or submit the job again without it.", _FAILS)
+
+# An add-on that the job has brought along cannot be enabled. `SCRIPT` applies besides.
+ADDON_WINDOW = row("addon-window", "An add-on needs Blender's window", "",
+    "The farm renders without a window, on any device. Get a version of the add-on that works in "
+    "background mode. Or bake what it does, and submit the job without it.", _ADDONS)
+ADDON_OFFLINE = row("addon-offline", "An add-on needs Blender's online access", "",
+    "Copied add-ons always run with “Allow Online Access” off. So " + _INSTALL_ADDON, _ADDONS)
+ADDON_DOWNLOAD = row("addon-download", "An add-on has failed to connect or download", "",
+    "Let {machines} reach the internet or the add-on's server, and try again. Or " + _INSTALL_ADDON,
+    _ADDONS)
+ADDON_MODULE = row("addon-module", "An add-on lacks a Python module", "",
+    "Modules that an add-on has downloaded, such as its engine, may not be copied with it. Put "
+    "their .whl files into the add-on's folder “wheels”, and submit the job again. Or "
+    + _INSTALL_ADDON, _ADDONS)
+ADDON_FAILS = row("addon-fails", "An add-on does not work on the farm", "",
+    "Update the add-on, or submit the job without it. If it only fails as a copy, install it on "
+    "{machines}.", _ADDONS)
+
 SCRIPT_TO_RUN = row("script-to-run", "The job's script has failed", _SCRIPT,
     "Fix the script, and submit the job again.", _REPORTS)
 NO_CAMERA = row("no-camera", "The scene has no camera", "",

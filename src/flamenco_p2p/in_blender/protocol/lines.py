@@ -81,6 +81,21 @@ def node_not_delivered(node: str, why: str) -> str:
     return f"The files of the node {node} are not delivered: {why}"
 
 
+class AddonFailure(str, Enum):
+    """Why an add-on cannot be enabled. Stored errors have these words, so they never change."""
+
+    WINDOW = "needs Blender's window"
+    OFFLINE = "needs Blender's online access"
+    DOWNLOAD = "has failed to connect or download"
+    MODULE = "lacks a Python module"
+    OTHER = "does not work here"
+
+
+def addon_fails(title: str, failure: AddonFailure) -> str:
+    """Return the beginning of the exception with which Blender ends, as an add-on has failed."""
+    return f"the add-on “{title}” {failure.value}: "
+
+
 class Observed(str, Enum):
     """What Blender has seen scripts and nodes do with files. The comments name the values."""
 

@@ -16,6 +16,9 @@ from typing import Any
 
 import bpy
 
+from ..protocol import lines
+from .addon_failures import diagnose
+
 _ADDONS_FOLDER = "addons"
 _SYSTEMS = {"linux": "linux", "darwin": "macosx", "win32": "win"}  # as in the names of wheels
 
@@ -31,7 +34,8 @@ def use_profile(description: str) -> None:
             _enable(path.with_name(_ADDONS_FOLDER), name, addon.get("preferences", {}))
         except Exception as error:
             title = addon.get("title") or name
-            raise RuntimeError(f"the add-on “{title}” does not work here: {error!r}") from error
+            failure, cause = diagnose(error, name)
+            raise RuntimeError(f"{lines.addon_fails(title, failure)}{cause!r}") from error
 
 
 def _enable(folder: Path, name: str, preferences: dict[str, Any]) -> None:

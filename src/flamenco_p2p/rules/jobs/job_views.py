@@ -39,7 +39,7 @@ from flamenco_p2p.farm.notices.errors import SCRIPT, SCRIPT_TO_RUN
 from flamenco_p2p.farm.stalls import AwaitedTransfers
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import count_noun, end_sentence
-from flamenco_p2p.rules.errors import cause_in, needs_new_file, remedy_for, unrepeated
+from flamenco_p2p.rules.errors import ADDON_ERRORS, cause_in, needs_new_file, remedy_for, unrepeated
 from flamenco_p2p.rules.frames.kept import kept_notice
 from flamenco_p2p.rules.jobs.awaited_transfers import (
     delivered_summary,
@@ -58,7 +58,7 @@ MAX_PRIORITY: Final = 100
 _MAY_REPAIR: Final = (*SCHEDULABLE, JobStatus.FAILED)  # a repair would resume the others
 _USUAL: Final = {WorkerCode.OFFLINE, WorkerCode.BUSY, WorkerCode.RUNNING, WorkerCode.FREE}
 _NAMED_IF_IN_USE: Final = {WorkerCode.IN_USE, WorkerCode.OFFLINE, WorkerCode.ASLEEP}
-_QUOTING_PYTHON: Final = (SCRIPT, SCRIPT_TO_RUN)
+_QUOTING_PYTHON: Final = (SCRIPT, SCRIPT_TO_RUN, *ADDON_ERRORS)
 _SETTLED: Final = (codes.KEPT, codes.FINISHED_AGAIN, codes.FINAL_VIDEO)  # nothing is left to do
 _WAYS_OUT: Final = {
     Code.HELD_UP: Action(ActionKind.CONTINUE, "Continue anyway"),
