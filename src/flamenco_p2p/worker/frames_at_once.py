@@ -47,6 +47,7 @@ class FrameCost(NamedTuple):
     cards: int = 0
     draws: bool = False  # with EEVEE or Workbench
     start_s: float = 0.0  # what a new Blender's first frame takes in addition
+    card_assists: bool = False  # the processor renders, and a card composites or draws
 
 
 class _Sample(NamedTuple):
@@ -165,7 +166,12 @@ class FramesAtOnce:
         """Try one count, at once: Cycles gains with each card and each idle core."""
         wanted = cost.cards or 1 + max(round(room_in_cores), int(room_in_cores >= _LEAST_ROOM))
         count = min(wanted, 1 + room_for_more, MOST)
-        if count == 1:
+        if count > 1 and cost.card_assists:
+            self.watches_card = True
+            if self._card_share is None:
+                return  # the next measurement looks again
+            count = min(count, _fitting_on_card(self._card_share, 1))
+        if count <= 1:
             self._settle(1)
         else:
             self._try(count)

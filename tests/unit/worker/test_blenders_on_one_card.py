@@ -182,3 +182,36 @@ def test_a_pause_is_not_taken_for_the_pace_of_one_blender() -> None:
     machine.now_s += 600
     machine.rule.time_frames("job", None)
     assert machine.draw(99) == [1, 2, 1]
+
+
+def render_with_assisting_card(
+    rule: FramesAtOnce, share_of_each: float, *, used_cores: float = 1.0, began_s: float = 0.0
+) -> int:
+    """Render frames of a second with the processor, and return the count that the rule wants."""
+    rule.begin("job")
+    cost = FrameCost(1.0, used_cores, card_assists=True)
+    now_s = began_s
+    for _ in range(100):
+        now_s += 1 / rule.count
+        rule.add_card_memory(rule.count * share_of_each, rule.count)
+        rule.add("job", cost, ended_s=now_s, running=rule.count, room_for_more=100)
+    return rule.count
+
+
+@pytest.mark.parametrize(("share", "count"), [(0.9, 1), (0.5, 1), (0.25, 3), (0.01, 4), (0.0, 4)])
+def test_processors_get_only_as_many_blenders_as_their_assisting_card_holds(
+    share: float, count: int
+) -> None:
+    assert render_with_assisting_card(FramesAtOnce(64), share) == count
+
+
+def test_processors_get_fewer_blenders_when_their_assisting_card_fills() -> None:
+    rule = FramesAtOnce(64)
+    assert render_with_assisting_card(rule, 0.1) == 4
+    assert render_with_assisting_card(rule, 0.24, began_s=100) == 1
+
+
+def test_an_assisting_card_is_not_watched_if_one_blender_fills_the_processor() -> None:
+    rule = FramesAtOnce(8)
+    assert render_with_assisting_card(rule, 0.1, used_cores=8) == 1
+    assert not rule.watches_card

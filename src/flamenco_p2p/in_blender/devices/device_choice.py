@@ -16,10 +16,10 @@ import bpy
 from ..console import print_lines
 from ..handlers import forgets_frames
 from ..protocol import lines
-from ..scene import compositor
+from ..scene import compositor, grease_pencil
 from ..scene.sequencer import all_strips
 from ..tables.engines import DRAWING_ENGINES
-from .device_list import card_name, cards_of_type, cycles_preferences
+from .device_list import card_name, cards_of_type, cycles_preferences, has_drawn_on_card
 
 _FIRST_WITH_OSL_ON_OPTIX = (3, 5)
 
@@ -148,3 +148,26 @@ def count_cards(scene: Any) -> int:
     if preferences is None or not any(map(wants_card, _rendered_scenes(scene))):
         return 0
     return int(preferences.get_num_gpu_devices())
+
+
+def uses_card(scene: Any) -> bool:
+    """Return whether a graphics card has a part in the frames that this Blender has rendered."""
+    return count_cards(scene) > 0 or is_assisted_by_card(scene)
+
+
+def is_assisted_by_card(scene: Any) -> bool:
+    """Return whether a card has composited or drawn for a frame that the processor has rendered.
+
+    A machine without a card does that in software, which is only known after a render.
+    """
+    if count_cards(scene) or not any(map(_draws_besides, _rendered_scenes(scene))):
+        return False
+    return has_drawn_on_card()
+
+
+def _draws_besides(scene: Any) -> bool:
+    """Return whether a scene needs OpenGL, Vulkan or Metal, whatever device Cycles has."""
+    # New scenes of Blender 5.2 are set to the GPU compositor, but it only runs if they have nodes.
+    has_nodes = any(tree.nodes for tree in compositor.trees(scene))
+    composites = has_nodes and getattr(scene.render, "compositor_device", "CPU") == "GPU"
+    return composites or is_drawn(scene) or grease_pencil.is_shown(scene)

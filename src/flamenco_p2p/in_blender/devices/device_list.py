@@ -102,8 +102,6 @@ def _drawing_device() -> Drawer:
     Blender only knows this after it has drawn. An empty picture of the Workbench needs the same
     as EEVEE, but not the many seconds for EEVEE's shaders.
     """
-    import gpu
-
     scene = bpy.context.scene
     for obj in list(bpy.data.objects):
         if obj != scene.camera:
@@ -116,5 +114,24 @@ def _drawing_device() -> Drawer:
             return "none"
     except RuntimeError:
         return "none"
+    return _named_drawer()
+
+
+def has_drawn_on_card() -> bool:
+    """Return whether this Blender has drawn anything so far, and not in software."""
+    import gpu
+
+    try:
+        # Before anything is drawn, Blender 3 crashes if it is asked for the renderer's name.
+        is_ready = gpu.platform.device_type_get() != "UNKNOWN"
+    except (AttributeError, SystemError):  # it is older than that function, or has not drawn
+        return False
+    return is_ready and _named_drawer() == "gpu"
+
+
+def _named_drawer() -> Drawer:
+    """Return what has drawn, by its name. Blender must have drawn before."""
+    import gpu
+
     renderer = gpu.platform.renderer_get().lower()  # older Blenders do not tell the device's type
     return "cpu" if any(name in renderer for name in _SOFTWARE_RENDERERS) else "gpu"

@@ -11,7 +11,7 @@ from typing import Any
 import bpy
 
 from ..check.tolerance import look_alike
-from ..devices.device_choice import count_cards
+from ..devices.device_choice import uses_card
 from ..formats.image_metadata import edited_header
 from ..pictures import previews
 from ..pictures.same_pixels import read_picture
@@ -59,7 +59,7 @@ class KeptFrame:
             raise ValueError(f"the animated setting {min(animated)} may change a frame's files")
         self.frame = frame
         self.seconds = seconds
-        self._is_exact = not count_cards(scene)
+        self._is_exact = not uses_card(scene)
         self._folder = Path(tempfile.mkdtemp(dir=bpy.app.tempdir))
         self._preview = self._folder / "preview.jpg"
         self._files = [

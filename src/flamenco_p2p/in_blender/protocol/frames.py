@@ -99,6 +99,7 @@ class RenderAnswer(NamedTuple):
     can_reopen: bool  # opening the file again would leave nothing of these frames
     draws: bool = False  # the engine is EEVEE or Workbench
     needs_earlier_frames: bool = False  # a simulation or a script must see them first
+    card_assists: bool = False  # the processor renders, and a card composites or draws
 
 
 class HoldFinding(IntEnum):

@@ -22,7 +22,7 @@ from pathlib import Path
 import bpy
 
 from ..console import end_answer, print_lines, silence
-from ..devices.device_choice import count_cards, is_drawn
+from ..devices.device_choice import count_cards, is_assisted_by_card, is_drawn
 from ..giving_up import report_to_node
 from ..protocol import lines
 from ..protocol.frames import (
@@ -109,7 +109,7 @@ async def _serve(messages: Iterator[Message], *, file_is_open: bool) -> None:
             draws = is_drawn(bpy.context.scene)
             answer = RenderAnswer(
                 rendered, seconds, processor_s, cards, session.leaves_nothing, draws,
-                session.needs_earlier_frames,
+                session.needs_earlier_frames, is_assisted_by_card(bpy.context.scene),
             )  # fmt: skip
             result = json.dumps(answer)
         except BaseException as error:

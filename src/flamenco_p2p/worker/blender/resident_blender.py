@@ -75,6 +75,7 @@ class ResidentBlender:
         self.room_for_more = 0  # how many more Blenders like it fit into the memory
         self.idle_cores = math.inf
         self.draws = False  # its last frame was one of EEVEE or Workbench
+        self.card_assists = False  # a card composited or drew for the processor's last frame
         self.on_card = 1  # the most Blenders on the card during its frame; see `SharedCard`
         self.warnings_of_file: list[Notice] = []  # from when it was opened
         self.reads = ObservedReads()  # also those of a Blender that runs in its place
@@ -142,6 +143,7 @@ class ResidentBlender:
         if status is not None:
             return status
         self._idle, self.cost, self.draws = blender, blender.cost, blender.draws
+        self.card_assists = blender.card_assists
         # These outlive the worker's task. The next frame ends the second one, but not the first.
         if self._measuring is None or self._measuring.done():
             self._measuring = asyncio.create_task(self._measure(blender.pid))  # noqa: TID251
@@ -208,7 +210,7 @@ class OpenBlender:
         self.pid = 0
         self.cost: FrameCost | None = None  # of the last frame, except the first: it takes longer
         self.can_reopen = False  # opening its file again would leave nothing of its frames
-        self.has_rendered = self.draws = self.uses_card = False
+        self.has_rendered = self.draws = self.card_assists = self.uses_card = False
         self._on_start = on_start
         self._on_end = on_end
         self._process: asyncio.Task[int] | None = None
@@ -286,7 +288,9 @@ class OpenBlender:
             self.cost, self._first_request = None, (took_s, answer.frames)
         self.has_rendered = True
         self.can_reopen, self.draws = answer.can_reopen, answer.draws
-        self.uses_card |= answer.cards > 0  # the driver keeps memory for as long as Blender runs
+        self.card_assists = answer.card_assists
+        # The driver keeps memory for as long as Blender runs.
+        self.uses_card |= answer.cards > 0 or answer.card_assists
         self._slowest_s = max(self._slowest_s, took_s)
 
     def end_batch(self) -> None:
@@ -368,7 +372,8 @@ def _cost_per_frame(answer: RenderAnswer, first_s: float, first_frames: int) -> 
     start_s = max(0.0, first_s - first_frames * seconds)
     if answer.needs_earlier_frames:  # a new Blender would evaluate all of them
         start_s = math.inf
-    return FrameCost(seconds, answer.processor_s / frames, answer.cards, answer.draws, start_s)
+    processor_s = answer.processor_s / frames
+    return FrameCost(seconds, processor_s, answer.cards, answer.draws, start_s, answer.card_assists)
 
 
 async def _ignore_line(_: str) -> None:

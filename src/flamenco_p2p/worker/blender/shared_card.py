@@ -34,7 +34,7 @@ class SharedCard:
             self._is_free.clear()
         blender.on_card = 1
         users = self.users()
-        if any(one.draws for one in users):
+        if any(one.draws or one.card_assists for one in users):
             for one in users:
                 one.on_card = max(one.on_card, len(users))
         try:

@@ -272,7 +272,8 @@ class Comparison(Purpose, CommandContext):
                 await self.resident_blender.close()
                 if not usual or len(self._frames_s) != 3:
                     return "Nothing was compared: Blender did not render each frame once.", None
-                on_card = uses_card(self.programs, self.device_need)
+                is_assisted = self.resident_blender.card_assists
+                on_card = is_assisted or uses_card(self.programs, self.device_need)
                 if self._setting.keeps_pixels and not (
                     usual <= faster
                     and await look_the_same(pairs, self.programs, is_exact=not on_card)
