@@ -15,6 +15,7 @@ from msgspec import UNSET, structs
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.checks import CheckedFrame, CheckPlan
 from flamenco_p2p.farm.completion import KeptSource
 from flamenco_p2p.farm.deadlines import DeadlineOutlook
 from flamenco_p2p.farm.devices import DeviceNeed
@@ -171,8 +172,10 @@ class RandomHistory:
         assert isinstance(begin, jd.BeginJob)
         files = FrameFiles(1, (OutputFile("1.png", f"{b}", b),))
         kept = (jd.KeptTask(1 + c % (1 + a), KeptSource(begin.job, "job", b < 4), files),)
+        plan = CheckPlan(kept=(CheckedFrame(2, "job", b),)) if a % 2 else msgspec.UNSET
         return [
-            structs.replace(begin, spec=structs.replace(begin.spec, keeps=True)), *pages,
+            structs.replace(begin, spec=structs.replace(begin.spec, keeps=True, check_plan=plan)),
+            *pages,
             jd.KeepFrames(job=begin.job, node=_node(c), tasks=kept), complete,
         ]  # fmt: skip
 

@@ -10,7 +10,7 @@ from ..check import budget
 from ..check.animated_values import AnimatedValues, Channel
 from ..check.tolerance import Picture, look_alike
 from ..console import print_lines
-from ..devices.device_choice import count_cards
+from ..devices.device_choice import uses_card
 from .key_budget import PassCost
 
 _FEWEST_AHEAD = 12  # held frames get miniatures at once; more with each copy
@@ -87,7 +87,7 @@ class HoldCheck:
         seconds = time.perf_counter() - began_s
         self._miniatures_s += seconds + self._cost().interruption_s
         self._miniature_s = seconds / len(pictures)
-        is_exact = not count_cards(self._scene)
+        is_exact = not uses_card(self._scene)
         pairs = [pair for pair in sources.items() if {*pair} <= pictures.keys()]
         for frame, source in pairs:
             if not look_alike(pictures[source], pictures[frame], is_exact=is_exact):

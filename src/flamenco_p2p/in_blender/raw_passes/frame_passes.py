@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ..console import print_lines
-from ..devices.device_choice import count_cards
+from ..devices.device_choice import uses_card
 from ..protocol import lines
 from ..protocol.raw_passes import PassFacts, PassRequest
 from ..protocol.shared_files import FileVersion, was_saved_again
@@ -62,7 +62,7 @@ class FramePasses:
             return
         is_finished = self._finisher.is_open
         has_passed = self._check.is_running and self._check.end(
-            frame, self._saver.written, is_exact=not count_cards(self._scene)
+            frame, self._saver.written, is_exact=not uses_card(self._scene)
         )
         if is_finished or has_passed:
             name = dict(request["names"])[frame]

@@ -14,7 +14,7 @@ import bpy
 
 from ..check.miniatures import render_miniatures
 from ..check.tolerance import Picture
-from ..devices.device_choice import count_cards
+from ..devices.device_choice import uses_card
 from ..keys.key_pass import key_maker, make_keys
 from ..overrides import enforcement
 from ..protocol.keys import NoKeys
@@ -70,10 +70,9 @@ def _add_keys(answer: KeyAnswer, scene: Any, request: KeyRequest) -> None:
 def _add_miniatures(
     answer: KeyAnswer, scene: Any, request: KeyRequest, wanted: MiniatureRequest
 ) -> None:
-    is_exact = not count_cards(scene)
-
     def save(frame: int, picture: Picture) -> None:
-        write_miniature(Path(wanted["folder"]), frame, Miniature(picture, is_exact))
+        miniature = Miniature(picture, is_exact=not uses_card(scene))
+        write_miniature(Path(wanted["folder"]), frame, miniature)
         answer["miniatures"].append(frame)
 
     with suppress(ValueError):  # full frames are checked instead

@@ -53,10 +53,10 @@ class RawPasses(ManagerPart):
             return None
         is_retry = claim.chosen is None or claim.chosen.again  # the passes may be the cause
         names, checked = [], []
-        for task in (assignment.task.no, *(one.task for one in assignment.batch)):
+        tasks = () if is_retry else (assignment.task.no, *(one.task for one in assignment.batch))
+        for task in tasks:
             owned = queue.passes.frame_of(task, claim.worker)
-            if is_retry or owned is None or not owned.name:
-                queue.passes.begin_again(task)
+            if owned is None or not owned.name:
                 continue
             names.append((owned.frame, owned.name))
             plan = spec.check_plan

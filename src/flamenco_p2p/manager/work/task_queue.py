@@ -321,6 +321,8 @@ class Queue:
         if status not in (TaskStatus.QUEUED, TaskStatus.ACTIVE):
             self.holds.remove(no)
             self.passes.remove(no)
+        if status not in (TaskStatus.COMPLETED, TaskStatus.ACTIVE):
+            self.passes.note_unfinished(no)
         if status not in (TaskStatus.SOFT_FAILED, TaskStatus.ACTIVE):
             self.clear_exclusions(no)
         if status is TaskStatus.COMPLETED:

@@ -78,8 +78,8 @@ class PassOwners:
             self._first_check = task
         return task == self._first_check
 
-    def begin_again(self, task: int) -> None:
-        """Note that a task is rendered without its passes, so that it checks nothing."""
+    def note_unfinished(self, task: int) -> None:
+        """Note that an attempt has ended without a result, so that it has checked nothing."""
         if task == self._first_check:
             self._first_check = None
 
