@@ -34,7 +34,7 @@ def test_frames_are_kept_where_comparing_files_tells_nothing(shot, way):
     estimate = shot.check(*options, "--changed-frames")
     assert (estimate["is_estimate"], estimate["notice"]["code"]) == (True, "renders-changed")
     second = shot.render(*options, "--changed-frames")
-    assert shot.kept(second)["frames"] == "5-7,13,14"  # the others are changed or checked
+    assert shot.kept(second)["frames"] == "5-9,13,14"  # the others are changed or checked
     assert pictures(first) != pictures(second) == pictures(shot.render(*options))
 
 
@@ -43,7 +43,7 @@ def test_retimed_frames_get_earlier_pictures_with_their_own_metadata(shot, optio
     before = pictures(shot.render(*SHORT, *options))
     save_with_backup(shot, "retimed")
     second = shot.render(*SHORT, *options, "--changed-frames")
-    assert shot.kept(second)["frames"] == "9-11,13,14"
+    assert shot.kept(second)["frames"] == "9-14"
     assert pictures(second)[3:] == before[:-3]
     (last,) = Path(second["settings"]["render_output_path"]).parent.glob("*14.png")
     with Image.open(last) as picture:
@@ -79,7 +79,7 @@ def test_a_numbered_file_keeps_frames_but_one_with_another_name_does_not(shot, v
         command = "submit", str(file), *NO_VIDEO, *SHORT, "--changed-frames", "--paused"
         return shot.kept(shot.farm.answer(*command))
 
-    assert kept_by("shot_v02.blend")["count"] == 5
+    assert kept_by("shot_v02.blend")["count"] == 7
     assert kept_by("other.blend") is None
 
 

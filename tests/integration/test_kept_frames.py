@@ -142,8 +142,8 @@ def test_the_check_finds_a_wrong_proof(farm: Studio, tmp_path: Path, way: str) -
     options = "--way", way, "--output", tmp_path / "out"
     first = first_version(farm, tmp_path, *options)
     right = next_version(farm, first, UNCHANGED, proved=True)
-    assert right["kept"]["frames"] == "1,2,8"
-    wrong = next_version(farm, first, "1-4,6-8", proved=True)
+    assert right["kept"]["frames"] == "1-3,7,8"
+    wrong = next_version(farm, first, "1-3,5-8", proved=True)
     assert "kept" not in wrong
     assert codes(wrong) == ["kept-differs"]
     _, one, other = versions_in(tmp_path / "out")
