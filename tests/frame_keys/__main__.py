@@ -10,7 +10,7 @@ from pathlib import Path
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 
 BLENDERS = {"5": (sys.executable, EMBEDDED_SCRIPT), "3.4": ("blender",)}
-GROUPS = ("edits", "motions", "obstacles", "invariances")
+GROUPS = ("edits", "motions", "obstacles", "invariances", "dumps")
 
 
 def try_keys(blender, folder, **wanted):

@@ -6,22 +6,26 @@ import traceback
 
 import bpy
 
-from tests.frame_keys import edits, invariances, motions, obstacles
-from tests.frame_keys.stage import NoKeys, key, make_keys, new_scene, pixels
+from tests.frame_keys import dumps, edits, invariances, motions, obstacles
+from tests.frame_keys.stage import NoKeys, dumped_key, key, make_keys, new_scene, pixels
 
 
 def _try_edits(case, scene):
-    keys, pictures = [], []
+    keys, pictures, inputs = [], [], []
     for _ in itertools.chain(case(scene), ["after the last edit"]):
         keys.append(key(2))
         pictures.append(pixels(2))
-        assert key(2) == keys[-1], "rendering has changed the key"
+        again, lines = dumped_key(2)
+        assert again == keys[-1], "rendering or dumping has changed the key"
+        inputs.append(lines)
     for number in range(1, len(keys)):
         assert pictures[number] != pictures[number - 1], f"edit {number} does not show"
         assert keys[number] != keys[number - 1], f"edit {number} has kept the key"
+        assert inputs[number] != inputs[number - 1], f"edit {number} has kept the dump"
     bpy.ops.wm.save_mainfile()
     bpy.ops.wm.open_mainfile(filepath=bpy.data.filepath)
     assert key(2) == keys[-1], "reopening has changed the key"
+    assert dumped_key(2)[1] == inputs[-1], "reopening has changed the dump"
 
 
 def _try_motion(case, scene):
@@ -29,6 +33,9 @@ def _try_motion(case, scene):
     keys = make_keys(scene, range(1, 6))
     assert pixels(2) != pixels(3), "nothing moves"
     assert keys[2].key != keys[3].key, "different frames have one key"
+    (second, before), (third, after) = dumped_key(2), dumped_key(3)
+    assert (second, third) == (keys[2].key, keys[3].key), "dumping has changed a key"
+    assert before != after, "different keys have one dump"
     assert not is_held or keys[4] == keys[5], "a hold is missed"
     assert make_keys(scene, [3, 5, 2, 4, 1]) == keys, "the order of frames counts"
 
@@ -48,6 +55,7 @@ _GROUPS = {
     "motions": (motions, _try_motion),
     "obstacles": (obstacles, _try_obstacle),
     "invariances": (invariances, lambda case, scene: case(scene)),
+    "dumps": (dumps, lambda case, scene: case(scene)),
 }
 
 

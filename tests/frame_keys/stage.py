@@ -150,6 +150,13 @@ def key(frame):
     return make_keys(bpy.context.scene, [frame])[frame].key
 
 
+def dumped_key(frame):
+    """Return a key with the lines of its inputs, but for the last one, which has their order."""
+    with of_farm("keys.dump").dumping(lines := []):
+        found = key(frame)
+    return found, [str(line) for line in lines[:-1]]
+
+
 def pixels(frame):
     """Render a frame as a part of the animation; return a digest of the pixels in its files."""
     scene = bpy.context.scene

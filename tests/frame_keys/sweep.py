@@ -6,7 +6,17 @@ from contextlib import suppress
 import bpy
 
 from tests.frame_keys import stage
-from tests.frame_keys.stage import NoKeys, add, assign, cube, key, make_keys, pixels, shade
+from tests.frame_keys.stage import (
+    NoKeys,
+    add,
+    assign,
+    cube,
+    dumped_key,
+    key,
+    make_keys,
+    pixels,
+    shade,
+)
 from tests.projects.in_blender import add_compositor
 
 _FRAME = 2
@@ -117,10 +127,10 @@ def _revert():
     bpy.ops.wm.open_mainfile(filepath=bpy.data.filepath)
 
 
-def _key_if_any():
+def _key_and_inputs():
     with suppress(NoKeys):
-        return key(_FRAME)
-    return None
+        return dumped_key(_FRAME)
+    return None, None
 
 
 def _try_animated(properties, seed):
@@ -136,7 +146,7 @@ def _try_animated(properties, seed):
 def _try_changed(properties, seed, per_picture):
     """Check the pixels after the changes that keep the key. Some may share one picture."""
     _revert()
-    first_key, first_pixels = key(_FRAME), pixels(_FRAME)
+    first_key, first_inputs, first_pixels = key(_FRAME), dumped_key(_FRAME)[1], pixels(_FRAME)
 
     def keep_pixels(changes):
         _revert()
@@ -147,10 +157,11 @@ def _try_changed(properties, seed, per_picture):
         _revert()
         if not _change(*one, seed):
             continue
-        if _key_if_any() == first_key:
+        found, inputs = _key_and_inputs()
+        if found == first_key:
             unnoticed.append(one)
         else:
-            yield ".".join(one), ""
+            yield ".".join(one), "the key has changed, but not its dump" * (inputs == first_inputs)
     for start in range(0, len(unnoticed), per_picture):
         changes = unnoticed[start : start + per_picture]
         are_harmless = keep_pixels(changes)

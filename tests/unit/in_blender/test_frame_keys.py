@@ -37,6 +37,10 @@ def test_keys_ignore_the_editor_and_the_worker(forked: BlenderProgram, tmp_path:
     _check(forked, tmp_path, group="invariances")
 
 
+def test_a_dump_of_the_inputs_names_what_was_edited(forked: BlenderProgram, tmp_path: Path) -> None:
+    _check(forked, tmp_path, group="dumps")
+
+
 @pytest.mark.bpy("5.3")
 @pytest.mark.parametrize("group", GROUPS)
 def test_all_cases_hold_in_the_newest_blender(

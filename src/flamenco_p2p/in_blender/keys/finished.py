@@ -38,7 +38,7 @@ def finished_digest(digests: Digests) -> bytes:
     for owner in (scene, scene.render):
         for name in listed_properties(owner, [FINISH]):
             if name not in (*_OF_COMPOSITOR, "image_settings"):
-                reading.add_value(getattr(owner, name))
+                reading.add_value(getattr(owner, name), name)
     if compositor.trees(original):
         reading.add_value(getattr(scene, "compositor_effects", None) or compositor.trees(scene))
         reading.add_pointer(scene.camera)

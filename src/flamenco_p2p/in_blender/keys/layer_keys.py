@@ -45,6 +45,7 @@ class LayerKeys:
         rendered = [rendered_digest(digests, camera)]
         finished = finished_digest(digests)
         storage = storage_of(graph.scene_eval)
+        digests.note_settings(seed=seed, channels_depth_compression=storage)
         numbered_by = digests.numbered_by
         for moment in self._other_moments(frame):
             self._evaluate(*moment)

@@ -6,10 +6,12 @@ import hashlib
 from array import array
 from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Any
 
 import bpy
 
+from .dump import Dump
 from .files import file_digest, path_of
 from .plans import Plan, plan_for
 from .survey import Survey
@@ -20,22 +22,28 @@ class Walk:
     """What all readings of one dependency graph share.
 
     `readers`: by the name of a type, the function that adds what its plain properties do not tell.
+    `dump`: it gets all that the readings add, if somebody has asked for that.
     """
 
     graph: Any
     survey: Survey
     readers: Mapping[str, Callable[[Reading, Any], None]]
     plans: dict[type, Plan] = field(default_factory=dict)
+    dump: Dump | None = None
 
 
 class Reading:
-    """The digest of a data-block. Those that it points at are only listed, as they change apart."""
+    """The digest of a data-block. Those that it points at are only listed, as they change apart.
+
+    `notes` get all that the digest gets. Labels and the arguments `name` only count for them.
+    """
 
     def __init__(self, walk: Walk) -> None:
         self.walk = walk
         self.blocks: list[Any] = []
         self.numbered_by = ""
         self.is_lasting = True  # it is valid until Blender reports a change of the data-block
+        self.notes = walk.dump.new_notes() if walk.dump else None
         self._hash = hashlib.sha256()
         self._seen: dict[tuple[int, type], int] = {}
 
@@ -45,10 +53,30 @@ class Reading:
     def add(self, *values: object) -> None:
         """Add values whose `repr` is exact, as that of numbers, vectors and matrices is."""
         self._hash.update(ascii(values).encode())
+        if self.notes:
+            self.notes.add(values[0] if len(values) == 1 else values)
 
     def add_bytes(self, data: Any) -> None:
-        self.add(len(data))
-        self._hash.update(data)
+        self._digest_bytes(data)
+        if self.notes:
+            self.notes.add_bytes(data)
+
+    def label(self, obj: Any, parent: Any = None) -> None:
+        """Say that the next values belong to an object, or to a parent's instances of it."""
+        if self.notes:
+            self.notes.label(obj, parent)
+
+    def add_place(self, packed: bytes, matrix: Any) -> None:
+        """Add the bytes of a place, which a dump shows by its matrix."""
+        self._digest_bytes(packed)
+        if self.notes:
+            self.notes.add_place(packed, matrix)
+
+    def add_order(self, value: int | str) -> None:
+        """Add a position or a separator. It tells people nothing, so it has no line in a dump."""
+        self._hash.update(ascii((value,)).encode())
+        if self.notes:
+            self.notes.order.update(ascii(value).encode())
 
     def add_frame_number(self, reason: str) -> None:
         """Let the time count, for something that may read it after the evaluation."""
@@ -63,39 +91,45 @@ class Reading:
     def add_columns(self, items: Any, *names: str) -> None:
         """Add properties of all items of a long collection, as far as this Blender has them."""
         count = len(items)
-        self.add(count)
+        self._digest(count)
+        if self.notes:
+            self.notes.add_column(items, "count", count)
         definitions = items[0].bl_rna.properties if count else {}
         for definition in filter(None, map(definitions.get, names)):
             name = definition.identifier
             if definition.type in ("FLOAT", "INT", "BOOLEAN"):
-                self.add_bytes(_column(items, definition))
+                self._digest_bytes(values := _column(items, definition))
             else:
-                self.add([getattr(item, name) for item in items])
+                self._digest(values := [getattr(item, name) for item in items])
+            if self.notes:
+                self.notes.add_column(items, name, values)
 
-    def add_value(self, value: Any) -> None:
+    def add_value(self, value: Any, name: str = "") -> None:
         """Add the value of any property."""
         if isinstance(value, bpy.types.bpy_struct):
-            self.add_pointer(value)
+            self.add_pointer(value, name)
         elif isinstance(value, (set, frozenset)):
-            self.add(sorted(value))
+            self._add_named(sorted(value), name)
         elif isinstance(value, (str, bytes)) or not hasattr(value, "__len__"):
-            self.add(value)
+            self._add_named(value, name)
         else:
-            self.add(len(value))
+            self.add_order(len(value))
             for item in value:
-                self.add_value(item)
+                self.add_value(item, name)
 
-    def add_pointer(self, target: Any) -> None:
+    def add_pointer(self, target: Any, name: str = "") -> None:
         """Add a part of this data-block, or list another one."""
         if target is None:
-            self.add(None)
+            self._add_named(None, name)
         elif isinstance(target, bpy.types.ID) and not target.is_embedded_data:
-            self.add("block")
+            self._digest("block")
             self.blocks.append(target)
+            if self.notes:
+                self.notes.add_block(target, name)
         else:
-            self.add_struct(target)
+            self.add_struct(target, name=name)
 
-    def add_struct(self, owner: Any, without: Container[str] = ()) -> None:
+    def add_struct(self, owner: Any, without: Container[str] = (), name: str = "") -> None:
         """Add all properties that count. A part that was met before counts by its position.
 
         `without`: plain properties and pointers that do not count here.
@@ -103,27 +137,53 @@ class Reading:
         kind = type(owner)
         identity = owner.as_pointer(), kind
         if identity in self._seen:
-            self.add(self._seen[identity])
+            self.add_order(self._seen[identity])
+            if self.notes:
+                self.notes.add_earlier_part(self._seen[identity], name)
             return
         self._seen[identity] = len(self._seen)
         if (plan := self.walk.plans.get(kind)) is None:
             plan = self.walk.plans[kind] = plan_for(owner)
+        if self.notes:
+            self.notes.enter(owner, name)
+        self._add_properties(owner, plan, without)
+        if self.notes:
+            self.notes.leave()
+
+    def _add_properties(self, owner: Any, plan: Plan, without: Container[str]) -> None:
         for name in plan.lineage:
             if reader := self.walk.readers.get(name):
                 reader(self, owner)
-        self.add(
-            plan.lineage[0],
+        values = (
             [getattr(owner, name) for name in plan.plain if name not in without],
             [getattr(owner, name)[:] for name in plan.arrays],
             [sorted(getattr(owner, name)) for name in plan.sets],
             [file_digest(path_of(owner, getattr(owner, name))) for name in plan.files],
         )
+        self._digest(plan.lineage[0], *values)
+        if self.notes:
+            plain = [name for name in plan.plain if name not in without]
+            names = "(type)", *plain, *plan.arrays, *plan.sets, *plan.files
+            self.notes.add_all(zip(names, chain(plan.lineage[:1], *values), strict=True))
         for name in plan.pointers:
-            self.add_pointer(None if name in without else getattr(owner, name))
+            self.add_pointer(None if name in without else getattr(owner, name), name)
         for name in plan.collections:
-            self.add(name)
+            self.add_order(name)
             for item in getattr(owner, name):
-                self.add_pointer(item)
+                self.add_pointer(item, name.removesuffix("s"))
+
+    def _add_named(self, value: object, name: str) -> None:
+        self._hash.update(ascii((value,)).encode())
+        if self.notes:
+            self.notes.add(value, name)
+
+    def _digest(self, *values: object) -> None:
+        """Add values to the digest alone. The caller must give them to the notes."""
+        self._hash.update(ascii(values).encode())
+
+    def _digest_bytes(self, data: Any) -> None:
+        self._hash.update(b"(%d,)" % len(data))
+        self._hash.update(data)
 
 
 def _column(items: Any, definition: Any) -> Any:

@@ -73,19 +73,21 @@ def _add_instances(reading: Reading, digests: Digests) -> None:
         source = instance.instance_object if parent else shown
         address = shown.data.as_pointer()
         look = source, parent, address, instance.particle_system
+        reading.label(source, parent)
         if look not in looks:
             looks[look] = len(looks)
             # Cycles rounds differently for geometry that several objects share.
-            reading.add(shared_data.setdefault(address, len(shared_data)))
+            reading.add_order(shared_data.setdefault(address, len(shared_data)))
             _add_look(reading, digests, instance, source)
-        x, y, z, w = instance.matrix_world
+        x, y, z, w = matrix = instance.matrix_world
         parts = instance.show_self, instance.show_particles
-        reading.add_bytes(_PLACE.pack(looks[look], *parts, *x[:], *y[:], *z[:], *w[:]))
+        reading.add_place(_PLACE.pack(looks[look], *parts, *x[:], *y[:], *z[:], *w[:]), matrix)
         if parent:
             instancers[parent] = True
             reading.add(instance.random_id, instance.persistent_id[:])
             reading.add(instance.orco[:], instance.uv[:])
     for parent in instancers if digests.walk.survey.instancer_names else ():
+        reading.label(parent)
         add_instance_attributes(reading, parent)
 
 
@@ -95,7 +97,7 @@ def _add_look(reading: Reading, digests: Digests, instance: Any, source: Any) ->
     reading.add_bytes(digests.of_object(source) + digests.of_data(shown, source))
     materials = [slot.material for slot in shown.material_slots] or [None]
     for material in materials:
-        reading.add_pointer(material)
+        reading.add_pointer(material, "material")
     if shown.type == "MESH" and (source.particle_systems or _may_read_uv(digests.walk, materials)):
         reading.add_bytes(digests.of_data(shown, source, add_uv_maps))
     add_asked_properties(reading, source, shown.data)
