@@ -23,6 +23,19 @@ def a_moved_object_has_another_location(_):
         cube().location = 1, 0, 0.25
 
 
+def a_moved_vertex_changes_the_shape_and_only_minor_lines_besides(_):
+    def major_lines():
+        with of_farm("keys.dump").dumping(lines := []):
+            stage.key(2)
+        return {line for line in lines[:-1] if not line.is_minor}
+
+    before = major_lines()
+    cube().data.vertices[0].co.x = 3
+    cube().data.update()
+    places = {line.place[-1] for line in major_lines() - before}
+    assert places == {"shape" if bpy.app.version >= (3, 5) else "co"}, places
+
+
 def an_input_of_a_node_has_its_value(_):
     node = assign(shade(cube(), "BsdfDiffuse"), name="paint")
     start = 'Material "BsdfDiffuse" > node "paint" > input "Roughness" > default_value'

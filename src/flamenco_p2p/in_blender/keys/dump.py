@@ -107,8 +107,8 @@ class Dump:
             for (title, place), text in texts.items():
                 if (title, place) not in first:
                     first[title, place] = text
-                    lines.append(InputLine(*title, place, "", *text))
+                    lines.append(InputLine(title.kind, title.words, place, "", *text))
                 elif text != first[title, place]:
-                    lines.append(InputLine(*title, place, when, *text))
+                    lines.append(InputLine(title.kind, title.words, place, when, *text))
         order = InputLine(ORDER, ORDER, (), "", *digest_text(self._order.digest()))
         return [*sorted(lines), order]

@@ -26,6 +26,8 @@ from .dump_texts import (
 
 Place = tuple[str, ...]
 
+TYPE = "(type)"  # the name of the line that has the type of a part
+
 _DIGEST_BYTES = 32
 _MOST_VALUES = 8  # at one place; more become a digest
 _OWN_MODULES = (__name__, f"{__package__}.reading")
@@ -42,6 +44,16 @@ _TOPICS = {
     "finished_digest": "finishing",
     "rendered_digest": "camera",
 }
+# Artists know these arrays by other names.
+_COLUMNS = {
+    ("position", "vector"): "shape",
+    ("position", "count"): "number of points",
+    ("MeshPolygon", "count"): "number of faces",
+}
+# The values of these functions and properties usually change along with more telling ones.
+_MINOR_READERS = ("add_attributes", "add_object", "_add_look")
+_MINOR_NAMES = (TYPE, "angle_x", "angle_y", "texspace_location", "texspace_size")
+_MINOR_COLUMNS = ("count", "loop_start", "undeformed_co")
 
 
 class Values:
@@ -63,10 +75,12 @@ class Values:
     def text(self) -> Text:
         if self._are_equal:
             return self._first[0]
+        is_minor = all(one.is_minor for one in self._first)
         if self._count > _MOST_VALUES:
-            return Text(f"{self._count} values {digest_text(self._hash.digest()).words}", True)
+            words = f"{self._count} values {digest_text(self._hash.digest()).words}"
+            return Text(words, is_digest=True, is_minor=is_minor)
         words = "; ".join(one.words for one in self._first)
-        return Text(words, any(one.is_digest for one in self._first))
+        return Text(words, any(one.is_digest for one in self._first), is_minor)
 
 
 class Notes:
@@ -122,19 +136,28 @@ class Notes:
         """`values`: their count, a list of them, or their bytes."""
         owner = getattr(items, "data", None)
         if isinstance(owner, bpy.types.Attribute):
-            step = part_text(owner, "attribute")
+            array, step = owner.name, part_text(owner, "attribute")
+        elif len(items):
+            array, step = items[0].bl_rna.identifier, items[0].bl_rna.name.lower()
         else:
-            step = items[0].bl_rna.name.lower() if len(items) else _topic()
-        is_plain = isinstance(values, (int, list))
-        self._note(value_text(values) if is_plain else digest_text(values), step, name)
+            array, step = "", _topic(_reader())
+        text = value_text(values) if isinstance(values, (int, list)) else digest_text(values)
+        if plain_name := _COLUMNS.get((array, name)):
+            self._note(text, plain_name)
+        else:  # Blender hides the attributes whose names begin with a dot
+            is_minor = array.startswith(".") or name in _MINOR_COLUMNS
+            self._note(text._replace(is_minor=is_minor), step, name)
 
     def add_place(self, exact: bytes, matrix: Any) -> None:
         self.order.update(exact)
         for name, text in place_texts(matrix).items():
             self._note(text, name)
 
-    def _note(self, text: Text, name: str, *further: str) -> None:
-        place = self._title, (*self._places[-1], name or _topic(), *further)
+    def _note(self, text: Text, *steps: str) -> None:
+        reader = "" if steps[-1] else _reader()
+        if reader in _MINOR_READERS or steps[-1] in _MINOR_NAMES:
+            text = text._replace(is_minor=True)
+        place = self._title, (*self._places[-1], *steps[:-1], steps[-1] or _topic(reader))
         self.values[place].add(text)
         self.order.update(ascii(place).encode())
 
@@ -148,10 +171,14 @@ class Notes:
         return Text(", ".join(self._titles[part].words for part in parts))
 
 
-def _topic() -> str:
-    """Name the reader that adds a value now: `_add_layer_flags` adds "layer flags"."""
+def _reader() -> str:
+    """Return the name of the function that adds a value now."""
     call = inspect.currentframe()
     while call and (call.f_globals["__name__"] in _OWN_MODULES or "<" in call.f_code.co_name):
         call = call.f_back
-    name = call.f_code.co_name if call else "value"
-    return _TOPICS.get(name) or name.lstrip("_").removeprefix("add_").replace("_", " ")
+    return call.f_code.co_name if call else "value"
+
+
+def _topic(reader: str) -> str:
+    """Name the values of a function: `_add_layer_flags` adds "layer flags"."""
+    return _TOPICS.get(reader) or reader.lstrip("_").removeprefix("add_").replace("_", " ")

@@ -16,10 +16,11 @@ _FLOAT_DIGITS = range(6, 10)
 
 
 class Text(NamedTuple):
-    """A value as people read it."""
+    """A value as people read it. See `InputLine`."""
 
     words: str
     is_digest: bool = False
+    is_minor: bool = False
 
 
 class Title(NamedTuple):
@@ -47,27 +48,27 @@ def quoted(text: str) -> str:
 
 
 def title_of(block: Any) -> Title:
-    kind = _base_name(block, below="ID")
-    return Title(kind, f"{kind} {quoted(block.original.name_full)}")
+    kind = _base_type(block, below="ID")
+    return Title(kind.identifier, f"{kind.name} {quoted(block.original.name_full)}")
 
 
 def title_of_data(data: Any, maker: Any) -> Title:
     """Name an object's data as the file does, since the results of modifiers have no own names."""
-    kind, own = title_of(data).kind, maker.original.data or data
+    kind, own = _base_type(data, below="ID"), maker.original.data or data
     is_shared = own.users > 1 and not maker.modifiers
     owner = "" if is_shared or own.name == maker.name else f" of {quoted(maker.name)}"
-    return Title(kind, f"{kind} {quoted(own.name_full)}{owner}")
+    return Title(kind.identifier, f"{kind.name} {quoted(own.name_full)}{owner}")
 
 
 def part_text(part: Any, noun: str) -> str:
     """Name a part of a data-block. `noun`: the property that leads to it, if that is known."""
     if isinstance(part, bpy.types.NodeLink):  # its position changes with each new link
         return f"link to {quoted(part.to_socket.name)} of {quoted(part.to_node.name)}"
-    noun = noun or _base_name(part).lower()
+    noun = noun or _base_type(part).name.lower()
     name = getattr(part, "name", "")
     # The name of some parts is a setting, such as that of a colour space.
-    is_named = name and "name" in part.bl_rna.properties
-    is_named = is_named and part.bl_rna.properties["name"].type == "STRING"
+    definition = part.bl_rna.properties.get("name")
+    is_named = name and definition and definition.type == "STRING"
     return f"{noun} {quoted(name)}" if is_named else noun
 
 
@@ -86,12 +87,12 @@ def _rounded(numbers: Any, unit: str = "") -> Text:
     return Text(f"({', '.join(f'{round(one, 4) + 0.0:.7g}{unit}' for one in numbers)})")
 
 
-def _base_name(owner: Any, below: str = "") -> str:
-    """Return the most general name of a type: a light stays one if it becomes a sun."""
+def _base_type(owner: Any, below: str = "") -> Any:
+    """Return the most general type: a light stays one if it becomes a sun."""
     struct = owner.bl_rna
     while struct.base and struct.base.identifier != below:
         struct = struct.base
-    return str(struct.name)
+    return struct
 
 
 def _has_bytes(value: Any) -> bool:

@@ -12,6 +12,7 @@ from typing import Any
 import bpy
 
 from .dump import Dump
+from .dump_notes import TYPE
 from .files import file_digest, path_of
 from .plans import Plan, plan_for
 from .survey import Survey
@@ -163,7 +164,7 @@ class Reading:
         self._digest(plan.lineage[0], *values)
         if self.notes:
             plain = [name for name in plan.plain if name not in without]
-            names = "(type)", *plain, *plan.arrays, *plan.sets, *plan.files
+            names = TYPE, *plain, *plan.arrays, *plan.sets, *plan.files
             self.notes.add_all(zip(names, chain(plan.lineage[:1], *values), strict=True))
         for name in plan.pointers:
             self.add_pointer(None if name in without else getattr(owner, name), name)

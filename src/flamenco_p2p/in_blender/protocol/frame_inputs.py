@@ -11,12 +11,13 @@ ORDER = "Order"  # the kind of the last line: the order of all inputs, and the u
 class InputLine(NamedTuple):
     """One input of a key. Long arrays and files have a digest as their value."""
 
-    kind: str  # of the data-block, such as Material
+    kind: str  # Blender's identifier for the type of the data-block, such as NodeTree
     block: str  # its kind and its name
     place: tuple[str, ...]  # the way from the data-block to the value
     when: str  # a further view layer or moment, in which the value is not that of the first
     value: str
     is_digest: bool
+    is_minor: bool  # it usually follows from another line, which tells people more
 
     def __str__(self) -> str:
         when = f" [{self.when}]" if self.when else ""
