@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TypedDict
 
+from .frame_inputs import InputLine
 from .keys import KeySet
 from .miniatures import MiniatureRequest
 
@@ -15,6 +16,7 @@ class KeyRequest(TypedDict):
     frames: Sequence[int]
     limit_s: float  # later frames get no key
     is_earlier: bool  # than the version that is being submitted
+    with_inputs: bool  # dump what goes into the key; there is only one frame then
     scene: str
     scene_library: str
     overrides: str  # their script
@@ -42,3 +44,4 @@ class KeyAnswer(TypedDict):
     obstacle: str
     miniatures: list[int]  # the frames that have got one
     working_s: float  # on the frames, without the time for opening the file
+    inputs: list[InputLine]  # if the request has asked for them

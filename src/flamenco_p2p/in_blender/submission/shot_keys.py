@@ -6,7 +6,7 @@ import json
 import os
 import threading
 import time
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +15,7 @@ import bpy
 from ..check.miniatures import render_miniatures
 from ..check.tolerance import Picture
 from ..devices.device_choice import uses_card
+from ..keys.dump import dumping
 from ..keys.key_pass import key_maker, make_keys
 from ..overrides import enforcement
 from ..protocol.keys import NoKeys
@@ -38,6 +39,7 @@ def answer_and_end(request_path: str) -> None:
         obstacle="",
         miniatures=[],
         working_s=0.0,
+        inputs=[],
     )
     try:
         _require_code_of_workers(request)
@@ -59,7 +61,8 @@ def _add_keys(answer: KeyAnswer, scene: Any, request: KeyRequest) -> None:
     answer["pixels"] = PixelFormat(mode=image.color_mode, depth=int(image.color_depth or 8))
     answer["can_finish_again"] = not why_no_passes(scene)
     frames, limit_s = request["frames"], request["limit_s"]
-    keys = make_keys(scene, frames, limit_s, is_earlier=request["is_earlier"])
+    with dumping(answer["inputs"]) if request["with_inputs"] else nullcontext():
+        keys = make_keys(scene, frames, limit_s, is_earlier=request["is_earlier"])
     for frame, found in keys.items():
         answer["keys"][frame] = found.keys
         with suppress(ValueError):

@@ -83,6 +83,7 @@ class KeyBlender:
         limit_s: float,
         *,
         miniatures: MiniatureRequest | None = None,
+        with_inputs: bool = False,
     ) -> KeyAnswer | None:
         """Return the keys of the first frames; None if the files are gone, or Blender fails."""
         if not self._program:
@@ -94,6 +95,7 @@ class KeyBlender:
             ):
                 request = _request(files, setup, frames, limit_s, folder / "answer.json")
                 request["miniatures"] = miniatures
+                request["with_inputs"] = with_inputs
                 return await self._run(files, setup, request, folder)
         except (FarmError, OSError) as error:
             log.info("no keys of “%s”: %r", files.source.wanted.blendfile, error)
@@ -168,6 +170,7 @@ def _request(
         frames=frames,
         limit_s=limit_s,
         is_earlier=files.is_earlier,
+        with_inputs=False,
         scene=settings.get("scene") or "",
         scene_library=settings.get("scene_library") or "",
         overrides=override_script(files.overrides) if files.overrides else "",
