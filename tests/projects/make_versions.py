@@ -23,6 +23,8 @@ EDITS = {
     "with a handler": "add_script('import bpy; bpy.app.handlers.frame_change_pre.append(print)')",
     "selected": "bpy.ops.object.select_all(action='SELECT'); scene.frame_set(3)",
     "brighter": "bpy.data.lights['Light'].energy *= 2",
+    "exposed": "scene.view_settings.exposure = 1.5",
+    "rougher": "shader().inputs['Roughness'].default_value = 0.8",
     "longer": "scene.frame_end += 2",
     "larger": "scene.render.resolution_percentage = 200",
     "deeper": "scene.render.image_settings.color_depth = '16'",
@@ -39,6 +41,10 @@ def add_texture(folder):
     node = tree.nodes.new("ShaderNodeTexImage")
     node.image = image
     tree.links.new(node.outputs[0], tree.nodes["Principled BSDF"].inputs[0])
+
+
+def shader():
+    return bpy.data.materials["Material"].node_tree.nodes["Principled BSDF"]
 
 
 def add_sound(scene, folder):

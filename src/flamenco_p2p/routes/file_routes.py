@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 
 from flamenco_p2p.farm.lock import Role
-from flamenco_p2p.wire import job_versions, machines, shots, submissions
+from flamenco_p2p.wire import frame_explanations, job_versions, machines, shots, submissions
 from flamenco_p2p.wire.files import artifacts, peers, stalls, transferred_files, uploads
 from flamenco_p2p.wire.route import MAX_LIMIT, Binary, JsonObject, Only, Route, Routing, Text
 
@@ -176,6 +176,14 @@ SAVE_JOB_SCENE = Route[None, job_versions.SceneCopy](
     "POST", "/api/p2p/v1/jobs/{job_id}/scene-copy", "jobs.versions.save_job_scene",
     "Save a copy of the job's .blend beside the original; only for that user.",
     Role.MACHINE, errors=(403, 404, 409), limit_s=math.inf)
+EXPLAIN_FRAME = Route[frame_explanations.FrameWanted, frame_explanations.FrameExplanation](
+    "POST", "/api/p2p/v1/jobs/{job_id}/frame-explanation", "jobs.frame_inputs.explain_frame",
+    "Explain why a frame was rendered again, by comparing it with the version before in Blender.",
+    Role.MACHINE, only=Only.LOCAL_USER, errors=(403, 404), limit_s=math.inf)
+DUMP_FRAME_INPUTS = Route[frame_explanations.FrameWanted, frame_explanations.FrameInputs](
+    "POST", "/api/p2p/v1/jobs/{job_id}/frame-inputs", "jobs.frame_inputs.dump_frame_inputs",
+    "List all that goes into a frame's key. 409: the files are gone, or the scene has no keys.",
+    Role.MACHINE, only=Only.LOCAL_USER, errors=(403, 404, 409), limit_s=math.inf)
 FIND_CHANGED_FRAMES = Route[submissions.SubmissionWanted, submissions.ChangedFrames](
     "POST", "/api/p2p/v1/changed-frames", "jobs.shots.find_changed_frames",
     "Find the frames of a saved file that have changed since its last completed version.",

@@ -15,6 +15,7 @@ from flamenco_p2p.cli.farm_requests import (
     find_task,
     warn_if_disconnected,
 )
+from flamenco_p2p.cli.jobs.frame_inputs import print_explanation, print_inputs
 from flamenco_p2p.cli.options import complete_job, farm_options
 from flamenco_p2p.cli.output import ago, duration, print_line, print_lines, print_note, wants_json
 from flamenco_p2p.cli.summary import (
@@ -27,6 +28,7 @@ from flamenco_p2p.cli.summary import (
 )
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.client.errors import optional_request
+from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import Repair
 from flamenco_p2p.farm.job_views import Topic
@@ -45,12 +47,31 @@ _PROBLEMS: Final = (Topic.FAILURE, Topic.DELIVERY, Topic.REMARK, Topic.SUBMISSIO
 
 @click.command()
 @click.argument("what", metavar="JOB|TASK", shell_complete=complete_job)
+@click.option(
+    "--frame",
+    type=click.IntRange(-(2**31), 2**31 - 1),
+    metavar="N",
+    help="Show what differs in frame N from the version before. Blender opens both for that.",
+)
+@click.option(
+    "--inputs", is_flag=True, help="With --frame: list all that Blender gets for it, for `diff`."
+)
 @farm_options
-def why(*, what: str) -> None:
-    """Explain why a job is waiting, with a reason for each machine.
+def why(*, what: str, frame: int | None, inputs: bool) -> None:
+    """Explain why a job is waiting, or why a frame was rendered again.
 
-    TASK is JOB/NUMBER, JOB/NAME, an id or the start of an id.
+    A waiting job gets a reason for each machine. TASK is JOB/NUMBER, JOB/NAME, an id or the start
+    of an id. Use --frame on the machine that submitted the job.
     """
+    if frame is not None:
+        (print_inputs if inputs else print_explanation)(what, frame)
+    elif inputs:
+        raise Refused("--inputs needs a frame.", remedy="Add --frame and its number.")
+    else:
+        _explain_waiting(what)
+
+
+def _explain_waiting(what: str) -> None:
     try:
         jobs = jobs_in(call_farm(find_job_or_set, what))
     except NoMatch as no_job:
