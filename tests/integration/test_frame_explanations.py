@@ -31,7 +31,7 @@ def test_each_frame_of_a_fix_gets_its_reason(shot):
     shot.save("fixed")
     second = shot.render(*SHORT, "--changed-frames")
     assert why(shot, second, 10) == [
-        "Frame 10 of “shot v2” differs from “shot v1”:",
+        "Frame 10 of “shot v2” differs from “shot v1”.",
         '  Object "Cube"',
         "    location: from (0, 0, 0) to (0, 0, 1)",
     ]
@@ -41,6 +41,17 @@ def test_each_frame_of_a_fix_gets_its_reason(shot):
     assert (checked["code"], checked["earlier_job_id"]) == ("same", first["id"])
     assert "as a check" in checked["notes"][0]
     assert explanation(shot, first, 10)["code"] == "no-earlier-version"
+
+
+def test_a_checked_frame_is_found_in_an_older_version_and_under_another_number(shot):
+    shot.render(*SHORT)
+    shot.save("brighter")
+    shot.render(*SHORT, "--changed-frames")
+    shot.save("retimed")
+    third = shot.render(*SHORT, "--changed-frames")
+    sentence, note = why(shot, third, 11)
+    assert sentence == "Frame 11 of “shot v3” does not differ from frame 8 of “shot v1”."
+    assert "as a check" in note
 
 
 def test_a_material_a_texture_and_the_exposure_are_named(shot):

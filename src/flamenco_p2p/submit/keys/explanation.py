@@ -7,8 +7,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from msgspec import structs
-
 from flamenco_p2p import routes
 from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.files import Blob
@@ -21,12 +19,14 @@ from flamenco_p2p.submit import earlier_versions
 from flamenco_p2p.submit.context import SubmissionContext, awaited_ids
 from flamenco_p2p.submit.job_sources import JobSource
 from flamenco_p2p.submit.keys.key_blender import KeyBlender
+from flamenco_p2p.submit.keys.stored_keys import read_keys
 from flamenco_p2p.submit.keys.versions import files_of
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
 from flamenco_p2p.submit.out_of_date import Comparison
 from flamenco_p2p.wire.blender_versions import parse_need
 from flamenco_p2p.wire.frame_explanations import ChangedBlock, FrameExplanation, FrameInputs
 
+_MOST_VERSIONS: Final = 20
 _MOST_BLOCKS: Final = 10
 _MOST_CHANGES: Final = 4  # of a data-block
 _OTHER_CAUSES: Final = (
@@ -69,28 +69,42 @@ class FrameQuestion:
         if origin := await self._kept_from():
             sentence = f"{frame} was not rendered again. It is kept from “{origin}”."
             return FrameExplanation(code="kept", sentence=sentence)
-        if (old := await self._version_before()) is None:
+        versions = await self._earlier_versions()
+        if (old := await self._first_with_frame(versions)) is None:
             sentence = (
                 f"{frame} has no earlier version: no earlier job that this machine has submitted "
                 "from that file has the frame."
             )
             return FrameExplanation(code="no-earlier-version", sentence=sentence)
-        causes = await self._known_causes(old)
         try:
-            found = await self._compared(frame, old, has_cause=bool(causes))
+            after = await self._inputs_of(self._source)
+            # After an undone fix or a retiming, the same picture is somewhere else.
+            if same := await self._known_picture(versions, after.keys):
+                return await self._as_same(frame, *same)
+            before = await self._inputs_of(old)
         except _NoInputs as error:
-            code = "files-gone" if isinstance(error, _FilesGone) else "no-keys"
-            sentence = f"{frame} cannot be compared with {await self._title(old)}."
-            found = FrameExplanation(code=code, sentence=sentence, notes=(error.problem,))
-        return structs.replace(found, earlier_job_id=old.job_id, notes=(*found.notes, *causes))
-
-    async def _compared(self, frame: str, old: JobSource, *, has_cause: bool) -> FrameExplanation:
-        after, before = await self._inputs_of(self._source), await self._inputs_of(old)
-        title = await self._title(old)
+            return FrameExplanation(
+                code="files-gone" if isinstance(error, _FilesGone) else "no-keys",
+                sentence=f"{frame} cannot be compared with {await self._title(old)}.",
+                earlier_job_id=old.job_id,
+                notes=(error.problem, *await self._known_causes(old)),
+            )
         if before.keys == after.keys:
-            sentence = f"{frame} does not differ from {title}."
-            notes = [] if has_cause else [_OTHER_CAUSES]
-            return FrameExplanation(code="same", sentence=sentence, notes=tuple(notes))
+            return await self._as_same(frame, old, self._frame)
+        return await self._as_different(frame, old, before, after)
+
+    async def _as_same(self, frame: str, old: JobSource, old_frame: int) -> FrameExplanation:
+        other = "" if old_frame == self._frame else f"frame {old_frame} of "
+        return FrameExplanation(
+            code="same",
+            sentence=f"{frame} does not differ from {other}{await self._title(old)}.",
+            earlier_job_id=old.job_id,
+            notes=tuple(await self._known_causes(old) or [_OTHER_CAUSES]),
+        )
+
+    async def _as_different(
+        self, frame: str, old: JobSource, before: _Inputs, after: _Inputs
+    ) -> FrameExplanation:
         changed = changed_blocks(before.lines, after.lines)
         blocks = (
             ChangedBlock(
@@ -99,12 +113,14 @@ class FrameQuestion:
             for name, some in changed[:_MOST_BLOCKS]
         )
         is_only_look = before.keys.of_render == after.keys.of_render
+        about_look = [await self._about_look()] if is_only_look else []
         return FrameExplanation(
             code="differs",
-            sentence=f"{frame} differs from {title}{':' if changed else '.'}",
+            sentence=f"{frame} differs from {await self._title(old)}.",
+            earlier_job_id=old.job_id,
             blocks=tuple(blocks),
             more=len(changed[_MOST_BLOCKS:]),
-            notes=(await self._about_look(),) if is_only_look else (),
+            notes=(*about_look, *await self._known_causes(old)),
         )
 
     async def _require_frame(self) -> None:
@@ -127,8 +143,8 @@ class FrameQuestion:
         versions = job.kept.versions if job.kept else ()
         return next((one.name for one in versions if self._frame in listed_frames(one.frames)), "")
 
-    async def _version_before(self) -> JobSource | None:
-        """Return the last job that had the frame, preferably of the same file and settings."""
+    async def _earlier_versions(self) -> list[JobSource]:
+        """Return earlier jobs, preferring the same settings and file, then the newest."""
         new = self._source
         jobs = await earlier_versions.jobs_of_shot(self._comparison, new.wanted.blendfile)
 
@@ -140,21 +156,35 @@ class FrameQuestion:
                 max(old.scanned_ms, reverted_ms),
             )
 
-        for old in sorted(jobs, key=preference, reverse=True):
-            is_earlier = old.scanned_ms < new.scanned_ms and self._frame in old.frames
-            if (
-                is_earlier
-                and old.job.get("type") == DEFAULT_JOB_TYPE
-                and await self._has_frame(old)
-            ):
+        earlier = (one for one in jobs if one.scanned_ms < new.scanned_ms)
+        alike = (one for one in earlier if one.job.get("type") == DEFAULT_JOB_TYPE)
+        return sorted(alike, key=preference, reverse=True)
+
+    async def _first_with_frame(self, versions: Sequence[JobSource]) -> JobSource | None:
+        for old in versions:
+            if self._frame in old.frames and await self._has_finished(old, self._frame):
                 return old
         return None
 
-    async def _has_frame(self, source: JobSource) -> bool:
+    async def _has_finished(self, source: JobSource, frame: int) -> bool:
         if (status := await self._comparison.status(source.job_id)) in ("completed", "deleted"):
             return status == "completed"
         finished = await self._comparison.finished_frames(source.job_id)
-        return any(one.frame == self._frame for one in finished.frames)
+        return any(one.frame == frame for one in finished.frames)
+
+    async def _known_picture(
+        self, versions: Sequence[JobSource], keys: KeySet
+    ) -> tuple[JobSource, int] | None:
+        """Return an earlier job and its frame whose keys are known to be these."""
+        for old in versions[:_MOST_VERSIONS]:
+            stored = await asyncio.to_thread(read_keys, self._comparison.sources, old.job_id)
+            finished = (await self._comparison.finished_frames(old.job_id)).frames
+            known = stored.keys | {one.frame: one.key.keys for one in finished if one.key}
+            frames = [frame for frame, one in known.items() if one == keys]
+            for frame in sorted(frames, key=lambda one: abs(one - self._frame)):
+                if await self._has_finished(old, frame):
+                    return old, frame
+        return None
 
     async def _known_causes(self, old: JobSource) -> list[str]:
         """Return sentences on what keeps the farm from taking the old picture, whatever its key."""
