@@ -100,7 +100,7 @@ class Notes:
         self._counts: Counter[tuple[Place, str]] = Counter()
 
     def label(self, obj: Any, parent: Any) -> None:
-        self._title = title_of(parent or obj)
+        self._title = title_of(parent or obj) if obj else None
         self._places = [(f"instances of {quoted(obj.name)}",) if parent else ()]
 
     def enter(self, part: Any, noun: str) -> None:

@@ -63,7 +63,10 @@ class Reading:
             self.notes.add_bytes(data)
 
     def label(self, obj: Any, parent: Any = None) -> None:
-        """Say that the next values belong to an object, or to a parent's instances of it."""
+        """Say that the next values belong to an object, or to a parent's instances of it.
+
+        With None, they belong to the reading's own data-block again.
+        """
         if self.notes:
             self.notes.label(obj, parent)
 
