@@ -15,6 +15,8 @@ from ..protocol import lines
 from ..protocol.pictures import ComparisonRequest
 from .conversion import flattened
 
+_DITHER = 2 / 255  # Blender moves values so far when it stores them with 8 bits
+
 
 class _Stored(NamedTuple):
     picture: Picture
@@ -54,13 +56,12 @@ def _main_picture(path: str) -> _Stored:
 def _files_look_alike(paths: tuple[str, str]) -> bool:
     """A video may keep frames that have more bits than its new ones."""
     first, second = map(_main_picture, paths)
-    if first.has_bytes == second.has_bytes:
-        return look_alike(first.picture, second.picture)
-    return look_alike(_rounded(first.picture), _rounded(second.picture))
-
-
-def _rounded(picture: Picture) -> Picture:
-    return picture._replace(values=array("f", (round(255 * one) / 255 for one in picture.values)))
+    ours, theirs = first.picture, second.picture
+    if first.has_bytes != second.has_bytes and len(ours.values) == len(theirs.values):
+        pairs = zip(ours.values, theirs.values, strict=True)
+        values = array("f", (a if abs(a - b) < _DITHER else b for a, b in pairs))
+        theirs = theirs._replace(values=values)
+    return look_alike(ours, theirs)
 
 
 def compare(request_file: Path) -> None:
