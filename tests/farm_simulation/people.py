@@ -6,10 +6,11 @@ import asyncio
 import hashlib
 from uuid import NAMESPACE_OID, uuid5
 
-from msgspec import UNSET, json
+from msgspec import UNSET, json, structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.api.jobs import jobs as api
+from flamenco_p2p.farm.checks import CheckedFrame, CheckPlan
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.jobs import JobSpec, SetMember
@@ -73,7 +74,10 @@ async def _submit(name, plan, node, record):
         metadata={}, submitter_platform="linux", submitter="anna", checkout=checkout,
         in_set=member if plan.jobs > 1 else UNSET,
     )  # fmt: skip
-    submission = Submission(job=job.id, spec=spec, keep=await frames_to_keep(job, node, record))
+    if keep := await frames_to_keep(job, node, record):
+        checked = CheckedFrame(plan.fix.checked, keep.job_id, plan.fix.checked)
+        spec = structs.replace(spec, check_plan=CheckPlan(kept=(checked,)))
+    submission = Submission(job=job.id, spec=spec, keep=keep)
     await node.call(lambda to: to.manager.job_submission.submit(submission))
     job.is_sure = True
 

@@ -37,6 +37,11 @@ def wrongly_held(results):
     return [one for one in results if any(pair not in one["equal"] for pair in one["held"])]
 
 
+def falsely_alarmed(results):
+    """Return the scenes in which held frames have different miniatures."""
+    return [one for one in results if any(at not in one["equal_miniatures"] for at in one["held"])]
+
+
 def changed_by_keys(results):
     return [one for one in results if one["is_changed_by_keys"]]
 
@@ -64,10 +69,12 @@ def main():
     for one in wrong:
         print(one)  # noqa: T201
     for one in (changed := changed_by_keys(results)):
-        print("Other pictures after the keys:", one)  # noqa: T201
+        print("Other pictures after keys and miniatures:", one)  # noqa: T201
+    for one in (alarmed := falsely_alarmed(results)):
+        print("Other miniatures of held frames:", one)  # noqa: T201
     print(f"{len(results)} scenes, {holds(results, 'held')} holds, {len(wrong)} with a wrong one.")  # noqa: T201
     print(f"In {len(plain)} plain scenes, {found} of {true} true holds were found.")  # noqa: T201
-    return bool(wrong or changed) or found < 0.9 * true
+    return bool(wrong or changed or alarmed) or found < 0.9 * true
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import math
 import runpy
 import sys
 from pathlib import Path
@@ -11,6 +12,7 @@ import bpy
 
 runpy.run_path(str(Path(__file__).parents[2] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
 
+from flamenco_p2p_in_blender.check.miniatures import render_miniatures  # noqa: E402
 from flamenco_p2p_in_blender.formats.image_metadata import edited_header  # noqa: E402
 from flamenco_p2p_in_blender.keys.key_pass import make_keys  # noqa: E402
 from flamenco_p2p_in_blender.protocol.keys import NoKeys  # noqa: E402
@@ -66,6 +68,9 @@ def try_scene(seed, names):
     keyed = {pair: (keys[pair[0]], keys[pair[1]]) for pair in pairs if keys}
     held = [pair for pair, (one, other) in keyed.items() if one.key == other.key]
     alike = [pair for pair, (one, other) in keyed.items() if one.without_seed == other.without_seed]
+    small = {}
+    if keys:
+        render_miniatures(shot.scene, FRAMES, math.inf, small.__setitem__)
     # Some scenes give other pictures each time by themselves.
     is_changed = bool(keys) and pictures != (again := render(place)) and again == render(place)
     return {
@@ -76,6 +81,8 @@ def try_scene(seed, names):
         "is_changed_by_keys": is_changed,
         "held": held,
         "held_but_for_seed": [pair for pair in alike if pair not in held],
+        "equal_miniatures": [(one, other) for one, other in keyed if small[one] == small[other]],
+        "has_keys": bool(keys),
         "equal": [(one, other) for one, other in pairs if pictures[one] == pictures[other]],
     }
 

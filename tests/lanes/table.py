@@ -93,6 +93,7 @@ ON_EACH_WHEEL = (
     "tests/unit/in_blender/test_script_reads.py",
     "tests/unit/in_blender/test_used_addons.py",
     "tests/unit/in_blender/test_viewport.py",
+    "tests/unit/worker/blender/test_blinded_keys.py::test_miniatures_leave_no_trace",
     "tests/unit/worker/blender/test_held_frames.py::test_copies_are_the_files_of_a_render",
     "tests/unit/worker/blender/test_held_overrides.py::test_frames_look_as_if_the_artist_had_changed_the_file[embedded-noded]",
     "tests/unit/worker/blender/test_held_frames.py::test_the_search_for_holds_leaves_persistent_data_alone",

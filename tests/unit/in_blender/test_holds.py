@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.holds.__main__ import changed_by_keys, holds, try_scenes, wrongly_held
+from tests.holds.__main__ import changed_by_keys, falsely_alarmed, holds, try_scenes, wrongly_held
 
 
 @pytest.fixture(scope="module")
@@ -17,7 +17,14 @@ def test_no_source_of_time_is_taken_as_a_hold(results):
     assert wrongly_held(results) == []
 
 
-def test_keys_do_not_change_later_pictures(results):
+def test_miniatures_differ_where_pictures_do(results):
+    assert falsely_alarmed(results) == []
+    keyed = [one for one in results if one["has_keys"]]
+    missed = [one["parts"] for one in keyed if one["equal_miniatures"] != one["equal"]]
+    assert len(missed) <= len(keyed) / 10, missed
+
+
+def test_keys_and_miniatures_do_not_change_later_pictures(results):
     assert changed_by_keys(results) == []
 
 
