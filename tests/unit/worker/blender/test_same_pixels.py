@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from flamenco_p2p.worker.blender.pictures import have_same_pixels
+from flamenco_p2p.worker.blender.pictures import look_the_same
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 
 
@@ -22,4 +22,6 @@ async def test_one_pixel_may_differ_slightly_on_a_card(
     picture.save(pair[0])
     picture.putpixel((3, 3), (grey,) * 3)
     picture.save(pair[1])
-    assert await have_same_pixels([pair], Programs((forked_embedded,)), on_card=on_card) == is_same
+    assert (
+        await look_the_same([pair], Programs((forked_embedded,)), is_exact=not on_card) == is_same
+    )
