@@ -3,6 +3,7 @@
 Each case builds a scene, and yields before each of its edits.
 """
 
+import os
 from pathlib import Path
 
 import bmesh
@@ -388,3 +389,15 @@ def baked_light(scene):
     strength.default_value = 9
     bpy.ops.object.lightprobe_cache_bake(subset="ALL")
     strength.default_value = 1
+
+
+def image_on_a_server(_):
+    """Elsewhere than on Windows, Blender takes the server's name for a folder below the root."""
+    path = bpy.path.abspath(save_image("wall.png", 0.2))
+    if os.name == "nt":
+        path = f"/localhost/{path.replace(':', '$')}"
+    image = bpy.data.images.load(bpy.path.abspath("//wall.png"))
+    image.filepath = f"/{path}".replace("/", "\\")
+    shade(cube(), "TexImage", image=image)
+    yield
+    save_image("wall.png", 0.8)

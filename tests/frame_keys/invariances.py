@@ -144,3 +144,14 @@ def no_trace_of_a_pass(scene):
     assert [path.name for path in folder.iterdir()] == ["shot.blend"]
     assert (scene.frame_current, scene.camera.name, scene.render.engine) == (7, "close", "CYCLES")
     assert stage.pixels(2) == before
+
+
+def path_of_a_missing_file(scene):
+    image = bpy.data.images.load(stage.save_image("wall.png", 0.5))
+    user = stage.shade(cube(), "TexImage", image=image).image_user
+    image.filepath = "//oak/wall1.png"
+    before = stage.key(2)
+    image.filepath = "//pine/wall1.png"
+    assert stage.key(2) != before
+    image.source, user.frame_duration = "SEQUENCE", 8
+    assert len(set(make_keys(scene, _FRAMES).values())) == len(_FRAMES)

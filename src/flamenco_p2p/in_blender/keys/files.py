@@ -1,4 +1,4 @@
-"""Digests of the files that a render reads. Their names and folders do not count."""
+"""Digests of the files that a render reads. A path only counts if its file is missing."""
 
 from __future__ import annotations
 
@@ -19,8 +19,18 @@ _TABLE_NAME = re.compile(r"\bsrc: *([^,}\n]+)")
 
 def path_of(owner: Any, text: str) -> Path:
     """Return the file that a property of the owner names."""
-    library = owner.id_data.original.library
-    return Path(os.path.normpath(bpy.path.abspath(text.replace("\\", "/"), library=library)))
+    path = text.replace("\\", "/")
+    if text.startswith("//"):  # with backslashes, this is the beginning of a server's name
+        path = bpy.path.abspath(path, library=owner.id_data.original.library)
+    return Path(os.path.normpath(path))
+
+
+def content_or_path(owner: Any, text: str, path: Path | None = None) -> object:
+    """Return the digest of the file that a property names, or else the property's text.
+
+    Another machine may find a file that is missing here. `path`: a tile, or a file of a sequence.
+    """
+    return file_digest(path or path_of(owner, text)) or (text, path and path.name)
 
 
 def file_digest(path: Path) -> bytes | None:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from ..protocol.keys import NoKeys
-from .files import file_digest, number_in, path_of, with_number
+from .files import content_or_path, number_in, path_of, with_number
 from .reading import Reading
 
 _FIRST_TILE = 1001
@@ -26,9 +26,14 @@ def add_image(reading: Reading, image: Any) -> None:
         reading.add_bytes(pixels)
     path = path_of(image, image.filepath)
     if image.source == "TILED" and len(image.packed_files) < len(image.tiles):
-        reading.add([file_digest(_tile_path(path, tile.number)) for tile in image.tiles])
+        for tile in image.tiles:
+            _add_file(reading, image, _tile_path(path, tile.number))
     elif image.source == "MOVIE" or (image.source == "FILE" and not image.packed_file):
-        reading.add(file_digest(path))
+        _add_file(reading, image, path)
+
+
+def _add_file(reading: Reading, image: Any, path: Path) -> None:
+    reading.add(content_or_path(image, image.filepath, path))
 
 
 def _settle_colour_space(image: Any) -> None:
@@ -58,7 +63,7 @@ def add_shown_frame(reading: Reading, owner: Any) -> None:
         if image.source == "MOVIE":
             reading.add(number)
         else:
-            reading.add(file_digest(with_number(path_of(image, image.filepath), number)))
+            _add_file(reading, image, with_number(path_of(image, image.filepath), number))
 
 
 def _shown_number(user: Any, frame: int) -> int:
@@ -85,8 +90,8 @@ def add_clip(reading: Reading, clip: Any) -> None:
         raise NoKeys(title)
     reading.add_frame_number(title)
     path = path_of(clip, clip.filepath)
-    reading.add(file_digest(path))
+    reading.add(content_or_path(clip, clip.filepath))
     if clip.source == "SEQUENCE":
         shift = (number_in(path) or 0) - clip.frame_start + clip.frame_offset
         for frame in reading.present_frames():
-            reading.add(file_digest(with_number(path, frame + shift)))
+            reading.add(content_or_path(clip, clip.filepath, with_number(path, frame + shift)))

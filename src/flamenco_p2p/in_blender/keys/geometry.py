@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from ..protocol.keys import NoKeys
-from .files import file_digest, path_of, with_number
+from .files import content_or_path, path_of, with_number
 from .reading import Reading
 
 # These hold selections, pins, masks, and the nameless values between geometry nodes.
@@ -128,7 +128,7 @@ def add_grids(reading: Reading, obj: Any) -> None:
         if volume.is_sequence:
             reading.is_lasting = False
             path = with_number(path, volume.grids.frame)
-        reading.add(file_digest(path))
+        reading.add(content_or_path(volume, volume.filepath, path))
         return
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "grids.vdb")

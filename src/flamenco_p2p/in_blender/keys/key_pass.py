@@ -22,7 +22,7 @@ from .engine import visit_layers
 from .layer_keys import LayerKey, LayerKeys
 from .survey import Survey
 
-_FORMAT = 1  # raise it after a release whenever this package reads anything differently
+_FORMAT = 2  # raise it after a release whenever this package reads anything differently
 _KEY_DIGITS = 32
 
 

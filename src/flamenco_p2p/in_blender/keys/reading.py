@@ -13,7 +13,7 @@ import bpy
 
 from .dump import Dump
 from .dump_notes import TYPE
-from .files import file_digest, path_of
+from .files import content_or_path
 from .plans import Plan, plan_for
 from .survey import Survey
 
@@ -162,7 +162,7 @@ class Reading:
             [getattr(owner, name) for name in plan.plain if name not in without],
             [getattr(owner, name)[:] for name in plan.arrays],
             [sorted(getattr(owner, name)) for name in plan.sets],
-            [file_digest(path_of(owner, getattr(owner, name))) for name in plan.files],
+            [content_or_path(owner, getattr(owner, name)) for name in plan.files],
         )
         self._digest(plan.lineage[0], *values)
         if self.notes:
