@@ -52,7 +52,7 @@ def settings_of_a_worker(scene):
         assign(scene.render, filepath="//other/", threads_mode="FIXED", threads=1)
         setattr(node, "directory" if hasattr(node, "directory") else "base_path", "//other/")
         stage.pixels(3)
-        scene.cycles.device = "GPU"
+        scene.cycles.denoising_use_gpu = True
         scene.render.ffmpeg.gopsize = 3
         scene["baked_from"] = "//shot.blend"
 
@@ -155,3 +155,13 @@ def path_of_a_missing_file(scene):
     assert stage.key(2) != before
     image.source, user.frame_duration = "SEQUENCE", 8
     assert len(set(make_keys(scene, _FRAMES).values())) == len(_FRAMES)
+
+
+def device_of_the_scene_but_not_of_the_worker(scene):
+    on_processor = make_keys(scene, [2])[2].keys
+    scene.cycles.device = "GPU"
+    assert make_keys(scene, [2])[2].keys.of_render != on_processor.of_render
+    with _same_keys(scene):
+        of_farm("devices.device_choice").use_best_device("", "", "allowed")
+        stage.pixels(2)
+        bpy.app.handlers.render_init.pop()

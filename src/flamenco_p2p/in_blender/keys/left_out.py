@@ -132,7 +132,7 @@ _DERIVED = {
 # The farm sets these on each worker. They say where a picture is made and saved.
 _FARM = {
     "CompositorNodeOutputFile": "directory base_path file_name",
-    "CyclesRenderSettings": "device denoising_use_gpu",
+    "CyclesRenderSettings": "denoising_use_gpu",
     "RenderSettings": """
         filepath use_overwrite use_placeholder save_output threads threads_mode use_persistent_data
         use_single_layer use_render_cache
