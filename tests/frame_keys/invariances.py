@@ -165,3 +165,17 @@ def device_of_the_scene_but_not_of_the_worker(scene):
         of_farm("devices.device_choice").use_best_device("", "", "allowed")
         stage.pixels(2)
         bpy.app.handlers.render_init.pop()
+
+
+@stage.needs(5, 2)
+def texture_cache_unless_it_is_generated(scene):
+    scene.render.use_auto_generate_texture_cache = True
+    with _same_keys(scene):
+        stage.pixels(2)
+    scene.render.use_auto_generate_texture_cache = False
+    with_cache = stage.key(2)
+    (cached,) = Path(bpy.path.abspath("//blender_tx")).iterdir()
+    os.utime(cached, (0, 0))
+    outdated = stage.key(2)
+    cached.unlink()
+    assert stage.key(2) == outdated != with_cache

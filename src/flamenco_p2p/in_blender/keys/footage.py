@@ -9,6 +9,7 @@ from typing import Any
 from ..protocol.keys import NoKeys
 from .files import content_or_path, number_in, path_of, with_number
 from .reading import Reading
+from .texture_cache import cached_files, only_reads_cache
 
 _FIRST_TILE = 1001
 _SOURCES = ("FILE", "GENERATED", "TILED", "SEQUENCE", "MOVIE")  # a Viewer shows the frame before
@@ -34,6 +35,8 @@ def add_image(reading: Reading, image: Any) -> None:
 
 def _add_file(reading: Reading, image: Any, path: Path) -> None:
     reading.add(content_or_path(image, image.filepath, path))
+    if reading.walk.survey.engine == "CYCLES" and only_reads_cache(reading.walk.graph.scene.render):
+        reading.add(cached_files(path))
 
 
 def _settle_colour_space(image: Any) -> None:
