@@ -179,3 +179,21 @@ def texture_cache_unless_it_is_generated(scene):
     outdated = stage.key(2)
     cached.unlink()
     assert stage.key(2) == outdated != with_cache
+
+
+def _key_of_render_follows(scene, **view_settings):
+    before = make_keys(scene, [2])[2].keys
+    assign(scene.view_settings, **view_settings)
+    after = make_keys(scene, [2])[2].keys
+    assert after.of_look != before.of_look
+    return after.of_render != before.of_render
+
+
+def exposure_is_only_a_look_outside_eevee(scene):
+    assert not _key_of_render_follows(scene, exposure=1)
+    scene.render.engine = "BLENDER_WORKBENCH"
+    assert not _key_of_render_follows(scene, exposure=2)
+    is_renamed = (4, 2) <= bpy.app.version < (5, 0)
+    scene.render.engine = "BLENDER_EEVEE_NEXT" if is_renamed else "BLENDER_EEVEE"
+    assert _key_of_render_follows(scene, exposure=3)
+    assert not _key_of_render_follows(scene, gamma=2, view_transform="Filmic")

@@ -49,6 +49,8 @@ def _add_settings(reading: Reading) -> None:
     if survey.engine == "CYCLES":
         # The number is read, as Cycles would start the cards' drivers to tell the name.
         reading.add(scene.cycles.get("denoiser"))
+    elif survey.engine.startswith("BLENDER_EEVEE"):
+        reading.add(scene.view_settings.exposure)  # EEVEE weighs its samples by their exposed light
 
 
 def _cameras(graph: Any, camera: Any) -> list[Any]:
