@@ -149,3 +149,36 @@ def drawings_with_a_time_offset(scene):
     drawing.data.layers[0].frames.new(7)
     drawing.modifiers.new("later", "GREASE_PENCIL_TIME").offset = 4
     return True
+
+
+def _add_glowing_grain():
+    """Return an object whose nodes make an instance, which lights up in frame 3."""
+    grain = assign(stage.add_cube("grain"), scale=(0.4, 0.4, 0.4))
+    shade(grain, "Attribute", attribute_type="INSTANCER", attribute_name="heat")
+    store = stage.add_geometry_nodes(grain, "GeometryToInstance", "StoreNamedAttribute")[1]
+    assign(store, domain="INSTANCE").inputs["Name"].default_value = "heat"
+    animate(store.inputs["Value"], "default_value", {2: 0.1, 3: 0.9})
+    return grain
+
+
+@needs(4, 5)
+def attribute_of_instances_on_vertices(_):
+    _add_glowing_grain().parent = assign(cube(), instance_type="VERTS")
+    return True
+
+
+@needs(4, 5)
+def attribute_of_instances_on_particles(_):
+    grain = _add_glowing_grain()
+    stage.collect(grain)
+    settings = stage.add_hair(cube()).settings
+    assign(settings, render_type="OBJECT", instance_object=grain, particle_size=0.5)
+    return True
+
+
+@needs(4, 5)
+def attribute_of_instances_in_a_collection_on_faces(_):
+    grains = stage.collect(_add_glowing_grain())
+    holder = add("holder", instance_type="COLLECTION", instance_collection=grains)
+    holder.parent = assign(cube(), instance_type="FACES")
+    return True

@@ -94,21 +94,31 @@ def add_data(reading: Reading, obj: Any) -> None:
             add_weights(reading, obj, mesh, reading.walk.survey.geometry_names)
 
 
-def add_instance_attributes(reading: Reading, source: Any) -> None:
-    """Add the attributes that shaders ask of the instances in an object, collection or geometry."""
-    inner = []
-    if isinstance(source, bpy.types.Collection):
-        inner = [obj.evaluated_get(reading.walk.graph) for obj in source.all_objects]
-    elif not isinstance(source, bpy.types.Object):
-        if points := source.instances_pointcloud():
-            names = reading.walk.survey.instancer_names
-            add_attributes(reading, filter(None, map(points.attributes.get, names)))
-            inner = source.instance_references()
-    elif source.is_evaluated and any(modifier.type == "NODES" for modifier in source.modifiers):
-        if not hasattr(source, "evaluated_geometry"):
-            raise NoKeys(f"the attributes of the instances of “{source.name}”")
-        inner = [source.evaluated_geometry()]
-    elif source.instance_type == "COLLECTION":
-        inner = [source.instance_collection]
-    for part in filter(None, inner):
-        add_instance_attributes(reading, part)
+def add_instance_attributes(reading: Reading) -> None:
+    """Add the attributes that shaders ask of instances, in all objects of the graph.
+
+    An instance names only the first and the last of the objects through which it is nested.
+    """
+    objects = (block for block in reading.walk.graph.ids if isinstance(block, bpy.types.Object))
+    for obj in sorted(objects, key=lambda one: one.name_full):
+        if not any(modifier.type == "NODES" for modifier in obj.modifiers):
+            continue
+        if not hasattr(obj, "evaluated_geometry"):
+            raise NoKeys(f"the attributes of the instances of “{obj.name}”")
+        try:
+            geometry = obj.evaluated_geometry()
+        except TypeError:  # Blender has not evaluated a hidden object
+            continue
+        _add_nested_attributes(reading, obj.name, geometry)
+
+
+def _add_nested_attributes(reading: Reading, place: str, geometry: Any) -> None:
+    points = geometry.instances_pointcloud()
+    if points is None:
+        return
+    if found := [*filter(None, map(points.attributes.get, reading.walk.survey.instancer_names))]:
+        reading.add(place)
+        add_attributes(reading, found)
+    for number, inner in enumerate(geometry.instance_references()):
+        if inner is not None and not isinstance(inner, bpy.types.ID):
+            _add_nested_attributes(reading, f"{place}/{number}", inner)

@@ -66,7 +66,6 @@ def _add_instances(reading: Reading, digests: Digests) -> None:
     """Add all that is shown. The order counts, as it decides between faces at the same place."""
     looks: dict[object, int] = {}
     shared_data: dict[int, int] = {}
-    instancers = {}
     for instance in digests.walk.graph.object_instances:
         shown = instance.object  # all instances share one temporary object
         if shown.type in _NEVER_SHOWN:
@@ -85,12 +84,11 @@ def _add_instances(reading: Reading, digests: Digests) -> None:
         parts = instance.show_self, instance.show_particles
         reading.add_place(_PLACE.pack(looks[look], *parts, *x[:], *y[:], *z[:], *w[:]), matrix)
         if parent:
-            instancers[parent] = True
             reading.add(instance.random_id, instance.persistent_id[:])
             reading.add(instance.orco[:], instance.uv[:])
-    for parent in instancers if digests.walk.survey.instancer_names else ():
-        reading.label(parent)
-        add_instance_attributes(reading, parent)
+    if digests.walk.survey.instancer_names:
+        reading.label(None)
+        add_instance_attributes(reading)
 
 
 def _add_look(reading: Reading, digests: Digests, instance: Any, source: Any) -> None:
