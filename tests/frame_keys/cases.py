@@ -65,7 +65,7 @@ def try_group(folder, group, *, drawn=False, only=""):
     for name, case in inspect.getmembers(module, inspect.isfunction):
         is_case = case.__module__ == module.__name__ and not name.startswith("_")
         is_wanted = only in name and getattr(case, "draws", False) == drawn
-        if is_case and is_wanted and bpy.app.version >= getattr(case, "oldest", ()):
+        if is_case and is_wanted and getattr(case, "fits", True):
             try:
                 try_case(case, new_scene(folder / name, getattr(case, "engine", "CYCLES")))
             except Exception:

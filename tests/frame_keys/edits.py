@@ -401,3 +401,24 @@ def image_on_a_server(_):
     shade(cube(), "TexImage", image=image)
     yield
     save_image("wall.png", 0.8)
+
+
+@needs(4, 5, draws=True)
+def multiframe(scene):
+    layer = stage.add_drawing().data.layers[-1]
+    later = layer.frames.copy(layer.frames[0].frame_number, 6)
+    points = later.drawing.attributes["position"].data
+
+    def move_later_drawing():
+        for point in points:
+            point.vector.x += 0.5
+        layer.id_data.update_tag()
+
+    move_later_drawing()
+    later.select = True
+    yield
+    scene.tool_settings.use_grease_pencil_multi_frame_editing = True
+    yield
+    move_later_drawing()
+    yield
+    later.select = False

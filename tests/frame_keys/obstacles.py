@@ -107,3 +107,9 @@ def strip(scene):
 def random_texture(_):
     assign(cube().modifiers.new("rough", "DISPLACE"), texture=bpy.data.textures.new("t", "NOISE"))
     return "the texture “t”"
+
+
+@needs(before=(4, 3))
+def multiframe_of_old_grease_pencil(_):
+    assign(stage.add_drawing().data, name="sketch", use_multiedit=True)
+    return "Multiframe in “sketch”"

@@ -170,10 +170,11 @@ def pixels(frame):
     return hashlib.sha256(b"".join(parts)).hexdigest()
 
 
-def needs(*version, engine="CYCLES", draws=False):
-    """Mark a case with its oldest Blender, its engine, and whether it needs OpenGL."""
+def needs(*version, before=(99,), engine="CYCLES", draws=False):
+    """Mark a case with its Blenders, its engine, and whether it needs OpenGL."""
 
     def mark(case):
-        return assign(case, oldest=version, engine=engine, draws=draws or engine != "CYCLES")
+        case.fits = version <= bpy.app.version < before
+        return assign(case, engine=engine, draws=draws or engine != "CYCLES")
 
     return mark

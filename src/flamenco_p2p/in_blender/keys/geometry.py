@@ -8,6 +8,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+import bpy
+
 from ..protocol.keys import NoKeys
 from .files import content_or_path, path_of, with_number
 from .reading import Reading
@@ -93,14 +95,27 @@ def add_own_attributes(reading: Reading, data: Any) -> None:
 
 
 def add_drawing(reading: Reading, layer: Any) -> None:
-    """Add the drawing that a layer of Grease Pencil shows now."""
+    """Add the drawings that a layer of Grease Pencil shows now."""
     add_bone(reading, layer.parent, layer.parent_bone)
+    # With Multiframe, a render also shows the selected keyframes, whatever the object's mode is.
+    tools = reading.walk.graph.scene_eval.tool_settings
+    is_multiframe = tools.use_grease_pencil_multi_frame_editing
+    selected = [keyframe for keyframe in layer.frames if keyframe.select] if is_multiframe else []
     for frame in reading.present_frames():
         shown = layer.get_frame_at(frame)
-        if shown and shown.drawing:
-            add_attributes(reading, shown.drawing.attributes)
-            if shown.drawing.attributes.domain_size("POINT"):
-                reading.add_columns(shown.drawing.curve_offsets, "value")
+        _add_keyframe(reading, shown)
+        for keyframe in selected:
+            # Older Blenders draw a selected keyframe twice while it is held.
+            is_first = keyframe.frame_number == frame and bpy.app.version < (5, 0)
+            reading.add(keyframe == shown, is_first)
+            _add_keyframe(reading, keyframe)
+
+
+def _add_keyframe(reading: Reading, keyframe: Any) -> None:
+    if keyframe and keyframe.drawing:
+        add_attributes(reading, keyframe.drawing.attributes)
+        if keyframe.drawing.attributes.domain_size("POINT"):
+            reading.add_columns(keyframe.drawing.curve_offsets, "value")
 
 
 def add_old_drawing(reading: Reading, layer: Any) -> None:

@@ -112,6 +112,7 @@ def _check_block(block: Any) -> None:
         _require(not getattr(block, "use_render_procedural", False), f"the procedural {title}")
     # Before 4.3, Grease Pencil could draw other frames than the active one.
     _require(not getattr(block, "use_ghosts_always", False), f"onion skin in {title}")
+    _require(not getattr(block, "use_multiedit", False), f"Multiframe in {title}")
     for modifier in getattr(block, "grease_pencil_modifiers", ()):
         _require(modifier.type != "GP_TIME", f"the modifier “{modifier.name}” of {title}")
 
