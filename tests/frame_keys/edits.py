@@ -422,3 +422,33 @@ def multiframe(scene):
     move_later_drawing()
     yield
     later.select = False
+
+
+@needs(5, 2)
+def rest_pose_in_the_compositor(scene):
+    rig = stage.compose_bone(scene, "Rest Pose")
+    yield
+    bpy.ops.object.mode_set(mode="EDIT")
+    rig.data.edit_bones[0].head.x = 0.5
+    bpy.ops.object.mode_set(mode="OBJECT")
+    yield
+    rig.data.bones[0].name = "other"
+
+
+@needs(5, 2)
+def text_file_in_the_compositor(scene):
+    for grey in ("0.2", "0.8"):
+        Path(bpy.path.abspath(f"//{grey}.txt")).write_text(grey, "ascii")
+    path = assign(stage.compose_text_file(scene), default_value="//0.2.txt")
+    yield
+    path.default_value = "//0.8.txt"
+
+
+@needs(5, 2)
+def font_in_the_compositor(scene):
+    inputs = compose(scene, "StringToImage").inputs
+    inputs["String"].default_value, inputs["Size"].default_value = "ag", 20
+    fonts = Path(bpy.utils.system_resource("DATAFILES", path="fonts"))
+    inputs["Font"].default_value = bpy.data.fonts.load(str(fonts / "Inter.woff2"))
+    yield
+    inputs["Font"].default_value = bpy.data.fonts.load(str(fonts / "DejaVuSansMono.woff2"))

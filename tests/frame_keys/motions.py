@@ -182,3 +182,25 @@ def attribute_of_instances_in_a_collection_on_faces(_):
     holder = add("holder", instance_type="COLLECTION", instance_collection=grains)
     holder.parent = assign(cube(), instance_type="FACES")
     return True
+
+
+@needs(5, 2)
+def bone_in_the_compositor(scene):
+    animate(stage.compose_bone(scene, "Pose").pose.bones[0], "location", _STEP)
+    return True
+
+
+@needs(5, 2)
+def bone_of_an_armature_outside_the_scene(scene):
+    rig = stage.compose_bone(scene, "Transform Pose")
+    animate(rig.pose.bones[0], "location", _STEP)
+    stage.collect(rig)
+    return True
+
+
+@needs(5, 2)
+def other_camera_in_the_compositor(scene):
+    other = add("other", bpy.data.cameras.new("other"))
+    compose(scene, "GeometryNodeCameraInfo", "Shift").inputs[0].default_value = other
+    animate(other.data, "shift_x", {2: 0, 3: 1})
+    return True

@@ -113,3 +113,28 @@ def random_texture(_):
 def multiframe_of_old_grease_pencil(_):
     assign(stage.add_drawing().data, name="sketch", use_multiedit=True)
     return "Multiframe in “sketch”"
+
+
+@needs(5, 2)
+def file_whose_name_nodes_make(scene):
+    path = stage.compose_text_file(scene)
+    name = assign(path.id_data.nodes.new("FunctionNodeInputString"), string="//grey.txt")
+    path.id_data.links.new(name.outputs[0], path)
+    return "the file of the node “Import Text”"
+
+
+def _shade_with_unknown_node(name, **settings):
+    members = {"bl_idname": f"ShaderNode{name}", "bl_label": name, "__annotations__": settings}
+    members["init"] = lambda node, _: node.outputs.new("NodeSocketColor", "Colour") and None
+    bpy.utils.register_class(type(name, (bpy.types.Node,), members))
+    return stage.shade(cube(), name)
+
+
+def unknown_node_with_an_object(_):
+    _shade_with_unknown_node("Probe").inputs.new("NodeSocketObject", "Target")
+    return "the node “Probe”"
+
+
+def unknown_node_with_a_text(_):
+    _shade_with_unknown_node("Table", source=bpy.props.StringProperty()).source = "//table.csv"
+    return "the node “Table”"

@@ -97,9 +97,35 @@ def shade(obj, kind, output=0, socket="Surface", **values):
 def compose(scene, kind, output=0, /, **values):
     """Let the compositor show the output of one node, and return that node."""
     tree, picture = add_compositor(scene)
-    node = assign(tree.nodes.new(f"CompositorNode{kind}"), **values)
+    node = assign(tree.nodes.new(kind if "Node" in kind else f"CompositorNode{kind}"), **values)
     tree.links.new(node.outputs[output], picture.links[0].to_socket)
     return node
+
+
+def insert_after(output, kind):
+    """Lead an output through a new node, from its first input to its first output."""
+    tree, target = output.id_data, output.links[0].to_socket
+    node = tree.nodes.new(kind)
+    tree.links.new(output, node.inputs[0])
+    tree.links.new(node.outputs[0], target)
+    return node
+
+
+def compose_bone(scene, output):
+    """Let the compositor show the place of a bone as a colour, and return its armature."""
+    bpy.ops.object.armature_add()
+    rig = assign(bpy.context.object, hide_render=True)
+    node = compose(scene, "GeometryNodeBoneInfo", output)
+    node.inputs["Armature"].default_value, node.inputs["Bone Name"].default_value = rig, "Bone"
+    insert_after(node.outputs[output], "FunctionNodeSeparateTransform")
+    return rig
+
+
+def compose_text_file(scene):
+    """Let the compositor show the number in a file as a grey, and return the input for the path."""
+    node = compose(scene, "GeometryNodeImportText")
+    insert_after(node.outputs[0], "FunctionNodeStringToValue")
+    return node.inputs["Path"]
 
 
 def add_geometry_nodes(obj, *kinds):

@@ -23,6 +23,7 @@ _OF_STORAGE = ("color_mode", "color_depth", "compression")
 # Any other, such as the date, may differ in each render.
 _STEADY_STAMPS = ("camera", "filename", "frame_range", "labels", "lens", "marker", "note", "scene")
 _NUMBERED_STAMPS = ("frame", "sequencer_strip", "time")
+_OF_LOCAL_SPACE = ("inherit_scale", "use_connect", "use_inherit_rotation", "use_local_location")
 
 
 def finished_digest(digests: Digests) -> bytes:
@@ -43,6 +44,8 @@ def finished_digest(digests: Digests) -> bytes:
         reading.add_value(getattr(scene, "compositor_effects", None) or compositor.trees(scene))
         reading.add_pointer(scene.camera)
         _add_order_of_files(reading, original)
+        if any(node.bl_idname == "GeometryNodeBoneInfo" for node in compositor.nodes(original)):
+            _add_poses(reading)
     # With strips that are all muted, old Blenders save an empty picture.
     reading.add(any(strip.type != "SOUND" for strip in top_strips(original)))
     if scene.render.use_stamp:
@@ -62,6 +65,18 @@ def _add_order_of_files(reading: Reading, scene: Any) -> None:
         (file.stem, node.name) for node in savers for file in node_files(node, node_path(node))
     ]
     reading.add([name for _, name in sorted(files)])
+
+
+def _add_poses(reading: Reading) -> None:
+    """Add the bones of all armatures, as other nodes may choose the armature and the bone."""
+    rigs = (obj for obj in reading.walk.survey.objects if obj.type == "ARMATURE")
+    for rig in sorted(rigs, key=lambda one: one.name_full):
+        evaluated = rig.evaluated_get(reading.walk.graph)
+        if evaluated.is_evaluated and evaluated.pose:
+            bones = evaluated.data.bones
+            reading.add(rig.name, [(bone.name, bone.parent and bone.parent.name) for bone in bones])
+            reading.add_columns(bones, "matrix_local", "length", *_OF_LOCAL_SPACE)
+            reading.add_columns(evaluated.pose.bones, "name", "matrix", "matrix_basis")
 
 
 def _add_burnt_in_text(reading: Reading, scene: Any, render: Any) -> None:

@@ -11,6 +11,7 @@ from ..protocol.keys import NoKeys
 from ..tables import timeless_types
 from .files import path_of
 from .footage import add_shown_frame
+from .node_inputs import check_inputs
 from .reading import Reading
 from .survey import is_in_use
 
@@ -43,6 +44,8 @@ def add_node(reading: Reading, node: Any) -> None:
         reading.add(node.show_texture)
     elif not is_in_use(node):
         return
+    if is_in_use(node):
+        check_inputs(node)
     add_shown_frame(reading, node)
     image = getattr(node, "image", None)
     if image and image.type == "MULTILAYER":
@@ -50,8 +53,7 @@ def add_node(reading: Reading, node: Any) -> None:
     if _is_timeless(node):
         return
     title = f"the node “{node.name}”"
-    # Point Density reads an object's geometry, and a blurred mask its shapes at other times.
-    if getattr(node, "object", None) or _blurs_mask(node):
+    if _blurs_mask(node):  # it reads the shapes at other times
         raise NoKeys(title)
     if node.bl_idname == "ShaderNodeScript":
         add_osl(reading, node, node.bytecode, node.filepath)
