@@ -138,3 +138,49 @@ def unknown_node_with_an_object(_):
 def unknown_node_with_a_text(_):
     _shade_with_unknown_node("Table", source=bpy.props.StringProperty()).source = "//table.csv"
     return "the node “Table”"
+
+
+def _keep_data(scene):
+    """Switch on Persistent Data, without which the scene has keys."""
+    assert stage.make_keys(scene, [2])
+    scene.render.use_persistent_data = True
+
+
+def displacement_with_persistent_data(scene):
+    stage.shade(cube(), "NewGeometry", "Position", socket="Displacement")
+    material = cube().active_material
+    owner = material if hasattr(material, "displacement_method") else material.cycles
+    owner.displacement_method = "BUMP"
+    _keep_data(scene)
+    assert stage.make_keys(scene, [2])
+    owner.displacement_method = "BOTH"
+    return "the displacement of “NewGeometry” with Persistent Data"
+
+
+def image_sequence_with_persistent_data(scene):
+    image = assign(bpy.data.images.load(stage.save_image("wall1.png", 0.5)), source="SEQUENCE")
+    user = assign(stage.shade(cube(), "TexImage", image=image).image_user, use_auto_refresh=True)
+    _keep_data(scene)
+    assert stage.make_keys(scene, [2])
+    user.use_auto_refresh = False
+    return "the moving image without Auto Refresh of “TexImage” with Persistent Data"
+
+
+def volume_that_follows_the_camera_with_persistent_data(scene):
+    stage.shade(cube(), "TexCoord", "Camera", socket="Volume")
+    _keep_data(scene)
+    return "the volume of “TexCoord” with Persistent Data"
+
+
+def world_that_follows_the_camera_with_persistent_data(scene):
+    tree = assign(scene.world, use_nodes=True).node_tree
+    place = tree.nodes.new("ShaderNodeTexCoord").outputs["Window"]
+    tree.links.new(place, tree.nodes["Background"].inputs["Color"])
+    _keep_data(scene)
+    return "the light of “world” with Persistent Data"
+
+
+def keyed_filter_of_a_layer_with_persistent_data(scene):
+    animate(scene.view_layers[0], "use_solid", {3: False, 2: True})
+    _keep_data(scene)
+    return "the animated setting use_solid with Persistent Data"

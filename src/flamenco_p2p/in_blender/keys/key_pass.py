@@ -20,6 +20,7 @@ from . import obstacles
 from .driver_obstacles import check_failures
 from .engine import visit_layers
 from .layer_keys import LayerKey, LayerKeys
+from .persistent_data import check_persistent_data
 from .survey import Survey
 
 _FORMAT = 2  # raise it after a release whenever this package reads anything differently
@@ -71,6 +72,7 @@ def _make_keys(
     for one in dict.fromkeys([scene, *filter(None, named)]):
         obstacles.check_scene(one)
         surveys[one] = Survey(one, is_earlier=is_earlier)
+        check_persistent_data(one, surveys[one])
     obstacles.check_blocks(surveys[scene])
     if not frames:
         return {}

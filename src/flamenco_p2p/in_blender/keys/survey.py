@@ -46,6 +46,18 @@ def is_in_use(node: Any) -> bool:
     return not node.mute and (not node.outputs or any(one.is_linked for one in node.outputs))
 
 
+def used_nodes(tree: Any) -> list[Any]:
+    """Return the nodes that may have an effect in a tree, which may be None, and in its groups."""
+    trees = [tree] if tree else []
+    found = []
+    for one in trees:  # the list grows by the groups that are found
+        for node in filter(is_in_use, one.nodes):
+            found.append(node)
+            if getattr(node, "node_tree", None) not in (None, *trees):
+                trees.append(node.node_tree)
+    return found
+
+
 def _used_blocks(scene: Any) -> list[Any]:
     """Return a scene and all that it leads to, including the node trees that are parts of these."""
     uses = defaultdict(list)

@@ -149,12 +149,20 @@ def test_hair_grows_as_before_after_keys_were_made(
 
 
 @pytest.mark.parametrize("file_format", ["PNG", "OPEN_EXR"])
-@pytest.mark.parametrize(("keys", "copies"), [((1, 2, 4, 6, 8), 2), (range(1, 9), 0)])
+@pytest.mark.parametrize(
+    ("change", "copies"),
+    [
+        ("r.use_persistent_data = True\n" + stepped(1, 2, 4, 6, 8), 2),
+        (ROLLING_ROCK + stepped(1, 2, 4, 6, 8), 0),
+        (ROLLING_ROCK + stepped(*range(1, 9)), 0),
+    ],
+    ids=["plain", "displaced on twos", "displaced on ones"],
+)
 def test_the_search_for_holds_leaves_persistent_data_alone(
-    program: BlenderProgram, tmp_path: Path, file_format: str, keys: range, copies: int
+    program: BlenderProgram, tmp_path: Path, file_format: str, change: str, copies: int
 ) -> None:
     output = f"r.image_settings.file_format, scene.frame_end = {file_format!r}, 8\n"
-    save(program, tmp_path, output + ROLLING_ROCK + stepped(*keys))
+    save(program, tmp_path, output + change)
     order = structs.replace(ORDER, frames=((1, 8),))
     context = RecordingContext(Programs((program,)), hold_order=order)
     run_tasks(context, tmp_path / "farm", map(str, range(1, 9)))
