@@ -452,3 +452,33 @@ def font_in_the_compositor(scene):
     inputs["Font"].default_value = bpy.data.fonts.load(str(fonts / "Inter.woff2"))
     yield
     inputs["Font"].default_value = bpy.data.fonts.load(str(fonts / "DejaVuSansMono.woff2"))
+
+
+@needs(4, 5)
+def sharp_edges_and_attributes_of_edges(_):
+    mesh = cube().data
+    mesh.shade_smooth()
+    mesh.edges[0].use_edge_sharp = True
+    yield
+    mesh.edges.foreach_set("use_edge_sharp", [True] * 10 + [False] * 2)
+    mesh.update()
+    for name in ("crease_edge", "wear"):
+        yield
+        mesh.materials.clear()
+        shade(cube(), "Attribute", attribute_name=name)
+        mesh.attributes.new(name, "FLOAT", "EDGE")
+        yield
+        mesh.attributes[name].data.foreach_set("value", [0.8] * 12)
+        mesh.update()
+
+
+@needs(4, 5)
+def loose_edge_that_joins_islands(_):
+    shade(cube(), "NewGeometry", "Random Per Island")
+    corners = [(x, y, 0) for x in (-2, -1, 1, 2) for y in (-1, 1)]
+    cube().data.clear_geometry()
+    cube().data.from_pydata(corners, [], [(0, 2, 3, 1), (4, 6, 7, 5)])
+    yield
+    cube().data.edges.add(1)
+    cube().data.edges[-1].vertices = 2, 4
+    cube().data.update()

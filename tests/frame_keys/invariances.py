@@ -5,6 +5,7 @@ import shutil
 from contextlib import contextmanager
 from pathlib import Path
 
+import bmesh
 import bpy
 
 from tests.frame_keys import stage
@@ -197,3 +198,36 @@ def exposure_is_only_a_look_outside_eevee(scene):
     scene.render.engine = "BLENDER_EEVEE_NEXT" if is_renamed else "BLENDER_EEVEE"
     assert _key_of_render_follows(scene, exposure=3)
     assert not _key_of_render_follows(scene, gamma=2, view_transform="Filmic")
+
+
+def _follows_order_of_edges():
+    before = stage.key(2)
+    mesh = bmesh.new()
+    mesh.from_mesh(cube().data)
+    mesh.edges.sort(key=lambda edge: -edge.index)
+    mesh.to_mesh(cube().data)
+    cube().data.update()
+    return stage.key(2) != before
+
+
+@stage.needs(4, 5)
+def order_of_edges_unless_it_may_show(scene):
+    cube().data.shade_smooth()
+    cube().data.edges[0].use_edge_sharp = True
+    stage.shade(stage.add_cube("worn"), "NewGeometry", "Pointiness")
+    stage.shade(cube(), "Wireframe")
+    before = stage.pixels(2)
+    assert not _follows_order_of_edges()
+    assert stage.pixels(2) == before
+    with of_farm("temporary_changes").changed(scene.render, use_freestyle=True):
+        assert _follows_order_of_edges()
+    stage.shade(cube(), "NewGeometry", "Random Per Island")
+    assert _follows_order_of_edges()
+
+
+@stage.needs(4, 5)
+def boolean_that_is_evaluated_again(_):
+    bpy.ops.mesh.primitive_uv_sphere_add(location=(0.7, 0.3, 0.5))
+    solver = "FLOAT" if bpy.app.version >= (5, 0) else "FAST"
+    assign(cube().modifiers.new("bite", "BOOLEAN"), object=bpy.context.object, solver=solver)
+    assert len({stage.key(2) for _ in range(12)}) == 1

@@ -11,6 +11,7 @@ from typing import Any
 import bpy
 
 from ..protocol.keys import NoKeys
+from .edges import edge_attributes
 from .files import content_or_path, path_of, with_number
 from .reading import Reading
 
@@ -30,9 +31,15 @@ def add_attributes(reading: Reading, attributes: Iterable[Any]) -> None:
 
 
 def add_mesh(reading: Reading, mesh: Any) -> None:
-    """Add all arrays of a mesh but its UV maps and vertex groups."""
+    """Add all arrays of a mesh but its UV maps, its vertex groups, and those of `add_edges`."""
     attributes = mesh.attributes
-    add_attributes(reading, (one for one in attributes if one.name not in mesh.uv_layers))
+    of_edges = {one.name for one in edge_attributes(mesh)}
+    apart = {*of_edges, *mesh.uv_layers.keys()}
+    add_attributes(reading, (one for one in attributes if one.name not in apart))
+    if of_edges:
+        reading.add(mesh.normals_domain)
+        if mesh.normals_domain == "CORNER":  # only these normals depend on edges
+            reading.add_columns(mesh.corner_normals, "vector")
     reading.add_columns(mesh.polygons, "loop_start")
     reading.add_columns(mesh.vertices, "undeformed_co")  # the Generated texture coordinates
     colours = mesh.color_attributes
@@ -74,6 +81,11 @@ def add_uv_maps(reading: Reading, obj: Any) -> None:
         for layer in mesh.uv_layers:
             reading.add(layer.name, layer.active_render, layer.active)
             reading.add_columns(mesh.attributes.get(layer.name, layer).data, "vector", "uv")
+
+
+def add_edges(reading: Reading, obj: Any) -> None:
+    with mesh_of(obj) as mesh:
+        add_attributes(reading, edge_attributes(mesh))
 
 
 def add_weights(reading: Reading, obj: Any, mesh: Any, names: set[str]) -> None:

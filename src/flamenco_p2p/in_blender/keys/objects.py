@@ -14,6 +14,7 @@ from .geometry import add_attributes, add_grids, add_weights, mesh_of
 from .particles import add_particles, add_smoke
 from .reading import Reading
 from .stored_data import stored_arrays
+from .survey import subdivides_adaptively
 
 _SHOWN_AS_MESHES = ("CURVE", "FONT", "SURFACE", "META")  # Blender adds an instance with the mesh
 
@@ -55,12 +56,10 @@ def _add_layer_flags(reading: Reading, obj: Any) -> None:
 def _add_modifier(reading: Reading, obj: Any, modifier: Any) -> None:
     """Add what engines read of a modifier. By its type, Cycles decides whether to blur a shape."""
     reading.add(modifier.type)
-    if modifier.type == "SUBSURF":
-        owners = modifier, getattr(obj, "cycles", None)  # the switch has moved in 5.0
-        if any(getattr(owner, "use_adaptive_subdivision", False) for owner in owners):
-            reading.add_struct(modifier)
-            if reading.walk.graph.scene.render.use_persistent_data:  # Cycles keeps the first one
-                raise NoKeys(f"the adaptive subdivision of “{obj.name}” with Persistent Data")
+    if subdivides_adaptively(obj, modifier):
+        reading.add_struct(modifier)
+        if reading.walk.graph.scene.render.use_persistent_data:  # Cycles keeps the first one
+            raise NoKeys(f"the adaptive subdivision of “{obj.name}” with Persistent Data")
     elif modifier.type == "FLUID":
         domain = modifier.domain_settings
         if domain and domain.domain_type == "GAS":

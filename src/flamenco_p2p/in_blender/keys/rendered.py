@@ -6,7 +6,7 @@ import struct
 from typing import Any
 
 from .digests import Digests
-from .geometry import add_uv_maps
+from .geometry import add_edges, add_uv_maps
 from .nodes import add_asked_properties
 from .objects import add_instance_attributes
 from .reading import Reading, Walk
@@ -100,6 +100,10 @@ def _add_look(reading: Reading, digests: Digests, instance: Any, source: Any) ->
         reading.add_pointer(material, "material")
     if shown.type == "MESH" and (source.particle_systems or _may_read_uv(digests.walk, materials)):
         reading.add_bytes(digests.of_data(shown, source, add_uv_maps))
+    if shown.type == "MESH" and (
+        source.particle_systems or _may_read_edges(digests.walk, materials)
+    ):
+        reading.add_bytes(digests.of_data(shown, source, add_edges))
     add_asked_properties(reading, source, shown.data)
     if parent := instance.parent:  # instances inherit its colour, visibility and links to lights
         system = instance.particle_system
@@ -111,3 +115,8 @@ def _may_read_uv(walk: Walk, materials: list[Any]) -> bool:
     originals = {material and material.original for material in materials}
     is_unread = originals <= walk.survey.materials_without_uv
     return not is_unread or bool(walk.graph.view_layer_eval.use_pass_uv)
+
+
+def _may_read_edges(walk: Walk, materials: list[Any]) -> bool:
+    originals = {material and material.original for material in materials}
+    return walk.survey.shows_all_edges or bool(originals & walk.survey.materials_with_edges)

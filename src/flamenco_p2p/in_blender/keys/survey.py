@@ -7,8 +7,9 @@ from typing import Any
 
 import bpy
 
+from .edges import reads_edges
 from .files import colour_configuration
-from .uv_uses import materials_without_uv
+from .uv_uses import materials_without_uv, may_read_other_objects
 
 
 class Survey:
@@ -31,6 +32,19 @@ class Survey:
         nodes = [node for tree in trees for node in tree.nodes if is_in_use(node)]
         self.reads_particles = any(node.bl_idname == "ShaderNodeParticleInfo" for node in nodes)
         self.materials_without_uv = materials_without_uv(scene, self.blocks, nodes)
+        self.materials_with_edges = {
+            block
+            for block in self.blocks
+            if isinstance(block, bpy.types.Material)
+            and any(map(reads_edges, used_nodes(block.node_tree)))
+        }
+        overrides = {layer.material_override for layer in scene.view_layers}
+        self.shows_all_edges = (
+            self.has_freestyle
+            or bool(overrides & self.materials_with_edges)
+            or any(map(may_read_other_objects, nodes))
+            or any(subdivides_adaptively(obj, one) for obj in self.objects for one in obj.modifiers)
+        )
         asked = {
             (node.attribute_name, node.attribute_type)
             for node in nodes
@@ -44,6 +58,14 @@ class Survey:
 def is_in_use(node: Any) -> bool:
     """Return whether a node may have an effect."""
     return not node.mute and (not node.outputs or any(one.is_linked for one in node.outputs))
+
+
+def subdivides_adaptively(obj: Any, modifier: Any) -> bool:
+    """Return whether a modifier leaves the subdivision to Cycles."""
+    if modifier.type != "SUBSURF":
+        return False
+    owners = modifier, getattr(obj, "cycles", None)  # the switch has moved in 5.0
+    return any(getattr(owner, "use_adaptive_subdivision", False) for owner in owners)
 
 
 def used_nodes(tree: Any) -> list[Any]:

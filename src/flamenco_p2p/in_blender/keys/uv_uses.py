@@ -38,12 +38,12 @@ def materials_without_uv(scene: Any, blocks: list[Any], shader_nodes: list[Any])
     if (
         scene.render.engine == "BLENDER_WORKBENCH"
         or any(layer.material_override for layer in scene.view_layers)
-        or any(map(_may_read_other_objects, shader_nodes))
+        or any(map(may_read_other_objects, shader_nodes))
     ):
         return set()
     materials = (block for block in blocks if isinstance(block, bpy.types.Material))
     return {None, *(material for material in materials if not reads_uv(material.node_tree))}
 
 
-def _may_read_other_objects(node: Any) -> bool:
+def may_read_other_objects(node: Any) -> bool:
     return node.bl_idname == "ShaderNodeRaycast" or node.bl_idname not in timeless_types.NODES
