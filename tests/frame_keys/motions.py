@@ -204,3 +204,23 @@ def other_camera_in_the_compositor(scene):
     compose(scene, "GeometryNodeCameraInfo", "Shift").inputs[0].default_value = other
     animate(other.data, "shift_x", {2: 0, 3: 1})
     return True
+
+
+def dependency_cycle_that_does_not_show(scene):
+    """Two empties lag behind each other, while the cube only follows its keyframes."""
+    first, second = add("first", parent=cube()), add("second")
+    first.constraints.new("TRACK_TO").target = second
+    second.constraints.new("COPY_ROTATION").target = first
+    animate(cube(), "location", _STEP)
+    scene.view_layers.new("second")
+    assert list(stage.make_keys(scene, [4, 2], limit_s=0)) == [4]
+    return True
+
+
+def dependency_cycle_of_values_that_never_change(scene):
+    other = stage.add_cube("other", location=(0, 2, 0))
+    for obj, target in (cube(), other), (other, cube()):
+        obj.constraints.new("COPY_SCALE").target = target
+    animate(assign(cube(), rotation_euler=(0, 0, 0)), "location", _STEP)
+    scene.render.use_persistent_data = True
+    return cut(scene)

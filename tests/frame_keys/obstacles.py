@@ -89,8 +89,32 @@ def exposure_that_follows_the_playhead(scene):
     return "the driver of view_settings.exposure in “Scene”"
 
 
-def dependency_cycle(_):
-    cube().constraints.new("COPY_LOCATION").target = add("child", parent=cube())
+def _close_cycle():
+    """Let the cube follow its own child, so that it moves on with each evaluation."""
+    child = add("child", parent=cube(), location=(0.2, 0, 0))
+    return assign(cube().constraints.new("COPY_LOCATION"), target=child)
+
+
+def dependency_cycle_that_drifts(_):
+    _close_cycle()
+    animate(cube(), "scale", {1: (1, 1, 1), 2: (1, 1, 1)})
+    return "a dependency cycle"
+
+
+def dependency_cycle_that_lags_in_one_frame(scene):
+    child = _close_cycle().target
+    animate(cube().constraints[0], "influence", {3: 0, 4: 1, 5: 0})
+    animate(child, "location", {1: (0, 0, 0), 8: (1, 0, 0)})
+    assert stage.make_keys(scene, [1, 2, 3])
+    return "a dependency cycle"
+
+
+def dependency_cycle_that_only_differs_in_a_new_graph(_):
+    """Each of two still meshes wraps around the other, which a new graph has not made yet."""
+    other = stage.add_cube("other", size=3)
+    for obj, target in (cube(), other), (other, cube()):
+        modifier = assign(obj.modifiers.new("wrap", "SHRINKWRAP"), target=target)
+        animate(modifier, "show_render", {3: True, 2: False})
     return "a dependency cycle"
 
 

@@ -15,7 +15,7 @@ from .dump_notes import Notes, Place, Values
 from .dump_texts import Text, Title, digest_text, quoted, title_of, title_of_data, value_text
 
 _SCENE = Title("Scene", "Scene")  # its name does not count
-_active: list[Dump] = []
+_active: list[Dump | None] = []
 
 
 @contextmanager
@@ -27,6 +27,16 @@ def dumping(lines: list[InputLine]) -> Iterator[None]:
     finally:
         _active.pop()
     lines += dump.lines()
+
+
+@contextmanager
+def not_dumping() -> Iterator[None]:
+    """Leave out keys that are only made to be compared."""
+    _active.append(None)
+    try:
+        yield
+    finally:
+        _active.pop()
 
 
 def active_dump() -> Dump | None:

@@ -30,16 +30,17 @@ class _KeyEngine(bpy.types.RenderEngine):  # type: ignore[misc]
         self.visitors[-1](self, depsgraph)
 
 
-def visit_layers(scene: Any, visit: Callable[[Any, Any], None]) -> None:
+def visit_layers(scene: Any, visit: Callable[[Any, Any], None], frame: int | None = None) -> None:
     """Call a function with the engine and the graph of each view layer, and raise its error.
 
-    Each graph begins in the scene's first frame, in which an animation grows its hair.
+    Each graph begins in `frame`, or else in the first one, in which an animation grows its hair.
     """
     errors: list[Exception] = []
+    first = scene.frame_start if frame is None else frame
     playhead = scene.frame_current, scene.frame_subframe
 
     def rewind(*_: Any) -> None:
-        set_frame_unnoticed(scene, scene.frame_start, 0.0)
+        set_frame_unnoticed(scene, first, 0.0)
 
     def go_back(*_: Any) -> None:
         set_frame_unnoticed(scene, *playhead)
@@ -54,7 +55,7 @@ def visit_layers(scene: Any, visit: Callable[[Any, Any], None]) -> None:
 
     handlers = bpy.app.handlers
     with ExitStack() as stack:
-        _mute_handlers(stack, scene)
+        _mute_handlers(stack, scene, first)
         _use_engine(stack, scene)
         stack.callback(go_back)
         stack.enter_context(handling(_KeyEngine.visitors, visit_safely))
@@ -68,7 +69,7 @@ def visit_layers(scene: Any, visit: Callable[[Any, Any], None]) -> None:
         raise errors[0]
 
 
-def _mute_handlers(stack: ExitStack, scene: Any) -> None:
+def _mute_handlers(stack: ExitStack, scene: Any, frame: int) -> None:
     """Mute the farm's handlers. Overrides stay set, but must follow a cut to the next camera."""
     before_frame = bpy.app.handlers.frame_change_pre
     of_overrides = [handler for handler in before_frame if hasattr(handler, "is_last")]
@@ -77,7 +78,7 @@ def _mute_handlers(stack: ExitStack, scene: Any) -> None:
         for handler in of_overrides:
             stack.enter_context(handling(before_frame, handler))
         stack.enter_context(changed(scene, camera=scene.camera))
-        switch_camera(scene, scene.frame_start)
+        switch_camera(scene, frame)
 
 
 def _use_engine(stack: ExitStack, scene: Any) -> None:

@@ -17,6 +17,7 @@ from ..console import silence
 from ..protocol.keys import FrameKey, KeySet, NoKeys
 from ..scene import compositor
 from . import obstacles
+from .dependency_cycles import CycleCheck, has_cycle
 from .driver_obstacles import check_failures
 from .engine import visit_layers
 from .layer_keys import LayerKey, LayerKeys
@@ -78,19 +79,25 @@ def _make_keys(
         return {}
     layer_count = sum(layer.use for one in surveys for layer in one.view_layers)
     layers: list[dict[int, LayerKey]] = []
+    cycles = CycleCheck(surveys, animated)
 
     def visit(engine: Any, graph: Any) -> None:
         # Each layer gets its share of the time that is left, for the frames that all before have.
         now_s = time.perf_counter()
         end_s = now_s + (deadline_s - now_s) / (layer_count - len(layers))
         wanted = list(layers[-1]) if layers else frames
-        layers.append(_keys_of_layer(engine, graph, surveys[graph.scene], wanted, end_s, animated))
+        if has_cycle(graph):
+            layers.append(cycles.keys_in_order(engine, graph, wanted, end_s))
+        else:
+            survey = surveys[graph.scene]
+            layers.append(_keys_of_layer(engine, graph, survey, wanted, end_s, animated))
 
     for one in surveys:
         visit_layers(one, visit)
     if not layers or len(layers) != layer_count:
         raise NoKeys("a view layer that Blender does not evaluate")
-    return {frame: _joined([layer[frame] for layer in layers]) for frame in layers[-1]}
+    keyed = cycles.confirmed(list(layers[-1]), deadline_s)
+    return {frame: _joined([layer[frame] for layer in layers]) for frame in keyed}
 
 
 def _keys_of_layer(
@@ -101,7 +108,6 @@ def _keys_of_layer(
     end_s: float,
     animated: AnimatedValues | None,
 ) -> dict[int, LayerKey]:
-    obstacles.check_cycles(graph)
     maker = LayerKeys(engine, graph, survey)
     keys = {}
     for frame in frames:

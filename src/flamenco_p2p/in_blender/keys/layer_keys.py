@@ -33,13 +33,18 @@ class LayerKeys:
         self._digests = Digests(graph, survey)
 
     def key_of(self, frame: int) -> LayerKey:
+        scene = self._graph.scene
+        camera = scene.camera
+        self.evaluate(frame, 0.0)
+        if scene.camera != camera:  # Blender follows the markers after the evaluation
+            self.evaluate(frame, 0.0)
+        return self.key_as_evaluated(frame)
+
+    def key_as_evaluated(self, frame: int) -> LayerKey:
+        """Return the key of the frame that the graph is in, without evaluating it again."""
         graph = self._graph
         digests = self._digests
         camera = graph.scene.camera
-        self._evaluate(frame, 0.0)
-        if graph.scene.camera != camera:  # Blender follows the markers after the evaluation
-            camera = graph.scene.camera
-            self._evaluate(frame, 0.0)
         check_sampling(graph.scene_eval, self._survey.engine)
         seed = seed_of(graph.scene_eval, self._survey.engine)
         rendered = [rendered_digest(digests, camera)]
@@ -48,11 +53,11 @@ class LayerKeys:
         digests.note_settings(seed=seed, channels_depth_compression=storage)
         numbered_by = digests.numbered_by
         for moment in self._other_moments(frame):
-            self._evaluate(*moment)
+            self.evaluate(*moment)
             rendered.append(rendered_digest(digests, camera))
         return LayerKey(rendered, finished, storage, seed, numbered_by)
 
-    def _evaluate(self, frame: int, subframe: float) -> None:
+    def evaluate(self, frame: int, subframe: float) -> None:
         check_failures(self._graph, [self._graph.scene])  # a cut makes the scene forget them
         self._engine.frame_set(frame, subframe)
         self._digests.note_evaluation()

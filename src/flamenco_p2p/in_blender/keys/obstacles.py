@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import os
 import re
-import tempfile
-from contextlib import ExitStack
-from pathlib import Path
 from typing import Any
 
 import bpy
@@ -123,16 +119,6 @@ def _check_animation(block: Any) -> None:
     for path in sorted({one.data_path for one in (*keyed, *animation.drivers) if not one.mute}):
         _require(not _READ_EARLY.search(path), f"the animated setting {path.rpartition('.')[2]}")
     check_drivers(block)
-
-
-def check_cycles(graph: Any) -> None:
-    """Check that Blender has found no cycle, in which values come from the frame before."""
-    argument = "filepath" if bpy.app.version >= (4, 0) else "filename"
-    with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
-        stack.callback(os.chdir, Path.cwd())
-        os.chdir(folder)  # on Windows, Blender cannot write this to a path with other than ASCII
-        graph.debug_relations_graphviz(**{argument: "graph"})
-        _require(b'color="red4"' not in Path("graph").read_bytes(), "a dependency cycle")
 
 
 def _require(is_safe: object, otherwise: str) -> None:

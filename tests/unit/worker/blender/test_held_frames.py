@@ -40,7 +40,12 @@ scene.timeline_markers.new("Tür", frame=10)
 """
 ORDER = HoldOrder(round="", frames=((8, 11),), known=0, is_checked=False)
 FORMATS = ("PNG", "JPEG", "OPEN_EXR", "OPEN_EXR_MULTILAYER", "TIFF", "BMP", "TARGA")
-CYCLE = """
+LAGGING_CYCLE = """
+scene.objects["Light"].parent = cube = scene.objects["Cube"]
+cube.constraints.new("COPY_LOCATION").target = scene.objects["Light"]
+cube.constraints[0].driver_add("influence").driver.expression = "0.1 + 0 * frame"
+"""
+HARMLESS_CYCLE = """
 for one, other in ("Cube", "Light"), ("Light", "Cube"):
     scene.objects[one].constraints.new("COPY_SCALE").target = scene.objects[other]
 """
@@ -226,7 +231,7 @@ def test_default_fur_is_held_and_needs_no_earlier_frames(
         ("r.image_settings.file_format = 'DPX'", HoldFinding.NONE),
         ("scene.cycles.use_animated_seed = True", HoldFinding.NEEDS_FIXED_SEED),
         (file_outputs("PNG") + "node.keyframe_insert('mute')", HoldFinding.NONE),
-        (CYCLE, HoldFinding.NONE),
+        (LAGGING_CYCLE, HoldFinding.NONE),
         ("scene.cycles['denoiser'] = 8", HoldFinding.NONE),
         (unnoticed_motion(since=8), HoldFinding.DIFFERS),
     ],
@@ -238,6 +243,15 @@ def test_other_frames_are_rendered(
     save(forked_installed, tmp_path, change)
     context = render(forked_installed, tmp_path / "held")
     assert (context.holds.copied, context.holds.finding, context.steps) == (0, finding, 4)
+
+
+def test_a_cycle_that_changes_nothing_leaves_the_holds(
+    forked_installed: BlenderProgram, tmp_path: Path
+) -> None:
+    save(forked_installed, tmp_path, HARMLESS_CYCLE)
+    assert render(forked_installed, tmp_path / "held").holds.copied == 2
+    render(forked_installed, tmp_path / "rendered", holds=False)
+    assert contents(tmp_path / "held") == contents(tmp_path / "rendered")
 
 
 def test_the_log_names_a_simulation_as_the_reason(
