@@ -3,7 +3,7 @@
 import os
 import shutil
 from contextlib import contextmanager
-from pathlib import Path
+from pathlib import Path, PureWindowsPath
 
 import bmesh
 import bpy
@@ -145,6 +145,12 @@ def no_trace_of_a_pass(scene):
     assert [path.name for path in folder.iterdir()] == ["shot.blend"]
     assert (scene.frame_current, scene.camera.name, scene.render.engine) == (7, "close", "CYCLES")
     assert stage.pixels(2) == before
+
+
+def path_on_a_server(scene):
+    text = r"\\server\share\wall.png"
+    path = of_farm("keys.files").path_of(scene, text)
+    assert PureWindowsPath(str(path)) == PureWindowsPath(text)
 
 
 def path_of_a_missing_file(scene):

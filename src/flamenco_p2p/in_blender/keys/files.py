@@ -11,6 +11,8 @@ from typing import Any
 
 import bpy
 
+from ..outputs.paths import with_slashes
+
 _CHUNK_BYTES = 1 << 20
 _LAST_NUMBER = re.compile(r"\d+(?=\D*$)")
 _SEARCH_PATH = re.compile(r"^search_path:(.*(?:\n\s*- .*)*)", re.MULTILINE)
@@ -19,8 +21,9 @@ _TABLE_NAME = re.compile(r"\bsrc: *([^,}\n]+)")
 
 def path_of(owner: Any, text: str) -> Path:
     """Return the file that a property of the owner names."""
-    path = text.replace("\\", "/")
-    if text.startswith("//"):  # with backslashes, this is the beginning of a server's name
+    is_on_server = text.startswith("\\\\")
+    path = with_slashes(text) if is_on_server else text.replace("\\", "/")
+    if text.startswith("//"):
         path = bpy.path.abspath(path, library=owner.id_data.original.library)
     return Path(os.path.normpath(path))
 
