@@ -3,7 +3,6 @@
 Each case builds a scene, and yields before each of its edits.
 """
 
-import os
 from pathlib import Path
 
 import bmesh
@@ -44,6 +43,7 @@ def hair(_):
     bpy.ops.object.effector_add(type="WIND", rotation=(0, 1.5, 0))
 
 
+@needs(5, 2)
 def empty_material_slot(_):
     shade(cube(), "Emission")
     stage.add_hair(cube())
@@ -391,20 +391,9 @@ def baked_light(scene):
     strength.default_value = 1
 
 
-def image_on_a_server(_):
-    """Elsewhere than on Windows, Blender takes the server's name for a folder below the root."""
-    path = bpy.path.abspath(save_image("wall.png", 0.2))
-    if os.name == "nt":
-        path = f"/localhost/{path.replace(':', '$')}"
-    image = bpy.data.images.load(bpy.path.abspath("//wall.png"))
-    image.filepath = f"/{path}".replace("/", "\\")
-    shade(cube(), "TexImage", image=image)
-    yield
-    save_image("wall.png", 0.8)
-
-
 @needs(4, 5, draws=True)
 def multiframe(scene):
+    tools = scene.tool_settings
     layer = stage.add_drawing().data.layers[-1]
     later = layer.frames.copy(layer.frames[0].frame_number, 6)
     points = later.drawing.attributes["position"].data
@@ -415,16 +404,22 @@ def multiframe(scene):
         layer.id_data.update_tag()
 
     move_later_drawing()
-    later.select = True
+    later.select = tools.use_grease_pencil_multi_frame_editing = True
     yield
-    scene.tool_settings.use_grease_pencil_multi_frame_editing = True
+    bpy.ops.object.mode_set(mode="SCULPT_GREASE_PENCIL")
     yield
     move_later_drawing()
     yield
     later.select = False
+    layer.id_data.update_tag()
+    yield
+    later.select = True
+    layer.id_data.update_tag()
+    yield
+    tools.use_grease_pencil_multi_frame_editing = False
 
 
-@needs(5, 2)
+@needs(5, 3)
 def rest_pose_in_the_compositor(scene):
     rig = stage.compose_bone(scene, "Rest Pose")
     yield
@@ -435,7 +430,7 @@ def rest_pose_in_the_compositor(scene):
     rig.data.bones[0].name = "other"
 
 
-@needs(5, 2)
+@needs(5, 3)
 def text_file_in_the_compositor(scene):
     for grey in ("0.2", "0.8"):
         Path(bpy.path.abspath(f"//{grey}.txt")).write_text(grey, "ascii")

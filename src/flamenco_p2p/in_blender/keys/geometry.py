@@ -109,10 +109,10 @@ def add_own_attributes(reading: Reading, data: Any) -> None:
 def add_drawing(reading: Reading, layer: Any) -> None:
     """Add the drawings that a layer of Grease Pencil shows now."""
     add_bone(reading, layer.parent, layer.parent_bone)
-    # With Multiframe, a render also shows the selected keyframes, whatever the object's mode is.
-    tools = reading.walk.graph.scene_eval.tool_settings
-    is_multiframe = tools.use_grease_pencil_multi_frame_editing
-    selected = [keyframe for keyframe in layer.frames if keyframe.select] if is_multiframe else []
+    # With Multiframe, a render also shows the selected keyframes, except in Object Mode.
+    modes = reading.walk.survey.multiframe_modes
+    selected = [keyframe for keyframe in layer.frames if keyframe.select] if modes else []
+    reading.add(modes)
     for frame in reading.present_frames():
         shown = layer.get_frame_at(frame)
         _add_keyframe(reading, shown)

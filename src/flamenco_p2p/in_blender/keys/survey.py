@@ -28,6 +28,7 @@ class Survey:
         ]
         self.blocks = _used_blocks(scene)
         self.objects = [block for block in self.blocks if isinstance(block, bpy.types.Object)]
+        self.multiframe_modes = _multiframe_modes(scene, self.objects)
         trees = (block for block in self.blocks if isinstance(block, bpy.types.ShaderNodeTree))
         nodes = [node for tree in trees for node in tree.nodes if is_in_use(node)]
         self.reads_particles = any(node.bl_idname == "ShaderNodeParticleInfo" for node in nodes)
@@ -78,6 +79,13 @@ def used_nodes(tree: Any) -> list[Any]:
             if getattr(node, "node_tree", None) not in (None, *trees):
                 trees.append(node.node_tree)
     return found
+
+
+def _multiframe_modes(scene: Any, objects: list[Any]) -> list[tuple[str, str]]:
+    """Return the names and modes of the objects that are being edited, if Multiframe is on."""
+    if not getattr(scene.tool_settings, "use_grease_pencil_multi_frame_editing", False):
+        return []
+    return sorted((obj.name, obj.mode) for obj in objects if obj.mode != "OBJECT")
 
 
 def _used_blocks(scene: Any) -> list[Any]:
