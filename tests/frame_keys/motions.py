@@ -168,11 +168,11 @@ def attribute_of_instances_on_vertices(_):
 
 
 @needs(4, 5)
-def attribute_of_instances_on_particles(_):
+def attribute_of_instances_outside_the_scene(_):
     grain = _add_glowing_grain()
     stage.collect(grain)
-    settings = stage.add_hair(cube()).settings
-    assign(settings, render_type="OBJECT", instance_object=grain, particle_size=0.5)
+    inputs = stage.add_geometry_nodes(cube(), "ObjectInfo")[0].inputs
+    inputs["Object"].default_value, inputs["As Instance"].default_value = grain, True
     return True
 
 
@@ -184,13 +184,13 @@ def attribute_of_instances_in_a_collection_on_faces(_):
     return True
 
 
-@needs(5, 2)
+@needs(5, 3)
 def bone_in_the_compositor(scene):
     animate(stage.compose_bone(scene, "Pose").pose.bones[0], "location", _STEP)
     return True
 
 
-@needs(5, 2)
+@needs(5, 3)
 def bone_of_an_armature_outside_the_scene(scene):
     rig = stage.compose_bone(scene, "Transform Pose")
     animate(rig.pose.bones[0], "location", _STEP)

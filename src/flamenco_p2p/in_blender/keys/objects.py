@@ -98,9 +98,12 @@ def add_instance_attributes(reading: Reading) -> None:
 
     An instance names only the first and the last of the objects through which it is nested.
     """
-    objects = (block for block in reading.walk.graph.ids if isinstance(block, bpy.types.Object))
-    for obj in sorted(objects, key=lambda one: one.name_full):
-        if not any(modifier.type == "NODES" for modifier in obj.modifiers):
+    # The graph's own list lacks the objects that are only seen as instances.
+    objects = reading.walk.survey.objects
+    with_nodes = (obj for obj in objects if any(one.type == "NODES" for one in obj.modifiers))
+    for original in sorted(with_nodes, key=lambda one: one.name_full):
+        obj = original.evaluated_get(reading.walk.graph)
+        if not obj.is_evaluated:
             continue
         if not hasattr(obj, "evaluated_geometry"):
             raise NoKeys(f"the attributes of the instances of “{obj.name}”")
