@@ -4,7 +4,7 @@ import bpy
 
 from tests.frame_keys import stage
 from tests.frame_keys.stage import add, animate, assign, cube, drive, needs
-from tests.projects.in_blender import strips
+from tests.projects.in_blender import add_effect, strips
 
 
 def other_engine(scene):
@@ -109,12 +109,27 @@ def dependency_cycle_that_lags_in_one_frame(scene):
     return "a dependency cycle"
 
 
-def dependency_cycle_that_only_differs_in_a_new_graph(_):
-    """Each of two still meshes wraps around the other, which a new graph has not made yet."""
+def _follow_each_other(start, end):
+    """Let two cubes move between two frames, each along one axis, and copy the other's axis."""
     other = stage.add_cube("other", size=3)
-    for obj, target in (cube(), other), (other, cube()):
-        modifier = assign(obj.modifiers.new("wrap", "SHRINKWRAP"), target=target)
-        animate(modifier, "show_render", {3: True, 2: False})
+    for axis, (obj, target) in enumerate(((cube(), other), (other, cube()))):
+        copying = assign(obj.constraints.new("COPY_LOCATION"), target=target)
+        assign(copying, use_x=bool(axis), use_y=not axis, use_z=False)
+        animate(obj, "location", {start: (0, 0, 0), end: (1 - axis, axis, 0)})
+
+
+@needs(4, 5)  # with one thread, Blender 3.4 happens to find an order without a lag
+def dependency_cycle_that_lags_behind_a_step(_):
+    _follow_each_other(3, 4)
+    return "a dependency cycle"
+
+
+@needs(4, 5)
+def dependency_cycle_that_only_lags_in_a_new_graph(scene):
+    """A new graph begins with the places that objects have at the playhead."""
+    _follow_each_other(20, 21)
+    for _ in range(2):
+        scene.frame_set(21)
     return "a dependency cycle"
 
 
@@ -139,7 +154,7 @@ def multiframe_of_old_grease_pencil(_):
     return "Multiframe in “sketch”"
 
 
-@needs(5, 2)
+@needs(5, 3)
 def file_whose_name_nodes_make(scene):
     path = stage.compose_text_file(scene)
     name = assign(path.id_data.nodes.new("FunctionNodeInputString"), string="//grey.txt")
@@ -147,10 +162,23 @@ def file_whose_name_nodes_make(scene):
     return "the file of the node “Import Text”"
 
 
+@needs(5, 3)
+def object_as_the_input_of_an_effect(scene):
+    tree, _ = add_effect(scene)
+    socket = tree.interface.new_socket("Target", socket_type="NodeSocketObject")
+    getattr(scene.compositor_effects[0].properties.inputs, socket.identifier).value = cube()
+    return "an input of “effect”"
+
+
 def _shade_with_unknown_node(name, **settings):
-    members = {"bl_idname": f"ShaderNode{name}", "bl_label": name, "__annotations__": settings}
-    members["init"] = lambda node, _: node.outputs.new("NodeSocketColor", "Colour") and None
-    bpy.utils.register_class(type(name, (bpy.types.Node,), members))
+    class Unknown(bpy.types.Node):
+        bl_idname, bl_label = f"ShaderNode{name}", name
+
+        def init(self, _):
+            self.outputs.new("NodeSocketColor", "Colour")
+
+    Unknown.__annotations__ = settings
+    bpy.utils.register_class(Unknown)
     return stage.shade(cube(), name)
 
 

@@ -90,8 +90,14 @@ def add_group_input(reading: Reading, socket: Any) -> None:
 def add_compositor_effect(reading: Reading, effect: Any) -> None:
     inputs = getattr(effect.properties, "inputs", None)
     for name in inputs.bl_rna.properties.keys() if inputs else ():
-        if getattr(getattr(inputs, name), "type", "VALUE") not in timeless_types.INPUT_TYPES:
-            reading.add_frame_number(f"an input of “{effect.name}”")
+        given = getattr(inputs, name)
+        title = f"an input of “{effect.name}”"
+        # The compositor may get such a data-block as the viewport has it, and not in this frame.
+        value = getattr(given, "value", None)
+        if isinstance(value, bpy.types.ID) and not isinstance(value, bpy.types.VectorFont):
+            raise NoKeys(title)
+        if getattr(given, "type", "VALUE") not in timeless_types.INPUT_TYPES:
+            reading.add_frame_number(title)
 
 
 def add_asked_properties(reading: Reading, *owners: Any) -> None:
