@@ -119,6 +119,16 @@ def test_the_job_names_what_prevents_keys(shot):
     assert "Python handler" in " ".join(shot.farm.run("jobs", second["id"]).stdout.split())
 
 
+def test_files_keep_nothing_where_cycles_remembers_an_edited_frame(shot):
+    shot.save("displaced")
+    shot.render()
+    shot.save("displaced and fixed")
+    assert shot.check("--changed-frames")["kept"] == 18
+    second = shot.farm.answer(*SUBMIT, "--changed-frames", "--paused")
+    assert shot.kept(second) is None
+    assert "Persistent Data" in " ".join(shot.farm.run("jobs", second["id"]).stdout.split())
+
+
 def test_only_a_machine_that_renders_runs_scripts_for_keys_unasked(shot, tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
 

@@ -21,6 +21,8 @@ EDITS = {
     "retimed": "push_down(4)",
     "with a panel": "move(middle, 1.0); add_script('import bpy')",
     "with a handler": "add_script('import bpy; bpy.app.handlers.frame_change_pre.append(print)')",
+    "displaced": "keep_displacement()",
+    "displaced and fixed": "keep_displacement(); move(1, 1.0)",
     "selected": "bpy.ops.object.select_all(action='SELECT'); scene.frame_set(3)",
     "brighter": "bpy.data.lights['Light'].energy *= 2",
     "exposed": "scene.view_settings.exposure = 1.5",
@@ -66,6 +68,15 @@ def push_down(start=1):
     data = bpy.data.objects["Cube"].animation_data
     data.nla_tracks.new().strips.new("turn", start, data.action)
     data.action = None
+
+
+def keep_displacement():
+    """With Persistent Data, Cycles displaces the cube only in the first frame."""
+    bpy.context.scene.render.use_persistent_data = True
+    material = bpy.data.materials["Material"]
+    material.displacement_method, tree = "DISPLACEMENT", material.node_tree
+    place = tree.nodes.new("ShaderNodeNewGeometry").outputs["Position"]
+    tree.links.new(place, tree.nodes["Material Output"].inputs["Displacement"])
 
 
 def add_character(scene):

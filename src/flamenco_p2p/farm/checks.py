@@ -11,13 +11,16 @@ MOST_CHECKED_FRAMES: Final = 100
 MOST_EDITS: Final = 4
 LONGEST_EDIT: Final = 300
 
+_Frame = Annotated[int, Meta(ge=-(1 << 31), le=1 << 31)]
+_Text = Annotated[str, Meta(max_length=LONGEST_EDIT)]
+
 
 class CheckedFrame(Struct, frozen=True, array_like=True):
     """A frame that is rendered although an earlier job has its picture or its raw passes."""
 
-    frame: int
-    job_id: str
-    earlier_frame: int
+    frame: _Frame
+    job_id: _Text
+    earlier_frame: _Frame
 
 
 class CheckPlan(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -28,7 +31,5 @@ class CheckPlan(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """
 
     kept: Annotated[tuple[CheckedFrame, ...], Meta(max_length=MOST_CHECKED_FRAMES)] = ()
-    finished_again: Annotated[tuple[int, ...], Meta(max_length=MOST_CHECKED_FRAMES)] = ()
-    edits: Annotated[
-        tuple[Annotated[str, Meta(max_length=LONGEST_EDIT)], ...], Meta(max_length=MOST_EDITS)
-    ] = ()
+    finished_again: Annotated[tuple[_Frame, ...], Meta(max_length=MOST_CHECKED_FRAMES)] = ()
+    edits: Annotated[tuple[_Text, ...], Meta(max_length=MOST_EDITS)] = ()

@@ -209,7 +209,8 @@ async def _decided(
     if estimate.keep:
         same_job, same = estimate.keep["job_id"], {*listed_frames(estimate.keep["frames"])}
     compared = search.compared_frames(same_job)
-    if is_disproved := not all(compared.get(frame, True) for frame in same):
+    is_disproved = not all(compared.get(frame, True) for frame in same)
+    if is_disproved or search.needs_earlier_frames:
         same = set()
     for frame in same - compared.keys():
         origins.setdefault(frame, Origin(frame, same_job, frame))

@@ -7,7 +7,7 @@ from typing import Any
 
 import bpy
 
-from ..protocol.keys import NoKeys
+from ..protocol.keys import NeedsEarlierFrames, NoKeys
 from ..tables import timeless_types
 from .files import file_digest, path_of
 from .geometry import add_attributes, add_grids, add_weights, mesh_of
@@ -59,7 +59,9 @@ def _add_modifier(reading: Reading, obj: Any, modifier: Any) -> None:
     if subdivides_adaptively(obj, modifier):
         reading.add_struct(modifier)
         if reading.walk.graph.scene.render.use_persistent_data:  # Cycles keeps the first one
-            raise NoKeys(f"the adaptive subdivision of “{obj.name}” with Persistent Data")
+            raise NeedsEarlierFrames(
+                f"the adaptive subdivision of “{obj.name}” with Persistent Data"
+            )
     elif modifier.type == "FLUID":
         domain = modifier.domain_settings
         if domain and domain.domain_type == "GAS":

@@ -7,7 +7,7 @@ from typing import Any
 
 import bpy
 
-from ..protocol.keys import NoKeys
+from ..protocol.keys import NeedsEarlierFrames
 from ..scene.animation import animated_paths
 from .survey import Survey, used_nodes
 
@@ -16,15 +16,15 @@ _SHADED = (bpy.types.Material, bpy.types.World, bpy.types.Light)
 
 
 def check_persistent_data(scene: Any, survey: Survey) -> None:
-    """Raise `NoKeys` if a picture may depend on which frames Cycles has rendered before."""
+    """Raise `NeedsEarlierFrames` if a picture may depend on what Cycles has rendered before."""
     if survey.engine != "CYCLES" or not scene.render.use_persistent_data:
         return
     for path in sorted(animated_paths(scene)):
         if found := _SWITCH_OF_LAYER.fullmatch(path):
-            raise NoKeys(f"the animated setting {found[1]} with Persistent Data")
+            raise NeedsEarlierFrames(f"the animated setting {found[1]} with Persistent Data")
     for block in survey.blocks:
         if isinstance(block, _SHADED) and (kept := _kept_part(block)):
-            raise NoKeys(f"{kept} of “{block.name}” with Persistent Data")
+            raise NeedsEarlierFrames(f"{kept} of “{block.name}” with Persistent Data")
 
 
 def _kept_part(block: Any) -> str:

@@ -27,3 +27,7 @@ class FrameKey(NamedTuple):
 
 class NoKeys(Exception):
     """Names something in a scene that may change pictures without changing their keys."""
+
+
+class NeedsEarlierFrames(NoKeys):
+    """An engine keeps something from frame to frame, so an edit may reach all later ones."""

@@ -42,6 +42,7 @@ class KeyAnswer(TypedDict):
     can_finish_again: bool  # from raw passes
     stamps: dict[int, dict[str, str]]  # the metadata that depends on the frame, if it is known
     obstacle: str
+    needs_earlier_frames: bool  # the obstacle is a `NeedsEarlierFrames`
     miniatures: list[int]  # the frames that have got one
     working_s: float  # on the frames, without the time for opening the file
     inputs: list[InputLine]  # if the request has asked for them

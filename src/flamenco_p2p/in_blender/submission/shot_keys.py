@@ -18,7 +18,7 @@ from ..devices.device_choice import uses_card
 from ..keys.dump import dumping
 from ..keys.key_pass import key_maker, make_keys
 from ..overrides import enforcement
-from ..protocol.keys import NoKeys
+from ..protocol.keys import NeedsEarlierFrames, NoKeys
 from ..protocol.miniatures import Miniature, MiniatureRequest, write_miniature
 from ..protocol.shot_keys import KeyAnswer, KeyRequest, PixelFormat
 from ..raw_passes.limits import why_no_passes
@@ -37,6 +37,7 @@ def answer_and_end(request_path: str) -> None:
         can_finish_again=False,
         stamps={},
         obstacle="",
+        needs_earlier_frames=False,
         miniatures=[],
         working_s=0.0,
         inputs=[],
@@ -52,6 +53,7 @@ def answer_and_end(request_path: str) -> None:
         answer["working_s"] = time.perf_counter() - began_s
     except NoKeys as obstacle:
         answer["obstacle"] = str(obstacle)
+        answer["needs_earlier_frames"] = isinstance(obstacle, NeedsEarlierFrames)
     Path(request["answer_path"]).write_text(json.dumps(answer), encoding="ascii")
     os._exit(0)
 

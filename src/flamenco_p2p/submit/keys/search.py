@@ -29,7 +29,8 @@ _FAILED: Final = "a missing or failing Blender on the submitting machine"
 class KeySearch:
     """One search. `keys`: those of the new version. `obstacle`: what prevents them, or "".
 
-    `pixels`: the format of its frames, once there are keys.
+    `pixels`: the format of its frames, once there are keys. `needs_earlier_frames`: the obstacle is
+    that, which comparing files does not notice.
     """
 
     _blender: KeyBlender
@@ -39,6 +40,7 @@ class KeySearch:
     keys: dict[int, KeySet] = field(default_factory=dict)
     maker: str = ""
     obstacle: str = ""
+    needs_earlier_frames: bool = False
     pixels: PixelFormat | None = None
     _can_finish_again: bool = False
     _stamps: dict[int, dict[str, str]] = field(default_factory=dict)
@@ -158,6 +160,7 @@ class KeySearch:
         answer = await self._blender.ask(self._new, rules.spread_order(frames), limit_s)
         if answer is None or answer["obstacle"]:
             self.keys, self.obstacle = {}, answer["obstacle"] if answer else _FAILED
+            self.needs_earlier_frames = answer is not None and answer["needs_earlier_frames"]
             return True
         self.maker, self.pixels = answer["maker"], answer["pixels"]
         self._can_finish_again = answer["can_finish_again"]

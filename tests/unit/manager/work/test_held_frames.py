@@ -193,4 +193,4 @@ async def test_a_difference_requeues_earlier_and_later_copies_under_any_manager(
     assert await next_order(farm, anna) is None
     rest = await farm.does_all(anna)
     assert (len(rest), earlier in rest, later in rest) == (FRAMES - 2, True, True)
-    assert "every frame is rendered" in (await farm.manager.job_reports.details(job)).holds.sentence
+    assert "No frame is copied" in (await farm.manager.job_reports.details(job)).holds.sentence

@@ -238,6 +238,8 @@ def test_the_requester_is_written_with_a_decision() -> None:
 def bounded_value(base: type, meta: msgspec.Meta) -> st.SearchStrategy[Any]:
     if base is str:
         return st.text(max_size=meta.max_length)
+    if get_origin(base) is tuple:
+        return st.lists(any_value(get_args(base)[0]), max_size=min(3, meta.max_length)).map(tuple)
     return st.floats(meta.ge, meta.le) if base is float else st.integers(meta.ge, meta.le)
 
 

@@ -24,13 +24,13 @@ async def test_a_job_for_processors_is_compared_as_on_a_card_if_one_has_assisted
         comparison._frames_s += [1.0 for _ in frames.split(",")]
         return {frame}
 
-    have_same_pixels = AsyncMock(return_value=False)
+    look_the_same = AsyncMock(return_value=False)
     monkeypatch.setattr(purposes.Comparison, "_render", render)
-    monkeypatch.setattr(purposes, "have_same_pixels", have_same_pixels)
+    monkeypatch.setattr(purposes, "look_the_same", look_the_same)
     slot = Mock(resident_blender=AsyncMock(card_assists=card_assists))
     setup = TaskSetup(
         programs=Programs(), slot=slot, card=None, shared_card=Mock(), required_blender=None,
         device_need=NO_DEVICE_NEED, oom_score_adjust=None, measured=Mock(),
     )  # fmt: skip
     await purposes.Comparison(Mock(setup=setup, prepare=AsyncMock()), 1, 2).execute()
-    assert have_same_pixels.await_args.kwargs == {"on_card": card_assists}
+    assert look_the_same.await_args.kwargs == {"is_exact": not card_assists}
