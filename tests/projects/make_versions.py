@@ -22,7 +22,7 @@ EDITS = {
     "with a panel": "move(middle, 1.0); add_script('import bpy')",
     "with a handler": "add_script('import bpy; bpy.app.handlers.frame_change_pre.append(print)')",
     "displaced": "keep_displacement()",
-    "displaced and fixed": "keep_displacement(); move(1, 1.0)",
+    "displaced and fixed": "begin_with('displaced'); move(1, 1.0)",
     "selected": "bpy.ops.object.select_all(action='SELECT'); scene.frame_set(3)",
     "brighter": "bpy.data.lights['Light'].energy *= 2",
     "exposed": "scene.view_settings.exposure = 1.5",
@@ -68,6 +68,11 @@ def push_down(start=1):
     data = bpy.data.objects["Cube"].animation_data
     data.nla_tracks.new().strips.new("turn", start, data.action)
     data.action = None
+
+
+def begin_with(version):
+    shot = Path(bpy.data.filepath)
+    bpy.ops.wm.open_mainfile(filepath=str(shutil.copy(shot.with_stem(version), shot)))
 
 
 def keep_displacement():

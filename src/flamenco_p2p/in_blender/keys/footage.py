@@ -36,7 +36,8 @@ def add_image(reading: Reading, image: Any) -> None:
 def _add_file(reading: Reading, image: Any, path: Path) -> None:
     reading.add(content_or_path(image, image.filepath, path))
     if reading.walk.survey.engine == "CYCLES" and only_reads_cache(reading.walk.graph.scene.render):
-        reading.add(cached_files(path))
+        for name in cached_files(path):
+            reading.add(name)
 
 
 def _settle_colour_space(image: Any) -> None:

@@ -236,6 +236,8 @@ def test_the_requester_is_written_with_a_decision() -> None:
 
 
 def bounded_value(base: type, meta: msgspec.Meta) -> st.SearchStrategy[Any]:
+    if meta.pattern:
+        return st.from_regex(meta.pattern)
     if base is str:
         return st.text(max_size=meta.max_length)
     if get_origin(base) is tuple:

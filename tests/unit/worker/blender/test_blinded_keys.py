@@ -79,7 +79,7 @@ KINDS = {
     "colours": ("change(scene.view_settings, 'gamma', 2)", blind_to("ColorManagedViewSettings")),
     "compositor": (COMPOSITOR, blind_to("CompositorNodeTree")),
     "meshes": (WAVE, blind_to("Mesh")),
-    "files": (SEQUENCE, "footage.file_digest = lambda _: None"),
+    "files": (SEQUENCE, "footage.content_or_path = lambda *_: None"),
 }
 WITHOUT_KEYFRAMES = ("meshes", "files")
 
