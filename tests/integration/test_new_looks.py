@@ -89,6 +89,13 @@ def test_the_submission_and_the_job_say_so_and_files_shows_the_size(shot):
     assert shot.farm.answer("files")["raw_passes_bytes"] == size > 0
 
 
+def test_a_single_picture_is_its_own_check_and_is_not_promised_without_a_render(shot):
+    shot.render("--frames", "1")
+    shot.save("graded")
+    said = shot.farm.run(*SUBMIT, "--frames", "1", CHANGED, "--wait")
+    assert "without rendering" not in said.stdout + said.stderr
+
+
 def test_a_version_for_review_with_a_burnt_in_date_is_finished_without_it(shot):
     shot.save("for review")
     shot.render()

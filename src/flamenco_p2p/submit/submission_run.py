@@ -277,7 +277,8 @@ class SubmissionRun:
         due = listed_frames(changes.frames) if changes else ()
         frames = {frame: self._raw_passes[frame] for frame in due if frame in self._raw_passes}
         finished: set[int] = set()
-        if changes and (sources := pass_sources(frames)):
+        is_only_check = len(frames) == 1 and is_check_wanted()
+        if changes and not is_only_check and (sources := pass_sources(frames)):
             from flamenco_p2p.submit.changed_frames import with_new_look
 
             job["finish_again"] = msgspec.to_builtins(sources)
