@@ -37,9 +37,9 @@ def test_each_frame_of_a_fix_gets_its_reason(shot):
     ]
     kept = int(shot.kept(second)["frames"].replace("-", ",").split(",")[0])
     assert explanation(shot, second, kept)["code"] == "kept"
-    checked = explanation(shot, second, 9)
+    checked = explanation(shot, second, int(shot.kept(second)["checked"]))
     assert (checked["code"], checked["earlier_job_id"]) == ("same", first["id"])
-    assert "as a check" in checked["notes"][0]
+    assert checked["notes"][0].startswith("The frame was rendered as a check")
     assert explanation(shot, first, 10)["code"] == "no-earlier-version"
 
 
@@ -67,7 +67,7 @@ def test_a_material_a_texture_and_the_exposure_are_named(shot):
         '  Material "Material"',
         '    node "Principled BSDF" > input "Roughness": from 0.5 to 0.8',
         '  Image "wood"',
-        "    content has changed",
+        "    file has changed",
     ]
 
 

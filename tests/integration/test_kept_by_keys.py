@@ -50,6 +50,15 @@ def test_retimed_frames_get_earlier_pictures_with_their_own_metadata(shot, optio
         assert (picture.info["Frame"], picture.info["Time"]) == ("14", "00:00:00:14")
 
 
+def test_the_farm_names_frames_that_get_another_ones_picture_and_those_that_it_checks(shot):
+    shot.render(*SHORT)
+    shot.save("retimed")
+    said = shot.farm.run(*SUBMIT, *SHORT, "--changed-frames", "--wait")
+    text = " ".join((said.stdout + said.stderr).split())
+    assert "picture of another frame number: 8-14." in text
+    assert "Rendered as a check: 8." in text
+
+
 def test_an_undone_fix_gets_the_pictures_of_the_version_before(shot):
     options = *SHORT, "--output", "scene", "--changed-frames"
     first = shot.render(*options)

@@ -96,10 +96,14 @@ class KeptFrom(Struct, frozen=True, kw_only=True):
     frames: str
 
 
-class KeptFrames(Struct, frozen=True, kw_only=True):
-    """The frames of a job that it has not rendered itself. `versions`: where they are from."""
+class KeptFrames(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The frames of a job that it has not rendered itself. `versions`: where they are from.
+
+    `checked`: the frames that it could have kept, too, but renders as a check.
+    """
 
     count: int
     frames: str
     proved: bool
     versions: tuple[KeptFrom, ...]
+    checked: str = ""

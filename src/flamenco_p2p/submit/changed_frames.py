@@ -63,6 +63,7 @@ _NO_VERSION: Final = (
 )
 
 _MINIATURE_DIFFERS: Final = "A check has found that frame {} only seemed unchanged."
+_MOVED: Final = "These frames get the picture of another frame number: {}."
 _FILES_DISPROVED: Final = "Blender evaluates other frames differently, too"
 _WHY_RENDERED: Final = "Frames to render, as they have changed or have no raw passes"
 
@@ -224,6 +225,8 @@ async def _decided(
     kept = {*origins}
     earlier = _Earlier(job_id, job_id and await comparison.title(job_id))
     changes = _described(earlier, frames - kept, kept, _Proof(kept, causes, obstacle))
+    if moved := [one.frame for one in origins.values() if one.earlier_frame != one.frame]:
+        changes = _with_sentence(changes, _MOVED.format(_some(moved)))
     keep = Keep(
         job_id=job_id, frames=format_frames(kept), proved=True, origins=(*origins.values(),)
     )
@@ -320,6 +323,12 @@ def _described(
         causes=tuple(proof.causes[:_MAX_CAUSES]), is_current=code == codes.CURRENT, notice=notice,
         sentence=str(notice).strip(),
     )  # fmt: skip
+
+
+def _with_sentence(changes: ChangedFrames, sentence: str) -> ChangedFrames:
+    text = f"{changes.sentence} {sentence}"
+    notice = changes.notice.with_values(text=text)
+    return structs.replace(changes, notice=notice, sentence=text)
 
 
 def _because(causes: Sequence[str]) -> str:

@@ -83,7 +83,7 @@ EARLIER_RESULTS = row(
 WARNINGS = row("warnings", "Submitted with {warnings}")
 HOLDS = row("holds", "Held frames are rendered once", section="holds")
 SPEED_UP = row("speed-up", "Faster with {setting}", section=_FASTER)
-KEPT = row("kept", "{frames} kept from {source}", "It has kept {frames} {why}: {versions}.")
+KEPT = row("kept", "{frames} kept from {source}", "It has kept {frames} {why}: {versions}.{check}")
 FINISHED_AGAIN = row(
     "finished-again", "{frames} finished without rendering",
     "It has finished {frames} without rendering.",

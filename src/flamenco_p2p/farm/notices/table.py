@@ -19,7 +19,7 @@ class Words(NamedTuple):
 
 
 WORDS: Final[dict[str, Words]] = {}
-DEFAULTS: Final[dict[str, object]] = {"machines": "that machine", "overlooked": ""}
+DEFAULTS: Final[dict[str, object]] = {"machines": "that machine", "check": "", "overlooked": ""}
 
 
 def row(code: str, line: str, details: str = "", remedy: str = "", section: str = "") -> str:

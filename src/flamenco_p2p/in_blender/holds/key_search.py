@@ -21,6 +21,7 @@ from .key_budget import FIRST_FRAMES, KeyBudget, KeyPass, PassCost
 from .pass_cost import WorkClock
 from .resting_frames import first_resting_frame
 
+_NOTHING_RESTS = "with Persistent Data, holds are only found where all keyframes rest."
 _LOOKED_AT = 4  # frames; with motion blur, the first ones of a hold differ
 
 
@@ -38,6 +39,8 @@ class KeySearch:
         self._animated = animated
         self._cost = cost
         self._resting_frame = first_resting_frame(equal.frames)
+        if self._resting_frame is None and keeps_data(scene):
+            print_lines(f"{lines.NO_HOLDS}{_NOTHING_RESTS}")
 
     def is_due(self, frame: int) -> bool:
         """Return whether a pass should follow a rendered frame."""

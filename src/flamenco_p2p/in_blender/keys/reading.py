@@ -6,6 +6,7 @@ import hashlib
 from array import array
 from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass, field
+from functools import cache
 from itertools import chain
 from typing import Any
 
@@ -174,7 +175,7 @@ class Reading:
         for name in plan.collections:
             self.add_order(name)
             for item in getattr(owner, name):
-                self.add_pointer(item, name.removesuffix("s"))
+                self.add_pointer(item, _singular(name))
 
     def _add_named(self, value: object, name: str) -> None:
         self._hash.update(ascii((value,)).encode())
@@ -188,6 +189,11 @@ class Reading:
     def _digest_bytes(self, data: Any) -> None:
         self._hash.update(b"(%d,)" % len(data))
         self._hash.update(data)
+
+
+@cache
+def _singular(name: str) -> str:
+    return f"{name.removesuffix('ies')}y" if name.endswith("ies") else name.removesuffix("s")
 
 
 def _column(items: Any, definition: Any) -> Any:

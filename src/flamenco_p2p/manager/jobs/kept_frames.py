@@ -139,7 +139,9 @@ class Keeping(ManagerPart):
             return None
         frames = {source: parse_frames(text) for source, text in sources.items()}
         title = self._live_state.versions.title
+        checked = job.spec.check_plan.kept if job.spec.check_plan else ()
         return KeptFrames(
+            checked=format_frames(one.frame for one in checked),
             count=sum(map(len, frames.values())),
             frames=format_frames(frame for some in frames.values() for frame in some),
             proved=all(source.proved for source in sources),

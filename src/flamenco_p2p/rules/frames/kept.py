@@ -152,5 +152,6 @@ def kept_notice(kept: KeptFrames) -> Notice:
         "frames": count_noun(kept.count, "frame"),
         "source": f"{len(versions)} versions" if versions[1:] else kept.versions[0].name,
         "versions": join_names(versions),
-        "why": "as unchanged" if kept.proved else "on request",
+        "why": "that it had pictures for" if kept.proved else "on request",
+        "check": f" Rendered as a check: {truncate(kept.checked)}." if kept.checked else "",
     })  # fmt: skip

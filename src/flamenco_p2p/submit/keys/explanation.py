@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 from flamenco_p2p import routes
 from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.farm.kept import KeptFrames
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.in_blender.protocol.frame_inputs import InputLine
 from flamenco_p2p.in_blender.protocol.keys import KeySet
@@ -33,6 +34,10 @@ _OTHER_CAUSES: Final = (
     "The farm renders some unchanged frames as a check, and all of them if a check fails. It also "
     "renders a frame whose old file is missing or retouched, or that it had no time to compare."
 )
+_MAY_BE_MOVED: Final = (
+    "If the frame has changed, that version has its picture under another number."
+)
+_CHECKED: Final = "The frame was rendered as a check, and compared with that picture."
 _ONLY_LOOK: Final = "Only the finishing differs, which needs no render if raw passes are at hand."
 
 
@@ -68,7 +73,7 @@ class FrameQuestion:
         frame = f"Frame {self._frame} of {await self._title(self._source)}"
         if origin := await self._kept_from():
             sentence = f"{frame} was not rendered again. It is kept from “{origin}”."
-            return FrameExplanation(code="kept", sentence=sentence)
+            return FrameExplanation(code="kept", sentence=sentence, notes=(_MAY_BE_MOVED,))
         versions = await self._earlier_versions()
         if (old := await self._first_with_frame(versions)) is None:
             sentence = (
@@ -95,11 +100,14 @@ class FrameQuestion:
 
     async def _as_same(self, frame: str, old: JobSource, old_frame: int) -> FrameExplanation:
         other = "" if old_frame == self._frame else f"frame {old_frame} of "
+        kept = await self._kept_frames()
+        is_check = kept is not None and self._frame in listed_frames(kept.checked)
+        causes = [_CHECKED] if is_check else await self._known_causes(old)
         return FrameExplanation(
             code="same",
             sentence=f"{frame} does not differ from {other}{await self._title(old)}.",
             earlier_job_id=old.job_id,
-            notes=tuple(await self._known_causes(old) or [_OTHER_CAUSES]),
+            notes=tuple(causes or [_OTHER_CAUSES]),
         )
 
     async def _as_different(
@@ -137,10 +145,14 @@ class FrameQuestion:
                 remedy="Name one of them.",
             )
 
+    async def _kept_frames(self) -> KeptFrames | None:
+        job = await self._comparison.farm.call(routes.FETCH_JOB_DETAILS, self._source.job_id)
+        return job.kept or None
+
     async def _kept_from(self) -> str:
         """Return the name of the job from which the frame is kept; "" if it is not kept."""
-        job = await self._comparison.farm.call(routes.FETCH_JOB_DETAILS, self._source.job_id)
-        versions = job.kept.versions if job.kept else ()
+        kept = await self._kept_frames()
+        versions = kept.versions if kept else ()
         return next((one.name for one in versions if self._frame in listed_frames(one.frames)), "")
 
     async def _earlier_versions(self) -> list[JobSource]:

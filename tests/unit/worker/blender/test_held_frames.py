@@ -261,6 +261,13 @@ def test_the_log_names_a_simulation_as_the_reason(
     assert "even if it is held" in "".join(render(forked_installed, tmp_path / "held").output())
 
 
+def test_the_log_says_why_persistent_data_finds_no_holds(
+    forked_installed: BlenderProgram, tmp_path: Path
+) -> None:
+    save(forked_installed, tmp_path, "r.use_persistent_data = True" + stepped(*range(8, 12)))
+    assert "keyframes rest" in "".join(render(forked_installed, tmp_path / "held").output())
+
+
 def test_a_compositor_that_is_switched_on_by_keys_saves_all_files(
     forked_installed: BlenderProgram, tmp_path: Path
 ) -> None:
