@@ -31,6 +31,7 @@ MAX_TO_CHANGE: Final = 10_000
 
 TaskNumber = Annotated[int, Meta(ge=1, le=ids.MAX_TASK_NUMBER)]
 _Count = Annotated[int, Meta(ge=0, le=json.LARGEST_INTEGER)]
+_Bytes = Annotated[int, Meta(ge=0, le=1 << 53)]  # browsers know no larger integers
 Commands = Annotated[
     Raw,
     Meta(extra_json_schema={"type": "array", "items": {"$ref": "#/components/schemas/Command"}}),
@@ -83,7 +84,7 @@ class BatchResult(Struct, frozen=True, kw_only=True):
     activity: str
     files: Annotated[tuple[ResultFile, ...], Meta(max_length=MAX_AT_ONCE)]
     times: TaskTimes | None = None
-    memory_bytes: _Count | UnsetType = UNSET
+    memory_bytes: _Bytes | UnsetType = UNSET
     remarks: tuple[str, ...] = ()
     notices: tuple[Notice, ...] = ()
     holds: HoldReport | UnsetType = UNSET
@@ -130,7 +131,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     redelivered: bool = False
     needs: DeviceNeed | UnsetType = UNSET
     times: TaskTimes | UnsetType = UNSET
-    memory_bytes: _Count | UnsetType = UNSET
+    memory_bytes: _Bytes | UnsetType = UNSET
     remarks: tuple[str, ...] = ()
     notices: tuple[Notice, ...] = ()
     frame: FrameProgress | UnsetType = UNSET

@@ -63,3 +63,12 @@ def test_the_past_load_of_machines_is_included_on_request(farm: Farm) -> None:
     machines = farm.ask("GET", f"{P2P}/machines?past").says(200).json()["machines"]
     assert all(len(busy) == 5 for one in machines for busy in one["past"]["busy"])
     assert all(one["past"]["busy"] for one in machines)
+
+
+def test_a_task_that_has_used_much_memory_is_completed(farm: Farm) -> None:
+    worker, used = farm.worker(), 200 << 30
+    farm.submit()
+    task = worker.gets()["uuid"]
+    worker.report(task, taskStatus="completed", memory_bytes=used).says(204)
+    (attempt,) = farm.ask("GET", f"{P2P}/tasks/{task}/attempts").says(200).json()["attempts"]
+    assert (attempt["outcome"], attempt["memory_bytes"]) == ("completed", used)
