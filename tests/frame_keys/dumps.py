@@ -45,7 +45,7 @@ def an_input_of_a_node_has_its_value(_):
 
 def a_file_is_a_digest(_):
     shade(cube(), "TexImage", image=bpy.data.images.load(stage.save_image("wall.png", 0.5)))
-    with _only_changes('Image "wall.png" > content = <'):
+    with _only_changes('Image "wall.png" > file = <'):
         stage.save_image("wall.png", 0.9)
 
 

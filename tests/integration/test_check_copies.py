@@ -19,7 +19,7 @@ def test_copies_last_as_long_as_their_job_may_be_checked(farm: Studio, tmp_path:
 
     options = "--way", "shared", "--output", tmp_path / "out", "--set", "fps=0"
     first = first_version(farm, tmp_path, *options)
-    wrong = request_for(farm.data_dir, first, "1-4,6-8", proved=True)
+    wrong = request_for(farm.data_dir, first, "1-3,5-8", proved=True)
     wrong["job"]["initial_status"] = "paused"
     deleted, requeued = (submit(farm, farm.data_dir, wrong) for _ in range(2))
     farm.run("cancel", deleted, requeued)

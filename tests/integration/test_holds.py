@@ -136,7 +136,7 @@ def test_a_set_says_what_each_job_has_saved(farm: Studio, tmp_path: Path) -> Non
 
 
 def test_a_late_difference_replaces_the_copies(farm: Studio, tmp_path: Path) -> None:
-    save_scene(tmp_path / "shot.blend", unnoticed_motion(since=32) + FREE_KEYS)
+    save_scene(tmp_path / "shot.blend", unnoticed_motion(since=40) + FREE_KEYS)
     assert "so every frame is rendered" in submit(
-        farm, tmp_path, 36, "--set", "whole_shot_first=false"
+        farm, tmp_path, 44, "--set", "whole_shot_first=false"
     )

@@ -109,12 +109,12 @@ def test_a_version_for_review_with_a_burnt_in_date_is_finished_without_it(shot):
 
 def test_a_retouched_frame_that_is_made_anew_is_named(shot):
     first = shot.render()
-    (frame,) = Path(first["settings"]["render_output_path"]).parent.glob("*3.png")
-    paint(frame, "red")
+    for frame in Path(first["settings"]["render_output_path"]).parent.glob("*[35].png"):
+        paint(frame, "red")
     shot.save("video")
     said = shot.farm.run("submit", "shot/shot.blend", CHANGED, "--wait")
     text = " ".join((said.stdout + said.stderr).split())
-    assert "made anew, too: 3." in text
+    assert "made anew, too: 3,5." in text
     assert "Frames to render" not in text
 
 

@@ -60,7 +60,13 @@ def render_keys(place):
 
 def render_as_worker(place, result, names=()):
     """Return what Blender says about the raw passes of its frames."""
-    passes = {"folder": str(place), "room_bytes": 1 << 40, "names": names, "submitted": []}
+    passes = {
+        "folder": str(place),
+        "room_bytes": 1 << 40,
+        "names": names,
+        "checked": [],
+        "submitted": [],
+    }
     request = collections.defaultdict(str, holds=None, image=None, batch_limit_s=None)
     request.update(output=open_file(place).render.filepath, frames=FRAMES, raw_passes=passes)
 

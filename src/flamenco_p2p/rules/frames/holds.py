@@ -171,6 +171,8 @@ def rendered_share(job: Job, finished: int) -> float:
 def hold_summary(job: Job, copied: int, saved_s: float, frames: int) -> HoldSummary | None:
     """`frames`: how many the job has, with added ones; 0 if that is unknown."""
     if job.hold_finding is HoldFinding.DIFFERS:
+        if not job.held_frames:  # the check of another kind of frame has failed
+            return None
         sentence = "No frame is copied, as a check has found a difference."
     elif job.hold_finding is HoldFinding.NEEDS_FIXED_SEED:
         sentence = (

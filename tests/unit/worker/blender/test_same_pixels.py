@@ -15,12 +15,12 @@ from flamenco_p2p.worker.programs import BlenderProgram, Programs
     ("grey", "on_card", "is_same"),
     [(100, False, True), (101, False, False), (101, True, True), (120, True, False)],
 )
-async def test_one_pixel_may_differ_slightly_on_a_card(
+async def test_a_patch_may_differ_slightly_on_a_card(
     forked_embedded: BlenderProgram, tmp_path: Path, grey: int, on_card: bool, is_same: bool
 ) -> None:
     picture, pair = Image.new("RGB", (32, 32), (100,) * 3), (tmp_path / "a.png", tmp_path / "b.png")
     picture.save(pair[0])
-    picture.putpixel((3, 3), (grey,) * 3)
+    picture.paste((grey,) * 3, (3, 3, 5, 5))
     picture.save(pair[1])
     assert (
         await look_the_same([pair], Programs((forked_embedded,)), is_exact=not on_card) == is_same
