@@ -22,11 +22,11 @@ from operator import itemgetter
 from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 
-from flamenco_p2p.files.output_mark import set_output_mark
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.formats.windows_names import escaped
 from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.in_blender.protocol.lines import NOT_PACKED
+from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.in_blender.submission.scene_output import VIDEO_FRAMES
 
 from . import answers
@@ -219,8 +219,7 @@ def _save(client: FarmClient, url: str, target: Path) -> None:
     try:
         with part.open("xb") as file:
             client.download(url, file)
-        os.replace(part, target)  # noqa: PTH105, TID251 -- no `disk` here
-        set_output_mark(str(target))
+        Writer.for_shared(target.parent).put_in_place(part, target)
     except BaseException:
         part.unlink(missing_ok=True)
         raise

@@ -16,7 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from flamenco_p2p.files.output_mark import has_output_mark
+from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.in_blender.submission.scene_output import SceneOutput
 from flamenco_p2p.rules.frames.output_files import OutputFiles, output_files, without_existing
 from flamenco_p2p.rules.queue.typed_times import parse_deadline, read_time
@@ -56,7 +56,8 @@ class FramesExist(FarmError):
         folders = [Path(one).parent for one in paths]
         place = os.path.commonpath([one for one in folders if one.anchor == folders[0].anchor])
         more = f", and {of_farm:,} more of earlier jobs" if of_farm else ""
-        super().__init__(f"{counted(len(paths), noun)} in {place} would be replaced{more}.")
+        kept = "Files that the farm has not made are kept, with the ending .old."
+        super().__init__(f"{counted(len(paths), noun)} in {place} would be replaced{more}. {kept}")
         self.paths, self.of_farm = paths, of_farm
 
 
@@ -278,10 +279,11 @@ def _existing_output_here(
     """Stand in for `FarmClient.existing_output`. Frames that machines would skip are renamed."""
     paths = {name: os.path.join(folder, name) for name in (*names, *passes)}  # noqa: PTH118
     existing = [name for name, path in paths.items() if os.path.lexists(path)]
+    writer = Writer.for_shared(folder)
     if overwrites or not names:
-        return existing, [name for name in existing if not has_output_mark(paths[name])]
+        return existing, [name for name in existing if not writer.is_farms(Path(paths[name]))]
     for name in existing if replace else ():
-        os.replace(paths[name], f"{paths[name]}.old")  # noqa: PTH105, TID251 -- no `disk` here
+        writer.set_aside(Path(paths[name]))
     return existing, existing
 
 

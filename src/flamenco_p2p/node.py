@@ -266,6 +266,7 @@ class _Node:
                 shared_folders=lambda: self.settings.shared_folders,
                 shared_paths_differ=lambda: self.settings.variables.has_differing_folders(),
                 target=LocalUploadTarget(self.blobs, node, self.transfers.disk_cache),
+                add_retouches=self.output_folders.add_retouches,
                 register_output_folder=lambda output: {
                     "home": node,
                     "home_id": self.output_folders.add(output),

@@ -70,6 +70,16 @@ class Checkout(Struct, frozen=True, kw_only=True):
     folder_id: str = field(default="", name="home_id")
 
 
+class Retouches(NamedTuple):
+    """People's changes to the results of an earlier job.
+
+    `in_place`: those that have the name of a new job's result, by their paths below its folder.
+    """
+
+    blobs: Collection[Blob]
+    in_place: Mapping[str, Blob]
+
+
 class OutputFile(Struct, frozen=True):
     """A file that a task produced. `path`: below `{outputs}`, with slashes."""
 

@@ -1,9 +1,9 @@
 """Deliver results into an artist's output folder, one file at a time.
 
-Each file is written under a temporary name, checked, flushed and then renamed, so that half a file
-is never visible. Only files that this node delivered for the same job and that are unchanged since
-are replaced; otherwise the new file is put beside the other one. Nothing is written outside the
-folder, nor under the mount point of a disk that is gone.
+Each file is written under a temporary name, checked and flushed; then the writer puts it in place.
+This module only chooses its name. A result takes its own name from files of the same job, and from
+those that a submission has released; otherwise it is put beside the other file. Nothing is written
+outside the folder, nor under the mount point of a disk that is gone.
 
 Everything here blocks, and belongs in `drives.run`.
 """
@@ -11,28 +11,29 @@ Everything here blocks, and belongs in `drives.run`.
 from __future__ import annotations
 
 import errno
+import hashlib
 import itertools
 import os
 import stat
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from enum import Enum, auto
 from pathlib import Path, PurePosixPath
 from typing import Final, NamedTuple, Protocol
 
-from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.files.blobs.staging import blob_of, clear_integrity_mark, sha256_of
+from flamenco_p2p.files.blobs.staging import blob_of, clear_integrity_mark
 from flamenco_p2p.files.blobs.store import Unreadable, copy_and_hash
 from flamenco_p2p.files.images import are_equal_pictures
-from flamenco_p2p.files.output_mark import has_output_mark
 from flamenco_p2p.files.partial_files import delete_hidden, partial_name
 from flamenco_p2p.in_blender.formats.windows_names import MAX_PATH
+from flamenco_p2p.in_blender.results.ledger import Ledger
+from flamenco_p2p.in_blender.results.marks import has_output_mark
+from flamenco_p2p.in_blender.results.writer import Version, Writer, version_of
 from flamenco_p2p.rules.files import file_names
 from flamenco_p2p.rules.files.file_names import delivered_path, validate_file_path
-from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES, backup_path
-from flamenco_p2p.rules.frames.output_files import is_video
+from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import (
     clone,
@@ -41,8 +42,6 @@ from flamenco_p2p.system.disk import (
     flush_open,
     is_mounted,
     real_path,
-    rename_if_free,
-    replace,
 )
 from flamenco_p2p.system.errors import (
     MACOS_FILE_SETTINGS,
@@ -50,7 +49,6 @@ from flamenco_p2p.system.errors import (
     is_denied_by_macos,
     is_disk_full,
 )
-from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
 
 MAX_ALTERNATIVE_NAMES: Final = 100
 FLUSH_EVERY: Final = 8  # pieces; one long flush at the end would look like a hang
@@ -116,6 +114,16 @@ def require_mounted(folder: Path, disk: Path | None) -> None:
         raise DiskNotMounted(folder, disk)
 
 
+class ContentRecords(Ledger, Protocol):
+    """What this node knows of the contents of files."""
+
+    def is_retouch(self, digest: str) -> bool:
+        """Return whether a person has made a file that a job has kept as its result."""
+
+    def content_at(self, folder: Path, path: str, version: Version) -> Blob | None:
+        """Return what this node has written to a path, if the file is still in this state."""
+
+
 class DeliveryRecords(Protocol):
     """What this node has delivered into folders for one job.
 
@@ -124,6 +132,9 @@ class DeliveryRecords(Protocol):
 
     @property
     def owner(self) -> str: ...
+
+    @property
+    def contents(self) -> ContentRecords: ...
 
     def is_used(self, folder: Path, start: str) -> bool:
         """Return whether this node has delivered a file whose path in a folder starts like this."""
@@ -137,15 +148,19 @@ class DeliveryRecords(Protocol):
     def begin_delivery(self, folder: Path, path: str, blob: Blob) -> None:
         """Record that a blob is about to be delivered."""
 
-    def end_delivery(self, folder: Path, path: str, blob: Blob) -> None:
-        """Record that a blob is delivered."""
+    def end_delivery(self, folder: Path, path: str, blob: Blob, version: Version | None) -> None:
+        """Record that a blob is delivered. `version`: of its file, if that was written just now."""
 
 
 class DeliveredFile(NamedTuple):
-    """The path of a delivered result. `is_renamed`: another file has the intended name."""
+    """The path of a delivered result. `is_renamed`: another file has the intended name.
+
+    `backup`: the new name of a person's file that has made room.
+    """
 
     path: Path
     is_renamed: bool
+    backup: Path | None = None
 
 
 class _Existing(Enum):
@@ -215,8 +230,9 @@ def _deliver_as(
     for number in range(MAX_ALTERNATIVE_NAMES):
         target = subfolder / _alternative_name(name, number)
         place = f"{parent}/{target.name}" if parent else target.name
-        version = _version(target)
-        existing = _existing_at(target, blob, own := records.delivered(folder, place))
+        version, written, backup = _version(target), None, None
+        known = _known_content(folder, place, records.contents)
+        existing = _existing_at(target, blob, own := records.delivered(folder, place), known)
         if existing is _Existing.THEIRS and own and _is_empty(target):
             existing = _Existing.OURS  # as after a failed copy: nothing is lost
         # The records lack later deliveries if they were restored from a backup.
@@ -229,11 +245,10 @@ def _deliver_as(
         if existing is not _Existing.THIS:
             records.begin_delivery(folder, place, blob)
             part = partial_name(f"{records.owner} {blob.sha} {target.name}")
-            replaced = version if existing is _Existing.OURS else ()
-            if not _write(source, blob, target, part, replaced):
-                if replaced:  # it has changed meanwhile
+            with _copy_beside(target, part, source, blob) as copy:
+                if _version(target) != version:  # hours may have passed if the drive hung
                     return _deliver_as(folder, path, blob, source, records, disk, earlier)
-                continue  # another program has just created it
+                backup, written = _put_in_place(copy, target, blob, records.contents)
         try:
             require_mounted(folder, disk)
         except DiskNotMounted:
@@ -241,8 +256,8 @@ def _deliver_as(
                 target.unlink()  # it is below the mount point, where nobody looks for it
             raise
         target.lstat()  # fails if the disk was gone for a moment
-        records.end_delivery(folder, place, blob)
-        return DeliveredFile(target, is_renamed=number > 0)
+        records.end_delivery(folder, place, blob, written)
+        return DeliveredFile(target, is_renamed=number > 0, backup=backup)
     raise Undeliverable(
         f"There are already {MAX_ALTERNATIVE_NAMES} other files named like “{subfolder / name}”.",
         remedy="Delete some of them. The result is delivered then.",
@@ -340,7 +355,30 @@ def _alternative_name(name: str, number: int) -> str:
     return f"{stem}{mark}.{ending}" if dot and stem else f"{name}{mark}"
 
 
-def _existing_at(target: Path, blob: Blob, ours: Collection[Blob]) -> _Existing:
+def content_of(folder: Path, path: str, records: ContentRecords) -> Blob:
+    """Return the content of a file or link; a file is only read if it may have changed."""
+    return _known_content(folder, path, records) or _read_content(folder / path)
+
+
+def _known_content(folder: Path, path: str, records: ContentRecords) -> Blob | None:
+    """Without the mark, a disk's times may be too coarse to show a change."""
+    version = _version(folder / path)
+    is_marked = version is not None and has_output_mark(str(folder / path))
+    return records.content_at(folder, path, version) if version and is_marked else None
+
+
+def _read_content(path: Path) -> Blob:
+    """A link is known by where it points, so that a person can agree to its replacement."""
+    if not path.is_symlink():
+        return blob_of(path)
+    text = b"link to " + os.fsencode(os.readlink(path))
+    return Blob(hashlib.sha256(text).hexdigest(), path.lstat().st_size)
+
+
+def _existing_at(
+    target: Path, blob: Blob, ours: Collection[Blob], known: Blob | None = None
+) -> _Existing:
+    """`known`: the content of the file, if that needs no reading."""
     drives.progress()
     try:
         status = target.lstat()
@@ -348,9 +386,10 @@ def _existing_at(target: Path, blob: Blob, ours: Collection[Blob]) -> _Existing:
         if error.errno in _NO_SUCH_NAME:
             return _Existing.NOTHING
         raise
-    if not stat.S_ISREG(status.st_mode) or status.st_size not in {b.size for b in (blob, *ours)}:
+    has_content = stat.S_ISREG(status.st_mode) or stat.S_ISLNK(status.st_mode)
+    if not has_content or status.st_size not in {one.size for one in (blob, *ours)}:
         return _Existing.THEIRS
-    existing = Blob(sha256_of(str(target)), status.st_size)
+    existing = known or _read_content(target)
     if existing == blob:
         return _Existing.THIS
     return _Existing.OURS if existing in ours else _Existing.THEIRS
@@ -373,34 +412,40 @@ def _shows_the_same(target: Path, source: str) -> bool:
         return False
 
 
-def _version(path: Path) -> tuple[int, ...]:
+def _version(path: Path) -> Version | None:
     with suppress(OSError):
-        return (status := path.lstat()).st_size, status.st_mtime_ns
-    return ()
+        return version_of(path)
+    return None
 
 
-def _write(source: str, blob: Blob, target: Path, part: str, replaced: tuple[int, ...]) -> bool:
-    """Copy, check, flush and rename a file; return False if another file has its name by now.
-
-    `replaced`: the version of the file that may go. Hours may pass here if the drive hangs.
-    """
-    temporary = target.with_name(part)
-    delete_hidden(temporary)
+@contextmanager
+def _copy_beside(target: Path, part: str, source: str, blob: Blob) -> Iterator[Path]:
+    """Yield a checked and flushed copy of a stored blob, with the name `part`."""
+    copy = target.with_name(part)
+    delete_hidden(copy)
     try:
-        with open(source, "rb") as read, open(temporary, "wb") as write:
+        with suppress(FileNotFoundError):  # after a crash, it may be a link to a delivered file
+            delete_file(copy)
+        with open(source, "rb") as read, open(copy, "wb") as write:
             if not clone(read.fileno(), write.fileno()):
                 _copy(read.fileno(), write.fileno(), source, blob)
-        flush(temporary)
-        is_ours = bool(replaced) and _version(target) == replaced
-        drives.progress()
-        if is_ours:
-            replace(temporary, target)
-        elif not rename_if_free(temporary, target):
-            return False
+        flush(copy)
+        yield copy
     finally:
         with suppress(OSError):
-            delete_file(temporary)
-    return True
+            delete_file(copy)
+
+
+def _put_in_place(
+    copy: Path, target: Path, blob: Blob, records: ContentRecords
+) -> tuple[Path | None, Version | None]:
+    """Return the backup of a file that has made room, and the state of the new one."""
+    inode = copy.lstat().st_ino
+    backup = Writer(records, drives.progress).put_in_place(
+        copy, target, digest=blob.sha, is_retouch=records.is_retouch(blob.sha)
+    )
+    version = _version(target)
+    return backup, version if version and version.inode == inode else None
 
 
 def _copy(source: int, target: int, path: str, blob: Blob) -> None:
@@ -440,9 +485,12 @@ def has_video_frames(path: Path) -> bool:
 def delete_if_unchanged(folder: Path, path: str, records: DeliveryRecords) -> None:
     """Delete a file that was delivered only for this job."""
     with suppress(OSError):  # it is gone, or a viewer shows it
-        if (own := records.delivered(folder, path)) and blob_of(folder / path) in own:
+        own, version = records.delivered(folder, path), version_of(folder / path)
+        is_own = bool(own) and content_of(folder, path, records.contents) in own
+        if is_own and Writer(records.contents, drives.progress).is_farms(folder / path):
             drives.progress()
-            delete_file(folder / path)
+            if version_of(folder / path) == version:
+                delete_file(folder / path)
 
 
 def delete_video_frames(folder: Path, beside: Path, records: DeliveryRecords) -> None:
@@ -456,74 +504,3 @@ def delete_video_frames(folder: Path, beside: Path, records: DeliveryRecords) ->
                 delete_if_unchanged(folder, path.relative_to(folder).as_posix(), records)
             with suppress(OSError):  # it has other files
                 frames.rmdir()
-
-
-class FolderRecords(Protocol):
-    def deliveries_in(self, folder: Path) -> Mapping[str, frozenset[Blob]]:
-        """Return the delivered files by their paths below a folder."""
-
-    def release(self, folder: Path, files: Mapping[str, Blob], of_jobs: Collection[str]) -> None:
-        """Let any job replace these files, and what jobs have delivered to the paths `of_jobs`."""
-
-
-def existing_output(
-    wanted: ExistingOutputWanted,
-    records: FolderRecords,
-    *,
-    writes_there: bool,
-    by_node: bool = False,
-) -> ExistingOutput:
-    """Return which files exist. If only the farm's do, or as agreed, let the next job replace them.
-
-    `writes_there`: machines write into the folder themselves. If they skip frames that exist, these
-    are renamed. Raises `InvalidPath` for names that lead out of the folder. `by_node`: a node
-    delivers the results. With *Overwrite*, it replaces those of earlier jobs, but not of later
-    ones, so it has to know whose they are.
-    """
-    folder = Path(wanted.folder)
-    written = (*wanted.names, *(() if writes_there else wanted.passes))
-    local = (delivered_path(validate_file_path(name), os_name()) for name in written)
-    names = [name for name in drives.each(local) if os.path.lexists(folder / name)]
-    if writes_there and not wanted.overwrites:
-        for name in names if wanted.replace else ():
-            move_aside(str(folder / name), unfinished=False)
-        return ExistingOutput(existing=names, others=names)
-    delivered = records.deliveries_in(folder)
-    unrecorded = [name for name in names if not _is_one_of(folder / name, delivered.get(name, ()))]
-    others = [name for name in drives.each(unrecorded) if not has_output_mark(str(folder / name))]
-    if not writes_there and (wanted.replace or not others):
-        retouched = {name for name in others if delivered.get(name)}
-        for name in retouched:  # no render could bring these back
-            move_aside(str(folder / name), unfinished=False)
-        files = {name: blob_of(folder / name) for name in unrecorded if name not in retouched}
-        records.release(folder, files, _to_release(wanted, delivered) if by_node else delivered)
-    return ExistingOutput(existing=names, others=others)
-
-
-def _to_release(wanted: ExistingOutputWanted, delivered: Iterable[str]) -> list[str]:
-    """Return what a job without *Overwrite* replaces: not the frames, which it skips."""
-    if wanted.overwrites:
-        return []
-    folder = Path(wanted.folder)
-    written = (*wanted.passes, *(wanted.names if wanted.replace else ()))
-    others = (
-        one for one in drives.each(delivered) if is_video(one) or not os.path.lexists(folder / one)
-    )
-    return [*(delivered_path(one, os_name()) for one in written), *others]
-
-
-def _is_one_of(path: Path, blobs: Iterable[Blob]) -> bool:
-    drives.progress()
-    size = path.lstat().st_size
-    same_size = {blob for blob in blobs if blob.size == size}
-    return bool(same_size) and path.is_file() and blob_of(path) in same_size
-
-
-def move_aside(path: str, *, unfinished: bool) -> Path:
-    """Give a file the first free name for such files; return it."""
-    number = 1
-    while os.path.lexists(free := backup_path(path, unfinished=unfinished, number=number)):
-        number += 1
-    drives.progress()  # after a hang, it may be another machine's new frame
-    replace(path, free)
-    return Path(free)

@@ -6,6 +6,7 @@ what it needs, which also keeps Blender from loading the rest. Arguments must be
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 
 
@@ -65,6 +66,22 @@ def follow_outputs(
     from .outputs import render_outputs
 
     render_outputs.follow_outputs(outputs, node_folders, checkout, rules)
+
+
+def guard_shared_files() -> None:
+    """Keep scripts from overwriting people's files; for a shared file, before it is opened."""
+    from .scripts.script_files import watched_files
+
+    watched_files().guard_shared_files()
+
+
+def stage_outputs(name: str, outdated: Sequence[str]) -> None:
+    """Let a Blender that ends after its frames save through staging folders."""
+    from .outputs import staged_paths
+    from .scripts.script_files import watched_files
+
+    staged_paths.stage_outputs(name, outdated)
+    watched_files().is_on = True  # the job's own scripts may follow
 
 
 def serve_frames() -> None:

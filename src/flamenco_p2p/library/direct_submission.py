@@ -10,13 +10,15 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, closing
 from functools import partial
+from pathlib import Path
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
 from flamenco_p2p.data_folder import cache_folder
+from flamenco_p2p.farm.files import Retouches
+from flamenco_p2p.files.existing_output import existing_output
 from flamenco_p2p.files.folders import temporary_folder
-from flamenco_p2p.files.output_folder import existing_output
 from flamenco_p2p.library.lookup import connected_node
 from flamenco_p2p.library.results import download_history
 from flamenco_p2p.library.target import TargetNode
@@ -93,6 +95,7 @@ async def _local_context(target: TargetNode) -> AsyncIterator[SubmissionContext]
                     shared_folders=lambda: shared,
                     target=RemoteUploadTarget(farm),
                     register_output_folder=lambda _: {},
+                    add_retouches=_add_retouches,
                     digests=digests,
                     sources=cache_folder() / job_sources.FOLDER,
                     folder=folder,
@@ -100,6 +103,11 @@ async def _local_context(target: TargetNode) -> AsyncIterator[SubmissionContext]
                 )
             finally:
                 await asyncio.to_thread(digests.close)
+
+
+def _add_retouches(folder: Path, retouches: Retouches) -> None:
+    with closing(download_history()) as records:
+        records.add_retouches(folder, retouches)
 
 
 async def _shared_folders(farm: FarmClient) -> list[str]:

@@ -7,9 +7,7 @@ as well.
 
 from __future__ import annotations
 
-import itertools
-from collections.abc import AsyncIterator, Collection, Iterable, Mapping, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -19,12 +17,10 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library.node_submission import find_existing_output
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.rules.files.transfer_mode import output_folder
-from flamenco_p2p.rules.frames.blender_arguments import backup_path
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames, parse_frames
 from flamenco_p2p.rules.frames.output_files import output_files, without_existing
 from flamenco_p2p.submit.profile_files import brings_addons
 from flamenco_p2p.system import drives
-from flamenco_p2p.system.disk import replace
 from flamenco_p2p.wire.files.transferred_files import ExistingOutputWanted
 from flamenco_p2p.wire.submissions import SubmissionWanted
 
@@ -82,10 +78,10 @@ class OldFiles:
         self.paths = sorted(filter(_exists, (*map(Path, files.results), *self._passes)))
         self._noun = "file" if files.videos or files.passes else "frame"
 
-    async def release(self, target: TargetNode, keep: Collection[Path] = ()) -> list[Path]:
-        """Return those that the farm did not write. If there are none, the job may replace all."""
+    async def release(self, target: TargetNode, *, is_agreed: bool = False) -> list[Path]:
+        """Return those that the farm did not make. If none, or as agreed, release all names."""
         folder, way = Path(output_folder(self._settings)), self._wanted.way
-        names = {one: one.relative_to(folder).as_posix() for one in self.paths if one not in keep}
+        names = {one: one.relative_to(folder).as_posix() for one in self.paths}
         wanted = ExistingOutputWanted(
             blendfile=self._wanted.blendfile,
             folder=str(folder),
@@ -93,6 +89,7 @@ class OldFiles:
             passes=tuple(name for path, name in names.items() if path in self._passes),
             way="peer" if way == "auto" and brings_addons(self._wanted.profile) else way,
             overwrites=bool(self._settings.get("overwrite")),
+            replace=is_agreed,
         )
         found = await find_existing_output(target, wanted)
         if found.existing and not found.others and "overwrite" not in self._settings:
@@ -113,32 +110,6 @@ class OldFiles:
         elif others:
             text += f"; {others:,} of the old files, not written by the farm, will end in “.old”"
         return f"{text}."
-
-
-@asynccontextmanager
-async def backed_up(files: Iterable[Path]) -> AsyncIterator[None]:
-    """Rename files to free names that end in “.old”; undo this if the body fails."""
-    moved: dict[Path, Path] = {}
-
-    def rename() -> None:
-        for path in files:
-            names = (
-                Path(backup_path(str(path), unfinished=False, number=n)) for n in itertools.count(1)
-            )
-            moved[path] = next(name for name in names if not _exists(name))
-            replace(path, moved[path])
-
-    def undo() -> None:
-        for path, backup in moved.items():
-            if _exists(backup) and not path.exists():
-                replace(backup, path)
-
-    try:
-        await drives.run("", rename)
-        yield
-    except BaseException:
-        await drives.run("", undo)
-        raise
 
 
 def _count_text(count: int, noun: str = "frame") -> str:

@@ -94,7 +94,7 @@ class _Child(Submitter):
         if submitted.backups:
             self._backups += submitted.backups
             files = count_noun(self._backups, "file")
-            renamed = f"{files} not written by the farm got the ending “.old”."
+            renamed = f"{files} not written by the farm will get the ending “.old”."
             self._report(warning=self._changes + renamed)
         return submitted
 

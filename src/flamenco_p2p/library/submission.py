@@ -29,7 +29,7 @@ from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.job_builder import JobRequest
 from flamenco_p2p.library.lookup import connected_node, find_job_type, find_tag_id
 from flamenco_p2p.library.node_submission import submit_scene
-from flamenco_p2p.library.scene_output import OldFiles, backed_up, skip_existing
+from flamenco_p2p.library.scene_output import OldFiles, skip_existing
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, local_path, output_folder
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
@@ -65,7 +65,7 @@ class Submitted:
     data: AnyJson  # the job as the API returns it
     output: str = ""  # the folder on this machine to which results are delivered
     transfer_reason: str = ""  # a sentence on how machines get its files, if that is unusual
-    backups: int = 0  # files in its output's place that were renamed
+    backups: int = 0  # files in its output's place that will be renamed
 
     @cached_property
     def job(self) -> Job:
@@ -152,8 +152,7 @@ class Submitter:
         else:
             wanted = planned.wanted
             others, note = await self._make_room(planned) if request.scene_output else ([], "")
-            async with backed_up(others):
-                done = await self.submit_files(wanted, may_lack_files=request.missing_ok is None)
+            done = await self.submit_files(wanted, may_lack_files=request.missing_ok is None)
             if note:
                 self.inform(note)
             if done.changes:
@@ -243,7 +242,7 @@ class Submitter:
         old = await drives.run(wanted.output, OldFiles, wanted, settings | {"frames": frames})
         if others := await old.release(node):  # also without old files, for the preview video
             self.ask(old.question(others), abort=True)
-            await old.release(node, keep=set(others))
+            await old.release(node, is_agreed=True)
         is_certain = others or not (planned.changes and planned.changes.is_estimate)
         return others, old.note(len(others)) if old.paths and is_certain else ""
 

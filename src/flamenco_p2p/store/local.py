@@ -22,8 +22,9 @@ from nacl.exceptions import CryptoError
 from nacl.secret import SecretBox
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.farm.files import Blob, Retouches
 from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.in_blender.results.writer import Version
 from flamenco_p2p.store import database
 from flamenco_p2p.store.quarantine import move_to_quarantine
 from flamenco_p2p.system import drives
@@ -39,6 +40,7 @@ DIGESTS, FOLDERS, OUTBOX = map(database.queries, ("digests", "homes", "outbox"))
 DIGESTS_KEPT_MS: Final = 90 * 86_400_000
 ANY_JOB: Final = "f" * 12  # the latest time: files of older versions have times instead of a job
 LOST_FOR_MS: Final = 7 * 86_400_000  # people see it after a weekend, and need not dismiss it
+_DIGEST_DIGITS: Final = 32
 _CHANGES_BEFORE_CHECKPOINT: Final = 500
 _MARK_OF_OLDER_VERSIONS: Final = re.compile(r" \(farm( [0-9]+)?\)(?=(\.[^./]*)?$)")
 
@@ -211,6 +213,7 @@ class OutputFolders:
     def __init__(self, path: Path) -> None:
         self._database = LocalDatabase(path, "homes", durable=True, prepare=_prepare_folders)
         self._spellings: dict[str, str] = {}
+        self.contents = Contents(self._database, self._text)
 
     def _text(self, folder: Path) -> str:
         """Return a folder as the records spell it; Windows ignores case."""
@@ -364,12 +367,13 @@ class OutputFolders:
         missing = [(str(folder), path) for (path,) in rows if not (folder / path).exists()]
         if missing and (disk is None or is_mounted(disk)):
             self._database.run(lambda db: db.executemany(FOLDERS["forget_delivery"], missing))
+            self._database.run(lambda db: db.executemany(FOLDERS["forget_written"], missing))
             self._database.rows(FOLDERS["forget_other_names"])
 
     def release(self, folder: Path, files: Mapping[str, Blob], of_jobs: Collection[str]) -> None:
-        """Let any job replace these files, and what jobs have delivered to the paths `of_jobs`.
+        """Let any job take the names of these files, and those of jobs' results in `of_jobs`.
 
-        Each is replaced only while it is unchanged.
+        Each gives up its name only while it is unchanged.
         """
         place, paths = self._text(folder), json.encode([*of_jobs]).decode()
 
@@ -380,8 +384,40 @@ class OutputFolders:
 
         self._database.run(release)
 
+    def add_retouches(self, folder: Path, retouches: Retouches) -> None:
+        """Record people's changes to results of which a new job has taken notice."""
+        self.contents.add_retouches(blob.sha for blob in retouches.blobs)
+        self.release(folder, retouches.in_place, ())
+
     def close(self) -> None:
         self._database.close()
+
+
+class Contents:
+    """What this node knows of files' contents; implements `files.output_folder.ContentRecords`."""
+
+    def __init__(self, db: LocalDatabase, text: Callable[[Path], str]) -> None:
+        self._database = db
+        self._text = text
+
+    def has_made(self, digest: str) -> bool:
+        return self._database.rows(FOLDERS["is_retouch"], _short_digest(digest)) == [(0,)]
+
+    def is_retouch(self, digest: str) -> bool:
+        return self._database.rows(FOLDERS["is_retouch"], _short_digest(digest)) == [(1,)]
+
+    def add_made(self, digest: str) -> None:
+        row = _short_digest(digest), False
+        self._database.run_without_flush(lambda db: db.execute(FOLDERS["add_content"], row))
+
+    def add_retouches(self, digests: Iterable[str]) -> None:
+        rows = [(_short_digest(digest), True) for digest in digests]
+        self._database.run(lambda db: db.executemany(FOLDERS["add_content"], rows))
+
+    def content_at(self, folder: Path, path: str, version: Version) -> Blob | None:
+        state = version.size, version.mtime_ns, str(version.inode)
+        rows = self._database.rows(FOLDERS["written"], self._text(folder), path, *state)
+        return Blob(*rows[0]) if rows else None
 
 
 class JobDeliveries:
@@ -395,6 +431,7 @@ class JobDeliveries:
         self._database = db
         self._text = text
         self._job, self.owner = job, job.hex()
+        self.contents = Contents(db, text)
 
     def is_used(self, folder: Path, start: str = "") -> bool:
         """Return whether this node has delivered a file whose path in a folder starts like this."""
@@ -424,15 +461,25 @@ class JobDeliveries:
 
     def begin_delivery(self, folder: Path, path: str, blob: Blob) -> None:
         row = (self._text(folder), path, self.owner, *blob)
-        self._database.run_without_flush(lambda db: db.execute(FOLDERS["begin_delivery"], row))
 
-    def end_delivery(self, folder: Path, path: str, blob: Blob) -> None:
+        def begin(db: sqlite3.Connection) -> None:
+            db.execute(FOLDERS["forget_written"], row[:2])
+            db.execute(FOLDERS["begin_delivery"], row)
+
+        self._database.run_without_flush(begin)
+
+    def end_delivery(
+        self, folder: Path, path: str, blob: Blob, version: Version | None = None
+    ) -> None:
         """Record that the file is there, and replaced earlier ones of the job."""
         row = (self._text(folder), path, self.owner, *blob)
 
         def end(db: sqlite3.Connection) -> None:
             db.execute(FOLDERS["share"], row)
             db.execute(FOLDERS["end_delivery"], row)
+            if version is not None:
+                state = version.mtime_ns, str(version.inode)
+                db.execute(FOLDERS["add_written"], (*row[:2], *blob, *state))
 
         self._database.run_without_flush(end)
 
@@ -440,6 +487,10 @@ class JobDeliveries:
         """Return the files that this node may have left at a path only for this job."""
         rows = self._database.rows(FOLDERS["delivered"], self._text(folder), path, self.owner)
         return frozenset(Blob(sha, size) for sha, size in rows)
+
+
+def _short_digest(digest: str) -> bytes:
+    return digest[:_DIGEST_DIGITS].encode()
 
 
 def _seal(key: bytes, place: tuple[str, str]) -> str:
@@ -466,6 +517,13 @@ def _prepare_folders(db: sqlite3.Connection) -> None:
         db.execute(FOLDERS["other_names_table"])
         db.execute(FOLDERS["other_names_of_older_versions"])
         db.execute("COMMIT")
+    if "contents" not in database.table_names(db):
+        db.create_function("short_digest", 1, _short_digest)
+        db.execute("BEGIN")
+        db.execute(FOLDERS["contents_table"])
+        db.execute(FOLDERS["contents_of_older_versions"])
+        db.execute("COMMIT")
+    db.execute(FOLDERS["written_table"])
     db.execute(FOLDERS["withheld_table"])
     db.execute(FOLDERS["reverts_table"])
     db.execute("PRAGMA wal_autocheckpoint = 100")

@@ -16,7 +16,7 @@ from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.farm.files import Blob, Retouches
 from flamenco_p2p.farm.ids import parse_id
 from flamenco_p2p.files.blobs.workspaces import Workspaces
 from flamenco_p2p.in_blender.protocol.scenes import AskBlender
@@ -55,6 +55,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     needs, once that is known. `waiting_blender`: this machine's, if it has this command.
     `head_start`: copies stored files to other machines while its context is open.
     `find_output_folder`: returns the folder of a `home_id`, if it is on this machine; it blocks.
+    `add_retouches`: records them for the deliveries into a folder; it blocks.
     `sources`: the folder for `job_sources`. `outlasts`: it may work on once the job exists.
     `blob_path`: if files are stored on this machine. `fingerprinting`: see `fingerprints.keep`.
     `workspaces`: lays out such stored files. `blender_for_keys`: takes the artist's Blender and a
@@ -72,6 +73,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     waiting_blender: Callable[[Sequence[str]], AskBlender | None] = lambda _: None
     head_start: HeadStart = lambda _: nullcontext(lambda _: None)
     find_output_folder: Callable[[str], Path | None] = lambda _: None
+    add_retouches: Callable[[Path, Retouches], None] = lambda _folder, _retouches: None
     sources: Path | None = None
     outlasts: bool = False
     blob_path: Callable[[Blob], str] | None = None

@@ -7,15 +7,13 @@ changes them: they are stored as blobs, or in a shared folder copied to their ne
 from __future__ import annotations
 
 import asyncio
-import filecmp
 import os
 import re
 import shutil
-from collections.abc import Container, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
-from itertools import count
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -24,17 +22,20 @@ import msgspec
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.checks import CheckedFrame
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.files import Blob, OutputFile
+from flamenco_p2p.farm.files import Blob, OutputFile, Retouches
 from flamenco_p2p.farm.kept import MAX_LIST_BYTES, FinishedFrame, FrameFiles, Keep, Origin
 from flamenco_p2p.farm.levels import CHECK_FOLDERS
 from flamenco_p2p.files.check_copies import copies_folder, places_of_copies
-from flamenco_p2p.files.output_mark import has_output_mark, set_output_mark
 from flamenco_p2p.files.partial_files import partial_path
 from flamenco_p2p.files.video_frames import suits_video
 from flamenco_p2p.in_blender.formats.image_metadata import edited_header
 from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
+from flamenco_p2p.in_blender.results.marks import has_output_mark
+from flamenco_p2p.in_blender.results.writer import Writer
+from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUTS_REFERENCE,
@@ -42,7 +43,7 @@ from flamenco_p2p.rules.files.transfer_mode import (
     with_forward_slashes,
 )
 from flamenco_p2p.rules.frames import kept as rules
-from flamenco_p2p.rules.frames.blender_arguments import backup_path, is_image
+from flamenco_p2p.rules.frames.blender_arguments import is_image
 from flamenco_p2p.rules.frames.checks import Doubts, checked_frames
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
@@ -70,6 +71,7 @@ class _OldFile(NamedTuple):
     blob: Blob | None
     target: str
     is_retouched: bool = False
+    is_restamped: bool = False
 
 
 @dataclass(eq=False)
@@ -180,9 +182,22 @@ class KeptFrameFiles:
             return {at: [*filter(None, some)] for at, some in seen.items() if some and all(some)}
 
         found = await self._compared(await drives.run(folder or self._output, look_at_all))
-        usable = await drives.run(self._output, self._usable, found)
-        await drives.run(self._output, _back_up_retouches, found, usable)
-        return usable
+        await asyncio.to_thread(self._record_retouches, found)
+        return await drives.run(self._output, self._usable, found)
+
+    def _record_retouches(self, found: Mapping[int, list[_OldFile]]) -> None:
+        """A retouch stays a person's file even as a result, and gives up its name. Blocks."""
+        files = (one for some in found.values() for one in some if one.is_retouched)
+        if blobs := {one: one.blob for one in files if one.blob and self._stored}:
+            in_place = {
+                delivered_path(self._below_output(file.target), os_name()): blob
+                for file, blob in blobs.items()
+                if _is_in_place(file)
+            }
+            self._context.add_retouches(Path(self._output), Retouches(blobs.values(), in_place))
+
+    def _below_output(self, path: str) -> str:
+        return path[len(with_forward_slashes(self._output).rstrip("/")) + 1 :]
 
     def _earlier_folder(self, job_id: str) -> str:
         """Return where the earlier job has delivered its results; "" if not here. Blocks."""
@@ -248,7 +263,7 @@ class KeptFrameFiles:
         with original.open("rb") as source, copy.open("wb") as target:
             target.write(edited_header(source, lambda name, old: [(name, texts.get(name, old))]))
             shutil.copyfileobj(source, target)
-        return _OldFile(_present(str(copy)), None, file.target)
+        return _OldFile(_present(str(copy)), None, file.target, is_restamped=True)
 
     def _usable(self, found: dict[int, list[_OldFile]]) -> dict[int, list[_OldFile]]:
         """Blocks."""
@@ -268,8 +283,8 @@ class KeptFrameFiles:
         self, kept: Mapping[int, list[_OldFile]], compared: list[_OldFile]
     ) -> list[FrameFiles]:
         """Add the pictures of the check to the job's files. Blocks."""
-        start = len(with_forward_slashes(self._output).rstrip("/")) + 1
-        places = {rules.place_to_compare(one.target[start:]): one.blob for one in compared}
+        below = self._below_output
+        places = {rules.place_to_compare(below(one.target)): one.blob for one in compared}
         listed = (
             ManifestFile(at, *blob) for at, blob in {**self._stored, **places}.items() if blob
         )
@@ -277,7 +292,7 @@ class KeptFrameFiles:
         self._job["storage"]["files"] |= manifest._asdict()
         return [
             FrameFiles(
-                frame, tuple(OutputFile(one.target[start:], *one.blob) for one in some if one.blob)
+                frame, tuple(OutputFile(below(one.target), *one.blob) for one in some if one.blob)
             )
             for frame, some in kept.items()
         ]
@@ -291,8 +306,6 @@ class KeptFrameFiles:
             _copy(file, places[Path(file.target)])
         for file in (one for some in kept.values() for one in some if not _is_in_place(one)):
             _copy(file, Path(file.target))
-            if not file.is_retouched:
-                set_output_mark(file.target)
         return [
             FrameFiles(at, paths=tuple(one.target for one in some)) for at, some in kept.items()
         ]
@@ -343,22 +356,6 @@ def _present(path: str) -> NeededFile | None:
     return file if file.size else None
 
 
-def _back_up_retouches(found: Mapping[int, list[_OldFile]], kept: Container[int]) -> None:
-    """In its place, a retouch makes room, or becomes a result that jobs replace. Blocks."""
-    for frame, file in ((at, one) for at, some in found.items() for one in some):
-        if file.is_retouched and _is_in_place(file) and not has_output_mark(path := file.target):
-            names = (backup_path(path, unfinished=False, number=no) for no in count(1))
-            backup = next(
-                Path(one)
-                for one in names
-                if not os.path.lexists(one) or filecmp.cmp(one, path, shallow=False)
-            )
-            if frame in kept:
-                _copy(file, backup)
-            else:
-                disk.replace(Path(path), backup)
-
-
 def _is_in_place(file: _OldFile) -> bool:
     return file.source is not None and Path(os.fsdecode(file.source.path)) == Path(file.target)
 
@@ -369,6 +366,11 @@ def _copy(file: _OldFile, target: Path) -> None:
     drives.progress(target)
     target.parent.mkdir(parents=True, exist_ok=True)
     part = partial_path(target)
-    shutil.copyfile(os.fsdecode(file.source.path), part)
+    source, writer = (
+        Path(os.fsdecode(file.source.path)),
+        Writer.for_shared(target.parent, drives.progress),
+    )
+    shutil.copyfile(source, part)
     disk.flush(part)
-    disk.replace(part, target)
+    is_farms = file.is_restamped or writer.is_farms(source)
+    writer.put_in_place(part, target, is_retouch=not is_farms)

@@ -453,7 +453,7 @@ class Delivery(TransferPart):
         files: Iterable[OutputFile],
         earlier: Mapping[str, Set[Blob]],
         rule: IfTaken,
-    ) -> None:
+    ) -> list[output_folder.DeliveredFile]:
         """Deliver results whose blobs are here. Blocks; it belongs in `drives.run`."""
         files = [file for file in files if not is_range_file(file.path)]
         taken = {
@@ -476,6 +476,7 @@ class Delivery(TransferPart):
         for path in (one.path for one in delivered):
             if is_video(path.name) or (not is_image(path.name) and has_video_frames(path)):
                 self._videos[job] = folder, path.parent
+        return delivered
 
     def _is_taken(self, folder: Path, file: OutputFile) -> bool:
         is_there = self._are_in(folder, [file.path])
@@ -514,6 +515,8 @@ class Delivery(TransferPart):
         elif earlier is not None:  # its name was taken before
             for other in self._output_folders.delivered_as(folder, name).keys() - {name}:
                 output_folder.delete_if_unchanged(folder, other, records)
+        if delivered.backup:
+            log.info("a file that the farm has not made is kept as “%s”", delivered.backup)
         if delivered.is_renamed:
             with self._renamed_lock:
                 self._renamed.setdefault(job, delivered.path)

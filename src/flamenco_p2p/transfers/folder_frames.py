@@ -19,8 +19,7 @@ from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Checkout, OutputFile, ReportProgress
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.files import output_folder
-from flamenco_p2p.files.blobs.staging import blob_of
-from flamenco_p2p.files.output_mark import has_output_mark
+from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.frames.frame_state import name_in_folder
 from flamenco_p2p.system import drives
@@ -99,8 +98,9 @@ class FolderFrames(TransferPart):
         path = folder / name
         if result.blob not in delivered[name] or not _is_filled(path):
             return result
-        blob = blob_of(path)
-        if blob != result.blob and (blob in delivered[name] or has_output_mark(str(path))):
+        contents = self._output_folders.contents
+        blob = output_folder.content_of(folder, name, contents)
+        if blob != result.blob and Writer(contents, drives.progress).is_farms(path):
             return result
         if not self._blobs.touch_intact(blob):
             blob = self._blobs.put_file(str(path))

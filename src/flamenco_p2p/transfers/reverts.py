@@ -20,7 +20,7 @@ from flamenco_p2p.farm.files import Blob, OutputFile
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.files import output_folder
-from flamenco_p2p.files.blobs.staging import blob_of
+from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.files.reverting import LOST, Place, Standing, makes_room, standing
 from flamenco_p2p.rules.files.transfer_mode import local_path
@@ -263,27 +263,27 @@ class Reverts(TransferPart):
                 continue
             moved.append(self._clear_place(survey, result, made))
             records.take_over(survey.folder, result.name, others.__contains__)
-            self._delivery.deliver_files(
+            delivered = self._delivery.deliver_files(
                 job.job, survey.folder, survey.disk, [result.file], {}, IfTaken.REPLACE
             )
+            moved += (one.backup for one in delivered)
             returned += 1
-        return returned, tuple(filter(None, moved))
+        return returned, tuple(one.relative_to(survey.folder).as_posix() for one in moved if one)
 
-    def _clear_place(self, survey: Survey, result: _Result, made: Set[Blob]) -> str:
+    def _clear_place(self, survey: Survey, result: _Result, made: Set[Blob]) -> Path | None:
         """Save the file in a result's place from being lost; return its new name, if it has one."""
         folder, target, place = survey.folder, survey.folder / result.name, result.place
         try:
             if not target.is_file() or target.is_symlink():
-                return ""
-            found = blob_of(target)
+                return None
+            found = output_folder.content_of(folder, result.name, self._output_folders.contents)
             if makes_room(found, result.file.blob, place, made, overwrites=survey.job.overwrites):
-                backup = output_folder.move_aside(str(target), unfinished=False)
-                return backup.relative_to(folder).as_posix()
+                return Writer(None, drives.progress).set_aside(target)
             if found in made and not self._blobs.touch_intact(found):
                 self._blobs.put_file(str(target))
         except OSError as error:
             raise output_folder.Unwritable(folder, error) from error
-        return ""
+        return None
 
     async def _left_by_later_jobs(self, survey: Survey) -> tuple[str, ...]:
         """Return the results of later versions that this one has no file for, such as frames."""

@@ -23,6 +23,7 @@ from flamenco_p2p.client.peer_shared_folders import ask_for_view
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import FolderView, ReturnCause, StorageUnfit
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
+from flamenco_p2p.in_blender.results.ledger import MARKS
 from flamenco_p2p.rules.files.transfer_mode import folders_in, is_shared, windows_drives_in
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import read_json, real_path, unused_path, write_atomically
@@ -35,8 +36,6 @@ _PROBE: Final = "Ελπίδα → 希望\n".encode()
 ANSWER_LIMIT_S: Final = 3.0
 COMPARE_EVERY_S: Final = 60.0
 PROVEN_FILE: Final = "shared-folders.json"
-
-MARKS: Final = ".flamenco-p2p"
 
 
 class NotShared(StorageUnfit):

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from flamenco_p2p.farm.ids import JobId
-from flamenco_p2p.files.output_folder import existing_output
-from flamenco_p2p.files.output_mark import set_output_mark
+from flamenco_p2p.files.existing_output import existing_output
+from flamenco_p2p.in_blender.results.marks import set_output_mark
 from flamenco_p2p.rules.files.file_names import InvalidPath
 from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted

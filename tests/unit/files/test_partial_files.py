@@ -7,10 +7,10 @@ import os
 from pathlib import Path
 
 import pytest
+from flamenco_p2p.worker.commands.final_video import put_in_place
 
 from flamenco_p2p.files.partial_files import partial_path
 from flamenco_p2p.worker.commands.ffmpeg import find_frames
-from flamenco_p2p.worker.commands.final_video import put_in_place
 from tests.unit.files.blobs.test_store import blob_of
 from tests.unit.files.test_output_folder import JOB, OutputFolder, home
 

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.in_blender.results import file_operations
 from flamenco_p2p.system import disk
 from tests.failing_calls import where_calls_fail
 
@@ -37,7 +38,7 @@ def test_a_mac_uses_fsync_on_network_drives(
 def test_a_file_is_copied_if_it_cannot_be_renamed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, error: int
 ) -> None:
-    monkeypatch.setattr(disk, "BUSY_PAUSES_S", (0.0,))
+    monkeypatch.setattr(file_operations, "BUSY_PAUSES_S", (0.0,))
     new, old = tmp_path / "new", tmp_path / "old"
     for act in (disk.replace, disk.rename_if_free):
         new.write_text(act.__name__)

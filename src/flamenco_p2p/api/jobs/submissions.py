@@ -12,7 +12,7 @@ from aiohttp import web
 
 from flamenco_p2p.api.request_context import Farm, client_disconnected, requested_wait_s
 from flamenco_p2p.farm.ids import RequestId, format_id
-from flamenco_p2p.files.output_folder import existing_output
+from flamenco_p2p.files.existing_output import existing_output
 from flamenco_p2p.rules.files.transfer_mode import choose_transfer_mode
 from flamenco_p2p.submit.preflight import preflight as run_preflight
 from flamenco_p2p.system import drives

@@ -92,6 +92,9 @@ SAVED_ELSEWHERE = row("saved-elsewhere", "Some files are not delivered",
 SAVED_BESIDE = row("saved-beside", "Some files arrive beside the frames",
     "Files for a folder outside the job's output folder arrive beside the frames: {path}",
     section=_RESULTS)
+SET_ASIDE = row("set-aside", "A file has made room, and is kept",
+    "A file that the farm had not made was in the place of a result. It is kept as {path}",
+    section="files#your-own-files-are-never-lost")
 FILE_OF_FRAMES = row("file-of-frames", "A script writes one file for several frames",
     "A script seems to write one file for several frames: {path}. It may have only some of them.")
 FILE_OF_ITEMS = row("file-of-items", "Items may overwrite each other's file",

@@ -37,9 +37,9 @@ from flamenco_p2p.files.blobs.staging import (
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.in_blender.formats.windows_names import without_stand_ins
+from flamenco_p2p.in_blender.results.writer import is_backup
 from flamenco_p2p.rules.files.awaited_results import LIST_PLACE, AwaitedFiles, read_list
 from flamenco_p2p.rules.files.file_names import InvalidPath, PlatformFileNames, validate_file_path
-from flamenco_p2p.rules.frames.blender_arguments import is_backup
 from flamenco_p2p.system.disk import clone, copy, delete_file, link, replace
 from flamenco_p2p.system.tools import user_id
 from flamenco_p2p.wire.files import checkout_manifest

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shutil
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,7 @@ import bpy
 from ..check.tolerance import look_alike
 from ..devices.device_choice import uses_card
 from ..formats.image_metadata import edited_header
+from ..outputs.staged_paths import saving
 from ..pictures import previews
 from ..pictures.same_pixels import read_picture
 from ..protocol import lines
@@ -84,17 +86,9 @@ class KeptFrame:
                 raise ValueError(f"the metadata “{key.decode()}” has an unknown form")
             return [(key, new_stamps.get(key, text))]
 
-        for kept, path in zip(self._files, paths, strict=True):
-            with kept.open("rb") as source:
-                header = edited_header(source, change)
-                path.parent.mkdir(parents=True, exist_ok=True)
-                try:
-                    with path.open("wb") as copy:
-                        copy.write(header)
-                        shutil.copyfileobj(source, copy)
-                except OSError:
-                    path.unlink(missing_ok=True)  # Blender would skip the frame
-                    raise
+        with saving(paths) as targets:
+            for kept, target in zip(self._files, targets, strict=True):
+                _copy_with_metadata(kept, target, change)
         printed = [*(f"Saved: '{path}'" for path in paths), "Time: 00:00.00"]
         if self._preview.exists():
             preview = Path(bpy.app.tempdir, Path(scene.render.frame_path(frame=frame)).name)
@@ -124,6 +118,21 @@ class KeptFrame:
         if not ours.values:  # the file has layers; on a card, the frame or its preview decides
             return not self._is_exact
         return look_alike(ours, theirs, is_exact=self._is_exact)
+
+
+def _copy_with_metadata(
+    kept: Path, target: Path, change: Callable[[bytes, bytes], list[tuple[bytes, bytes]]]
+) -> None:
+    with kept.open("rb") as source:
+        header = edited_header(source, change)
+        target.parent.mkdir(parents=True, exist_ok=True)
+        try:
+            with target.open("wb") as copy:
+                copy.write(header)
+                shutil.copyfileobj(source, copy)
+        except OSError:
+            target.unlink(missing_ok=True)  # Blender would skip the frame
+            raise
 
 
 def _animated_settings(scene: Any) -> set[str]:

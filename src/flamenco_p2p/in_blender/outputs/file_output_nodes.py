@@ -48,12 +48,12 @@ class Nodes:
         """Redirect the nodes whose paths are new. `place_of` maps the paths that scripts set."""
         if not (self._root or self._subfolder):
             return
-        for node in _file_output_nodes(scene):
+        for node in file_output_nodes(scene):
             try:
                 key = path_property(node)
                 if not self._is_redirected(node, key, getattr(node, key)):
                     self._set(node, key, self._new_path(node, frame_folder, place_of))
-                for owner, key in _parts_of_names(node):
+                for owner, key in parts_of_names(node):
                     text = _forward_slashes(getattr(owner, key))
                     if (valid := valid_path(resolve(text, node))) != text:
                         self._set(owner, key, valid)
@@ -64,7 +64,7 @@ class Nodes:
         """Put new paths below the root in the artist's terms, so that they outlast the task."""
         if not self._root:
             return
-        for node in _file_output_nodes(scene):
+        for node in file_output_nodes(scene):
             key = path_property(node)
             path = getattr(node, key, "")
             if not self._is_redirected(node, key, path) and self._is_in_root(path):
@@ -72,10 +72,10 @@ class Nodes:
 
     def restore(self, scene: Any) -> None:
         """Give the nodes the artist's paths again. Scripts may have deleted some meanwhile."""
-        nodes = _file_output_nodes(scene, also_muted=True) if self._changes else ()
+        nodes = file_output_nodes(scene, also_muted=True) if self._changes else ()
         for node in nodes:
             with suppress(AttributeError):  # `redirect` has reported the node
-                for owner, key in ((node, path_property(node)), *_parts_of_names(node)):
+                for owner, key in ((node, path_property(node)), *parts_of_names(node)):
                     if self._is_redirected(owner, key, getattr(owner, key)):
                         setattr(owner, key, self._changes[owner, key].original)
         self._changes.clear()
@@ -137,11 +137,11 @@ class Nodes:
 
 def paths_of_nodes(scene: Any) -> set[str]:
     """Return the present paths of all File Output nodes, including muted ones."""
-    nodes = _file_output_nodes(scene, also_muted=True)
+    nodes = file_output_nodes(scene, also_muted=True)
     return {getattr(node, path_property(node), "") for node in nodes}
 
 
-def _file_output_nodes(first_scene: Any, *, also_muted: bool = False) -> Iterator[Any]:
+def file_output_nodes(first_scene: Any, *, also_muted: bool = False) -> Iterator[Any]:
     """Yield the nodes of all scenes, those of the first scene first, as they keep their folders."""
     scene_trees = (getattr(scene, "node_tree", None) for scene in (first_scene, *bpy.data.scenes))
     for tree in (*compositor.trees(first_scene), *scene_trees, *bpy.data.node_groups):
@@ -152,7 +152,7 @@ def _file_output_nodes(first_scene: Any, *, also_muted: bool = False) -> Iterato
                 yield node
 
 
-def _parts_of_names(node: Any) -> list[tuple[Any, str]]:
+def parts_of_names(node: Any) -> list[tuple[Any, str]]:
     """Return the properties of which a node makes the names of its files, with their owners."""
     if has_file_name(node):
         return [(node, "file_name")]  # Blender makes the names of items valid, on all systems

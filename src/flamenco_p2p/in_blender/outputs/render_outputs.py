@@ -31,6 +31,7 @@ from ..scripts.script_files import ScriptFiles, watched_files
 from .file_output_nodes import Nodes, paths_of_nodes
 from .paths import escape_braces, path_below, with_slashes
 from .places import OUTPUTS, Places
+from .staged_paths import read_property, watch_reading
 
 # Paths are texts, as they may begin with // or end with a slash.
 # ruff: noqa: PTH100, PTH119, PTH120
@@ -207,6 +208,7 @@ class _Renders:
         before = self._paths_before.pop() if self._paths_before else scene.render.filepath
         if self._files is not None:
             self._files.is_on = bool(self._paths_before)
+            self._files.end_writes()
         for target, value in self._overridden:
             if (path := target.read()) != value:
                 print_on_new_line(f"{lines.PATH_NOT_USED}{self._places.shown(path)}")
@@ -278,6 +280,7 @@ class _Renders:
         del self._paths_before[-1:]
         if self._files is not None:
             self._files.is_on = False
+            self._files.end_writes()
         if self._depth or self._scene is None:
             return
         self._nodes.restore(scene)
@@ -345,7 +348,7 @@ def _show_artists_path(scene: Any) -> None:
     render = scene.render
     real_path = scene.render.filepath
     artists_path = _artists_path(scene)
-    read = bpy.types.bpy_struct.__getattribute__
+    read = read_property
 
     def frame_path(**arguments: Any) -> Any:
         present = read(render, "filepath")
@@ -363,13 +366,12 @@ def _show_artists_path(scene: Any) -> None:
 
     shown = {"filepath": artists_path, "frame_path": frame_path}
     if artists_path not in (None, real_path):
-        bpy.types.RenderSettings.__getattribute__ = attribute
+        watch_reading(attribute)
 
 
 def _show_real_paths() -> None:
     """Undo `_show_artists_path`."""
-    if "__getattribute__" in vars(bpy.types.RenderSettings):
-        del bpy.types.RenderSettings.__getattribute__
+    watch_reading()
 
 
 def _handlers(event: str) -> list[Any]:

@@ -61,6 +61,8 @@ class RenderRequest(TypedDict):
     batch_limit_s: float | None  # None: the frames are one task
     outputs: str  # the folder that is delivered; "" with shared files
     checkout: str  # the folder of the job's copied files; "" with shared files
+    staging: str  # the name of staging folders; "" with copied files
+    outdated: Sequence[str]  # existing frames that are not skipped
     node_folders: str
     output_rules: str
     holds: HoldRequest | None

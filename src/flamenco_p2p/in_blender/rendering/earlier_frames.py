@@ -181,7 +181,7 @@ def _other_engine(scene: Any, other: type[_NoPicture | _NoPictures]) -> Iterator
     handler_lists = [getattr(bpy.app.handlers, name, []) for name in _ONLY_FOR_PICTURES]
     # Blender would skip the frames that exist, and some Blenders save empty pictures.
     with (
-        tempfile.TemporaryDirectory() as folder,
+        tempfile.TemporaryDirectory(dir=bpy.app.tempdir) as folder,
         changed(scene.render, engine=other.bl_idname, filepath=str(Path(folder, "######"))),
         muted(*handler_lists),
     ):

@@ -29,6 +29,7 @@ from ..giving_up import give_up
 from ..handlers import call_handlers, handling, muted
 from ..outputs.paths import escape_braces
 from ..scene.sequencer import all_strips
+from ..scene.view_layers import update_view_layers
 from ..tables.engines import BUILT_IN_ENGINES
 from ..temporary_changes import changed
 from .render_calls import call_animation, set_frame_unnoticed
@@ -93,7 +94,7 @@ class OpenAnimation:
             set_frame_unnoticed(self._scene, last_frame, 0.0)  # a script may have set another one
             self._skip(range(last_frame + self._step, frame, self._step))
             self._follow_frame()
-            _update_view_layers()
+            update_view_layers()
         self._is_awaited = True
         await self._return_to_blender()
         return self._is_saved
@@ -203,13 +204,3 @@ class OpenAnimation:
         self._until_returned.enter_context(
             muted(handlers.frame_change_pre, handlers.frame_change_post)
         )
-
-
-def _update_view_layers() -> None:
-    """Make Blender list the objects of each view layer anew, if data was added or removed.
-
-    A new output path makes it copy the scene before the next frame. It crashes with an old list.
-    """
-    for scene in bpy.data.scenes:
-        for layer in scene.view_layers:
-            layer.objects.active  # noqa: B018 -- reading it has this effect

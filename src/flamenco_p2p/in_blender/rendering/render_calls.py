@@ -12,6 +12,7 @@ import bpy
 from ..console import print_lines
 from ..handlers import handling, muted
 from ..outputs.paths import escape_braces
+from ..outputs.staged_paths import is_outdated
 from ..scene.saved_files import view_suffixes
 
 
@@ -151,6 +152,6 @@ def skips_existing(scene: Any, frame: int) -> bool:
         return False
     suffixes = view_suffixes(scene, render.image_settings)
     views = (path.with_stem(path.stem + suffix) for suffix in suffixes)
-    existing = [view for view in views if view.exists()]
+    existing = [view for view in views if view.exists() and not is_outdated(view)]
     print_lines(*(f'skipping existing frame "{view}"' for view in existing))
     return bool(existing)

@@ -21,6 +21,7 @@ from ..handlers import is_ours
 from ..holds.pass_cost import SetTimer
 from ..outputs import render_outputs
 from ..outputs.paths import escape_braces
+from ..outputs.staged_paths import stage_outputs
 from ..pictures import previews
 from ..pictures.previews import save_preview
 from ..protocol import lines
@@ -79,6 +80,7 @@ class RenderSession:
     async def close(self) -> None:
         """End the session's animation, and drop its handlers, its held frames and its image."""
         await self.end_animation()
+        stage_outputs("", ())
         render_outputs.forget_file()
         self._forget_holds()
         self._forget_passes()
@@ -94,6 +96,7 @@ class RenderSession:
             sequence.remembers = True
         scene = bpy.context.scene
         scene.render.filepath = escape_braces(request["output"])
+        stage_outputs(request["staging"], request["outdated"])
         render_outputs.follow_outputs(
             request["outputs"],
             request["node_folders"],
@@ -134,6 +137,7 @@ class RenderSession:
                 return sequence
             await sequence.close()
             self._forget_passes()
+            stage_outputs("", ())
             _open_again(request["arguments"])
         self._files = files
         render_outputs.forget_file()

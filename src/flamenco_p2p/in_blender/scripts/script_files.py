@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import os
 import re
 import shutil
@@ -9,7 +10,8 @@ import stat
 import sys
 import time
 import types
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -18,6 +20,7 @@ import bpy
 
 from ..loader import FOLDER
 from .script_reads import ScriptReads
+from .shared_writes import SharedWrites
 
 _CACHE_FOLDERS = re.compile(r"__pycache__|blendcache_.*|fluid-\w{8}|BL_proxy")
 _SAVES = re.compile("save|export", re.IGNORECASE)  # matches the names of operators that write
@@ -32,6 +35,7 @@ def watched_files() -> ScriptFiles:
     """Return this Blender's one `ScriptFiles`, which begins to watch with the first call."""
     files = ScriptFiles()
     files.watch_blender()
+    atexit.register(files.end_writes)
     # The stored tasks of jobtypes/run_script.js look for it under this name.
     for_tasks = sys.modules[_MODULE_FOR_TASKS] = types.ModuleType(_MODULE_FOR_TASKS)
     vars(for_tasks)["files"] = files
@@ -53,6 +57,8 @@ class ScriptFiles:
         self.of_opening: set[Path] = set()  # files that were written while the .blend was opened
         self.programs: set[str] = set()  # the names of the programs that scripts have started
         self.written: set[Path] = set()  # jobtypes/run_script.js reads this, too
+        self.renders_still = False  # a script has called for a single picture
+        self._shared: SharedWrites | None = None
         self._known: dict[Path, tuple[int, int]] = {}  # the result of the last scan
         self._other_modules: set[str] = set()  # these were imported before the .blend was opened
         sys.addaudithook(self._on_audit_event)
@@ -63,6 +69,7 @@ class ScriptFiles:
         self.written.clear()
         self._other_modules = {*sys.modules}
         self.checkout = checkout
+        self._shared = None  # this Blender may have had a shared file before
         self.is_on = True
         sys.dont_write_bytecode = True  # after any new file, the node lays the copy out anew
 
@@ -70,6 +77,7 @@ class ScriptFiles:
         """Mark the modules that came from the project, as they are like scripts in the file."""
         self.is_on = False
         self.of_opening = {*self.written}
+        self.end_writes()
         sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
         project = self.checkout or Path(blendfile).parent
         for name in sys.modules.keys() - self._other_modules:
@@ -79,6 +87,25 @@ class ScriptFiles:
             is_installed |= path.is_relative_to(FOLDER)
             if path.suffix == ".py" and path.is_relative_to(project) and not is_installed:
                 variables["__of_project__"] = True
+
+    def guard_shared_files(self) -> None:
+        """Protect people's files from the scripts of the next .blend."""
+        self._shared, self.is_on = SharedWrites(), True
+
+    def end_writes(self) -> None:
+        """Note that scripts have finished their files."""
+        if self._shared is not None:
+            with self.unwatched():
+                self._shared.end()
+
+    @contextmanager
+    def unwatched(self) -> Iterator[None]:
+        """Leave out the files that this package writes in a context."""
+        was_on, self.is_on = self.is_on, False
+        try:
+            yield
+        finally:
+            self.is_on = was_on
 
     def watch_blender(self) -> None:
         """Also watch the files that images and operators save, as Blender prints nothing."""
@@ -95,10 +122,12 @@ class ScriptFiles:
 
             def save(*values: Any, **named: Any) -> Any:
                 path = values[0] if values else named.get("filepath") or image.filepath_raw
-                with suppress(OSError, TypeError, ValueError):
+                with suppress(TypeError, ValueError):
                     path = _absolute(bpy.path.abspath(path))
-                    self._add(path)
-                    self.reads.add_written(path)
+                    self._guard(path)
+                    with suppress(OSError):
+                        self._add(path)
+                        self.reads.add_written(path)
                 return found(*values, **named)
 
             return save
@@ -126,9 +155,14 @@ class ScriptFiles:
             if not paths and "mainfile" in name:
                 paths = [_absolute(bpy.data.filepath)]
             for path in paths:
+                self._guard(path)
                 with suppress(OSError):  # the operator reports the error
                     self._add(path)
-        result = call(*values, **named)
+        self.renders_still = _properties(values, named).get("write_still") is True
+        try:
+            result = call(*values, **named)
+        finally:
+            self.renders_still = False
         for path, state in states_before.items():
             if _state(path) != state:
                 self.written.add(path)
@@ -183,6 +217,9 @@ class ScriptFiles:
                 program = re.findall(r'"[^"]+|\S+', command)[0].lstrip('"')
                 self.programs.add(Path(program).name)
         elif event in _FILE_EVENTS:
+            with suppress(TypeError, ValueError):
+                if overwritten := _overwritten_by(event, arguments):
+                    self._guard(overwritten)
             with suppress(OSError, TypeError, ValueError):  # the path may be a descriptor
                 self._on_file_event(event, arguments)
 
@@ -202,9 +239,15 @@ class ScriptFiles:
         if event == "os.rename":
             self._add(_absolute(arguments[1]))
 
+    def _guard(self, path: Path) -> None:
+        """Prepare a shared file that is about to be overwritten. An `OSError` stops the script."""
+        if self._shared is not None and not _is_bytecode(path):
+            with self.unwatched():
+                self._shared.begin(path)
+
     def _add(self, path: Path) -> None:
         """Note a file that is about to be written; in the checkout, claim and prepare it."""
-        if ".pyc" in path.suffixes or "__pycache__" in path.parts or path in self.written:
+        if _is_bytecode(path) or path in self.written:
             return
         self.written.add(path)
         if self.checkout and path.is_relative_to(self.checkout):
@@ -223,15 +266,14 @@ class ScriptFiles:
         if is_own or not path.is_relative_to(Path(self.checkout).resolve()):
             return
         copy = Path(f"{self._claims}-{os.getpid()}")
-        self.is_on = False
-        try:
-            shutil.copyfile(path, copy)
-            if os.path.samestat(status, path.stat()):  # else another Blender was faster
-                _replace_read_only(path, copy)
-        finally:
-            with suppress(OSError):
-                copy.unlink()
-            self.is_on = True
+        with self.unwatched():
+            try:
+                shutil.copyfile(path, copy)
+                if os.path.samestat(status, path.stat()):  # else another Blender was faster
+                    _replace_read_only(path, copy)
+            finally:
+                with suppress(OSError):
+                    copy.unlink()
 
 
 class _Operator:
@@ -248,11 +290,29 @@ class _Operator:
         return self._files.operate(self._operator.idname_py(), self._operator, values, named)
 
 
+def _is_bytecode(path: Path) -> bool:
+    return ".pyc" in path.suffixes or "__pycache__" in path.parts
+
+
+def _overwritten_by(event: str, arguments: tuple[Any, ...]) -> Path | None:
+    """Return the file whose bytes an audit event may destroy; appending destroys none."""
+    if event == "os.rename":
+        return _absolute(arguments[1])
+    if event != "open" or arguments[2] & (os.O_APPEND | os.O_EXCL):
+        return None
+    return _absolute(arguments[0]) if arguments[2] & (os.O_WRONLY | os.O_RDWR) else None
+
+
+def _properties(values: Any, named: dict[str, Any]) -> dict[str, Any]:
+    """Return the properties among the arguments of an operator."""
+    dictionaries = (value for value in reversed(values) if isinstance(value, dict) and value)
+    return next(dictionaries, named)
+
+
 def _operator_paths(values: Any, named: dict[str, Any]) -> list[Path]:
     """Return the files that an operator's arguments name."""
     try:
-        dictionaries = (value for value in reversed(values) if isinstance(value, dict) and value)
-        properties = next(dictionaries, named)
+        properties = _properties(values, named)
         folder = properties.get("directory") or os.path.dirname(properties["filepath"])  # noqa: PTH120
         listed = [f"{folder}/{file['name']}" for file in properties.get("files", ())]
         return [_absolute(bpy.path.abspath(path)) for path in listed or [properties["filepath"]]]

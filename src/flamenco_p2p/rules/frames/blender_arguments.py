@@ -40,7 +40,6 @@ VIDEO_FRAMES: Final = " (farm frames)"
 _DIGITS: Final = re.compile("[0-9]{1,18}")
 _EXTENSION: Final = re.compile(r"\.[A-Za-z]\w{0,3}$")
 _VIEW_SUFFIX: Final = re.compile("(?![0-9]|.*[0-9]{4}).*")  # with a longer number, it is a pass
-_BACKUP_NAME: Final = re.compile(r"\.(old|unfinished)[0-9]*$")
 # Blender replaces these extensions, and appends its own to other names.
 _IMAGE_EXTENSION: Final = re.compile(
     r"\.(avif|bmp|cin|dds|dpx|exr|hdr|j2c|jp2|jpe?g|pdd|png|psb|psd|rgba?|sgi|tga|tiff?|tx|webp)$",
@@ -200,12 +199,3 @@ def is_image(path: str) -> bool:
 def is_frame_of_video(path: str) -> bool:
     """Return whether a result, with slashes in its path, is only kept until its video is there."""
     return path.rpartition("/")[0].endswith(VIDEO_FRAMES)
-
-
-def backup_path(path: str, *, unfinished: bool, number: int) -> str:
-    """Return a name for a file that must not be mistaken for a frame."""
-    return f"{path}.{'unfinished' if unfinished else 'old'}{number if number > 1 else ''}"
-
-
-def is_backup(name: str) -> bool:
-    return _BACKUP_NAME.search(name) is not None

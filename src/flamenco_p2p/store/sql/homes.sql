@@ -158,3 +158,25 @@ DELETE FROM reverts WHERE job = ?
 DELETE FROM other_names WHERE (folder, path) NOT IN (SELECT folder, path FROM delivered)
 -- name: folders
 SELECT folder FROM homes UNION SELECT folder FROM delivered
+-- name: contents_table
+-- The beginnings of the digests of all results that this node has written, and of people's retouches that
+-- jobs have kept as results. They outlast jobs and folders, as people move their projects.
+CREATE TABLE contents (digest BLOB PRIMARY KEY, is_retouch INTEGER NOT NULL) WITHOUT ROWID, STRICT
+-- name: contents_of_older_versions
+INSERT OR IGNORE INTO contents (digest, is_retouch) SELECT short_digest(sha), 0 FROM delivered
+-- name: add_content
+INSERT OR IGNORE INTO contents (digest, is_retouch) VALUES (?, ?)
+-- name: is_retouch
+SELECT is_retouch FROM contents WHERE digest = ?
+-- name: written_table
+-- The state of each file just after this node has written it. `inode` is a text, as it may have 128 bits.
+CREATE TABLE IF NOT EXISTS written (
+    folder TEXT NOT NULL, path TEXT NOT NULL, sha TEXT NOT NULL, size INTEGER NOT NULL,
+    mtime_ns INTEGER NOT NULL, inode TEXT NOT NULL, PRIMARY KEY (folder, path)
+) WITHOUT ROWID, STRICT
+-- name: add_written
+INSERT OR REPLACE INTO written (folder, path, sha, size, mtime_ns, inode) VALUES (?, ?, ?, ?, ?, ?)
+-- name: written
+SELECT sha, size FROM written WHERE folder = ? AND path = ? AND size = ? AND mtime_ns = ? AND inode = ?
+-- name: forget_written
+DELETE FROM written WHERE folder = ? AND path = ?

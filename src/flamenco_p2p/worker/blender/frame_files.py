@@ -1,8 +1,8 @@
 """The frames that a Blender run will write, and unfinished ones that an earlier run left.
 
-Blender skips frames that exist, so the worker moves unfinished and outdated ones away first. It
-only looks at files of the run's own frames, because other workers may be writing other files in the
-same folder.
+Blender skips frames that exist, so the worker moves unfinished ones away first, and names the
+outdated ones. It only looks at files of the run's own frames, because other workers may be writing
+other files in the same folder.
 """
 
 from __future__ import annotations
@@ -15,11 +15,12 @@ from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.files.images import ImageState, check_image
-from flamenco_p2p.files.output_folder import move_aside
-from flamenco_p2p.files.output_mark import has_output_mark, set_output_mark
+from flamenco_p2p.in_blender.results.marks import has_output_mark
+from flamenco_p2p.in_blender.results.writer import UNFINISHED, Writer, is_backup
 from flamenco_p2p.rules.frames import blender_arguments
-from flamenco_p2p.rules.frames.blender_arguments import backup_path, is_backup, render_commands
+from flamenco_p2p.rules.frames.blender_arguments import render_commands
 from flamenco_p2p.rules.frames.output_files import frame_path
+from flamenco_p2p.system import drives
 
 # Formats, by their names in Blender's Python API and on its command line, with the extensions of
 # their files. Blender keeps the longer ones if the path already has them.
@@ -77,28 +78,27 @@ def matching_files(patterns: Iterable[str]) -> list[str]:
     ]
 
 
-def move_stale_frames_aside(
-    patterns: Iterable[str],
-    *,
-    known: Collection[str],
-    stale: Iterable[str],
-    from_scratch: bool = False,
+def outdated_frames(
+    patterns: Iterable[str], *, known: Collection[str], stale: Iterable[str], from_scratch: bool
 ) -> list[str]:
-    """Rename files that must not count as finished frames; return a log line for each. Blocks.
+    """Return the files that a run must not skip; each stays until its new one arrives. Blocks.
 
-    These are all `stale` files, and of the files that `patterns` match the incomplete ones; with
-    `from_scratch`, all of them. `known` files are complete and stay. Raises `OSError`.
+    These are all `stale` files; with `from_scratch`, also those that `patterns` match. `known`
+    files are new.
+    """
+    found = {*stale, *(matching_files(patterns) if from_scratch else ())}
+    return sorted(found - {*known})
+
+
+def move_unfinished_frames_aside(patterns: Iterable[str], *, known: Collection[str]) -> list[str]:
+    """Rename the incomplete files that `patterns` match; return a log line for each. Blocks.
+
+    `known` files are complete. Raises `OSError`.
     """
     lines = []
-    existing = [path for path in dict.fromkeys(matching_files(patterns)) if path not in known]
-    old = {*stale, *(existing if from_scratch else ())}
-    for path in sorted(old):
-        if Path(path).is_file():
-            new_path = move_aside(path, unfinished=False)
-            lines.append(f"moved a frame from before this task was requeued to {new_path}")
-    for path in existing:
-        if path not in old and check_image(Path(path)) is not ImageState.WHOLE:
-            new_path = move_aside(path, unfinished=True)
+    for path in dict.fromkeys(matching_files(patterns)):
+        if path not in known and check_image(Path(path)) is not ImageState.WHOLE:
+            new_path = _set_aside(path)
             lines.append(f"moved an unfinished frame of an earlier attempt to {new_path}")
     return lines
 
@@ -109,22 +109,22 @@ def move_doubtful_frames_aside(paths: Iterable[str]) -> list[str]:
     for path in dict.fromkeys(paths):
         try:
             if Path(path).is_file():
-                new_path = move_aside(path, unfinished=True)
+                new_path = _set_aside(path)
                 lines.append(f"moved a frame that may be wrong to {new_path}")
         except OSError as error:  # the task has failed already, for a reason that people must see
             lines.append(f"{path} may be wrong, and cannot be renamed: {error}")
     return lines
 
 
-def mark_as_farms(path: str) -> None:
-    """Mark a new file in a shared folder; delete the farm's own that made room for it. Blocks."""
-    set_output_mark(path)
-    number = 1
-    while os.path.lexists(old := backup_path(path, unfinished=False, number=number)):
-        if has_output_mark(old, written_as=path):
-            with suppress(OSError):  # it only takes up room
-                Path(old).unlink()
-        number += 1
+def _set_aside(path: str) -> Path:
+    return Writer(None, drives.progress).set_aside(Path(path), UNFINISHED)
+
+
+def claim_saved(path: str) -> None:
+    """Record that the farm has made a file which Blender has saved without staging. Blocks."""
+    with suppress(OSError):  # the check of saved files reports it
+        if not has_output_mark(path):
+            Writer.for_shared(Path(path).parent, drives.progress).claim(Path(path))
 
 
 def check_saved_frames(saved: Iterable[str]) -> str | None:

@@ -98,6 +98,7 @@ class ParsedLine(Struct, frozen=True):
     """The meaning of one line. `rendering_s` and `saving_s`: of the frame that it ends."""
 
     saved: str | None = None
+    doubtful: str | None = None  # saved after an error that fails the task
     kept: str | None = None
     """A frame of this run that existed already and stays."""
     step: bool = False
@@ -140,7 +141,7 @@ class BlenderOutput:
             self._written += 1
             if self.failure_reasons():
                 self.doubtful.append(saved[1])
-                return ParsedLine()
+                return ParsedLine(doubtful=saved[1])
             self.saved.append(saved[1])
             return ParsedLine(saved=saved[1])
         if skipped := _SKIPPED.search(line):

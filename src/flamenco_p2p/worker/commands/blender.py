@@ -187,7 +187,8 @@ async def _render(
         args += ("--render-output", output, "--render-frame", str(image.frame))
 
     patterns = await drives.wait(blendfile, frame_files.expected_frame_patterns, args, blendfile)
-    await _move_stale_frames_aside(patterns, context)
+    await _move_unfinished_frames_aside(patterns, context)
+    outdated = await _outdated_frames(patterns, context)
     frames = frame_files.count_frames(args)
     await _remark_on_own_colours(context, is_at_risk=bool(frames) and not variables)
     device = device_choice if frames or parameters.optional_text("device") == "best" else ()
@@ -197,7 +198,9 @@ async def _render(
     )
     begin = [*own_args, *profile]
     outputs = _output_arguments(context.folders, node_folders, rules)
-    opens = [*begin, *outputs, *before, *file]
+    staging = context.staging_name
+    stages = call_arguments(calls.stage_outputs, staging, outdated) if staging else ()
+    opens = [*begin, *outputs, *before, *file, *stages]
     argv = _command_line(program, [*opens, *_portable_arguments(args)])
     is_quiet = not _QUIET.isdisjoint(argv)
     context.stopwatch.is_complete &= not is_quiet
@@ -233,6 +236,8 @@ async def _render(
                 "in_safe_mode": False,
                 "batch_limit_s": BATCH_LIMIT_S if is_batch else None,
                 "outputs": "" if context.folders is None else context.folders.outputs,
+                "staging": staging,
+                "outdated": outdated,
                 "node_folders": node_folders,
                 "checkout": "" if context.folders is None else context.folders.checkout,
                 "output_rules": rules,
@@ -251,7 +256,7 @@ async def _render(
             raise
         await context.log(f"note: a new Blender renders this again, as an open one failed: {error}")
         context.pass_order = None  # raw passes may be the cause
-        await _move_stale_frames_aside(patterns, context)
+        await _move_unfinished_frames_aside(patterns, context)
         is_plain = isinstance(error, CannotStayOpen) and not is_range
         plain = _command_line(program, [*opens, *REPORT_OPEN_FILE, *_portable_arguments(args)])
         try:
@@ -282,9 +287,10 @@ def _file_arguments(
     saves: bool,
 ) -> list[str]:
     checkout = "" if context.folders is None else context.folders.checkout
+    guard = () if checkout else call_arguments(calls.guard_shared_files)
     if not blendfile or not (shown_file or device_choice or checkout):
-        return [blendfile] if blendfile else []
-    file = [*call_arguments(calls.prepare_blender, checkout), blendfile]
+        return [*guard, blendfile] if blendfile else [*guard]
+    file = [*call_arguments(calls.prepare_blender, checkout), *guard, blendfile]
     if shown_file or renders:
         values = shown_file, checkout
         file += call_arguments(calls.prepare_scenes, *values, has_output=saves)
@@ -411,11 +417,18 @@ def _portable_arguments(args: Sequence[str]) -> list[str]:
     return portable
 
 
-async def _move_stale_frames_aside(patterns: Sequence[str], context: CommandContext) -> None:
-    move = partial(
-        frame_files.move_stale_frames_aside, patterns, known=context.known_outputs,
+async def _outdated_frames(patterns: Sequence[str], context: CommandContext) -> list[str]:
+    if not (context.stale_outputs or context.from_scratch):
+        return []
+    find = partial(
+        frame_files.outdated_frames, patterns, known=context.known_outputs,
         stale=context.stale_outputs, from_scratch=context.from_scratch,
     )  # fmt: skip
+    return await drives.wait(next(iter(patterns), ""), find)
+
+
+async def _move_unfinished_frames_aside(patterns: Sequence[str], context: CommandContext) -> None:
+    move = partial(frame_files.move_unfinished_frames_aside, patterns, known=context.known_outputs)
     try:
         lines = await drives.wait(next(iter(patterns), ""), move)
     except OSError as error:

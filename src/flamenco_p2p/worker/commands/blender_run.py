@@ -10,6 +10,7 @@ import signal
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from glob import escape
 from itertools import takewhile
 from pathlib import Path, PurePath
@@ -32,6 +33,7 @@ from flamenco_p2p.in_blender.protocol.frames import (
     JumpFacts,
     RenderRequest,
 )
+from flamenco_p2p.in_blender.results.staging import unstaged
 from flamenco_p2p.rules.files.origins import ORIGINS_PLACE, Origins
 from flamenco_p2p.rules.frames.checks import failure_notice
 from flamenco_p2p.rules.frames.kept import COMPARED_FOLDER
@@ -45,6 +47,7 @@ from flamenco_p2p.worker.blender.kept_check import differs_from_earlier
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput, Effect, first_sample_s
 from flamenco_p2p.worker.blender.resident_blender import Setup
 from flamenco_p2p.worker.blender.result_paths import ResultPaths
+from flamenco_p2p.worker.blender.staged_files import StagedFiles
 from flamenco_p2p.worker.commands.context import (
     CommandContext,
     CommandFailed,
@@ -100,6 +103,7 @@ class BlenderRun:
         self._progress_logged_s = steady_s()
         self._reads = self._context.resident_blender.reads
         self._sources = FrameSources()
+        self._staged = StagedFiles(self._context.staging_name)
         self._asked: AskedFrames | None = None  # while an animation may be open
         self._origins: Origins | None = None
         self._may_be_check = True
@@ -117,7 +121,7 @@ class BlenderRun:
         """Run a Blender that ends after its frames. Raises `CommandFailed`."""
         self._output, self._is_evaluating = BlenderOutput(secondary=self._secondary), False
         self._context.repeat_steps()
-        async with self._without_doubtful_frames():
+        async with self._without_staged_files(), self._without_doubtful_frames():
             status = await run_logged(
                 argv, self._context, on_output=self._handle_plain_line, on_begin=self._begin_start,
                 variables=self._variables,
@@ -158,7 +162,7 @@ class BlenderRun:
             self._program = " ".join(takewhile(lambda word: not word.startswith("-"), argv))
             await self._request_batch(setup, request)
             return
-        async with self._without_doubtful_frames():
+        async with self._without_staged_files(), self._without_doubtful_frames():
             was_started, status = await self._request(setup, request)
             if self._needs_frames_before:
                 again: RenderRequest = {**request, "frames_before": True}
@@ -201,6 +205,19 @@ class BlenderRun:
         await self._skip_opening()
 
     @asynccontextmanager
+    async def _without_staged_files(self) -> AsyncIterator[None]:
+        """Leave no staging folder behind, however the run ends."""
+        self._staged, is_done = StagedFiles(self._context.staging_name), False
+        try:
+            yield
+            is_done = True
+        finally:
+            if self._staged.has_folders:
+                with suppress(drives.NotAnswering):
+                    clear = partial(self._staged.clear_away, is_task_done=is_done)
+                    await drives.run(self._blendfile, clear)
+
+    @asynccontextmanager
     async def _without_doubtful_frames(self) -> AsyncIterator[None]:
         """If the run fails, move its frames aside that were not reported as saved before that.
 
@@ -214,7 +231,8 @@ class BlenderRun:
                 await drives.wait(self._blendfile, self._delete_results_besides, results)
             output = self._output
             frames, _ = await drives.wait(self._blendfile, self._present_files)
-            doubtful = sorted({*output.doubtful, *(frames - before)} - set(output.saved))
+            in_place = {*output.doubtful} - {*self._staged.waiting}
+            doubtful = sorted({*in_place, *(frames - before)} - set(output.saved))
             for line in await drives.wait(
                 self._blendfile, frame_files.move_doubtful_frames_aside, doubtful
             ):
@@ -230,7 +248,7 @@ class BlenderRun:
         return {*frame_files.matching_files(self._patterns)}, {*results}
 
     def _delete_results_besides(self, earlier: set[str]) -> None:
-        """Delete the run's results. In a shared folder they stay, as others write there. Blocks."""
+        """Delete the run's results in the task's own folder, if it has one. Blocks."""
         _, results = self._present_files()
         for path in results - earlier:
             Path(path).unlink(missing_ok=True)
@@ -302,12 +320,14 @@ class BlenderRun:
             await self._remark(warning)
 
     async def _handle_plain_line(self, line: str) -> None:
-        if not self._reads.add(line):
+        if not (self._reads.add(line) or await self._take_staging_facts(line)):
             self._time_opening(line)
             await self._parse_line(line)
 
     async def _handle_line(self, line: str) -> None:
         if self._reads.add(line) or self._sources.add(line) or self._time_preparation(line):
+            return
+        if await self._take_staging_facts(line):
             return
         if line.startswith(lines.FRAME_FINISHED):
             await self._finish_frame(json.loads(line.removeprefix(lines.FRAME_FINISHED)))
@@ -339,7 +359,21 @@ class BlenderRun:
         try:
             await self._parse_line(line)
         finally:
-            await self._context.log(f"pid={self._context.resident_blender.pid} > {line}")
+            await self._context.log(f"pid={self._context.resident_blender.pid} > {unstaged(line)}")
+
+    async def _take_staging_facts(self, line: str) -> bool:
+        if not self._staged.add(line):
+            return False
+        await self._report_arrivals()
+        return True
+
+    async def _report_arrivals(self) -> None:
+        """Report the staged files that are in place by now, unless they may be wrong."""
+        arrived, backups = self._staged.take_news()
+        for path in arrived:
+            if path not in self._output.doubtful:
+                await self._context.saved(await _absolute(path))
+        await self._context.remark_on_backups(backups)
 
     async def _take_facts(self, line: str) -> bool:
         """Return whether a line tells of holds, a check or a jump. Raises `DecodeError`."""
@@ -389,14 +423,17 @@ class BlenderRun:
 
     async def _parse_line(self, line: str) -> None:
         context = self._context
-        parsed = self._output.parse_line(line)
+        is_staged = self._staged.is_staged(line)
+        parsed = self._output.parse_line(unstaged(line) if is_staged else line)
+        if is_staged and (staged := parsed.saved or parsed.doubtful):
+            self._staged.waiting.append(staged)
         if self._asked is not None and self._asked.is_exceeded_by(parsed):
             raise _SavedUnasked("It has saved a frame that nobody has asked for.")
         context.denoises_on_card |= line == lines.DENOISES_ON_CARD
-        if parsed.saved is not None:
+        if parsed.saved is not None and not is_staged:
             path = await _absolute(parsed.saved)
             if context.folders is None:
-                await drives.wait(path, frame_files.mark_as_farms, path)
+                await drives.wait(path, frame_files.claim_saved, path)
             await context.saved(path)
             if self._is_lost(path):
                 await self._remark(
@@ -447,6 +484,12 @@ class BlenderRun:
     def _check_files(self) -> Notice | None:
         """Return what is wrong with the files that Blender has saved. Blocks."""
         output, folders = self._output, self._context.folders
+        try:
+            self._staged.put_rest_in_place()
+        except OSError as error:
+            return Notice(
+                errors.NOT_SAVED, {"path": error.filename2, "why": f" ({error.strerror})"}
+            )
         kept = [one for one in output.saved if os.path.normpath(one) not in output.removed]
         if problem := frame_files.check_saved_frames(kept):
             return said(problem, errors.NOT_SAVED)
@@ -479,6 +522,7 @@ class BlenderRun:
             raise CommandFailed(f"Blender rendered {count}.", *reasons)
         if problem := await drives.wait(self._blendfile, self._check_files):
             raise CommandFailed(problem)
+        await self._report_arrivals()
         await self._name_artists_file()
         await self._check_kept_frames()
         await self._report_reads()

@@ -21,11 +21,12 @@ from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import TaskFileProvider, TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
 from flamenco_p2p.farm.jobs import FrameProgress, PassOrder
-from flamenco_p2p.farm.notices import Notice, Value, errors, said
+from flamenco_p2p.farm.notices import Notice, Value, errors, remarks, said
 from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.blend_file import read_blender_version
-from flamenco_p2p.in_blender.protocol.lines import OBSERVED
+from flamenco_p2p.in_blender.protocol.lines import IN_PLACE, OBSERVED, SET_ASIDE, STAGING
+from flamenco_p2p.in_blender.results.staging import new_staging_name, unstaged
 from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.errors import join_errors
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER
@@ -87,6 +88,7 @@ class TaskSetup(Struct, frozen=True, kw_only=True):
     file_provider: TaskFileProvider | None = None
     is_repeated: bool = False  # the farm may show pictures of earlier results
     job_id: str = ""
+    task_id: str = ""
 
 
 class CommandContext:
@@ -128,6 +130,20 @@ class CommandContext:
         self.hold_order, self.is_repeated = setup.hold_order, setup.is_repeated
         self.pass_order, self.file_provider = setup.pass_order, setup.file_provider
         self.holds = HoldReport()  # commands add to it
+        self._has_backups = False
+        self._staging_name = new_staging_name(setup.task_id)
+
+    @property
+    def staging_name(self) -> str:
+        """The name of this attempt's staging folders; "" if it has an output folder of its own."""
+        return self._staging_name if self.folders is None else ""
+
+    async def remark_on_backups(self, backups: Sequence[str | Path]) -> None:
+        """Tell people of the first file that has made room for a result, and log the others."""
+        for backup in backups:
+            remark = Notice(remarks.SET_ASIDE, {"path": str(backup)})
+            await (self.log(f"note: {remark}") if self._has_backups else self.remark(remark))
+            self._has_backups = True
 
     async def log(self, line: str) -> None:
         """Add a line, without line end, to the task's log."""
@@ -283,8 +299,8 @@ async def run_logged(
             if on_output is not None:
                 await on_output(line)
         finally:
-            if not line.startswith(OBSERVED):
-                await context.log(f"pid={pid} > {line}")
+            if not line.startswith((OBSERVED, STAGING, IN_PLACE, SET_ASIDE)):
+                await context.log(f"pid={pid} > {unstaged(line)}")
 
     await log_command_line(argv, context)
     started = await start_arguments(argv, context)

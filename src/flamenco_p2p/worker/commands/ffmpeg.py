@@ -26,6 +26,7 @@ from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.in_blender.protocol.lines import REMARK, VIDEO
 from flamenco_p2p.in_blender.protocol.videos import SCENE_SETTINGS, VideoRequest
+from flamenco_p2p.in_blender.results.staging import unstaged
 from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.files.file_names import split_number
 from flamenco_p2p.rules.frames.blender_arguments import FrameNames, expected_image_paths
@@ -33,7 +34,7 @@ from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.jobs import worker_commands
 from flamenco_p2p.system import disk, drives
 from flamenco_p2p.worker import ffmpeg_arguments
-from flamenco_p2p.worker.blender.frame_files import file_identity, mark_as_farms
+from flamenco_p2p.worker.blender.frame_files import file_identity
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput
 from flamenco_p2p.worker.commands.blender import artist_profile
 from flamenco_p2p.worker.commands.context import (
@@ -44,7 +45,7 @@ from flamenco_p2p.worker.commands.context import (
     run_best_blender,
     run_logged,
 )
-from flamenco_p2p.worker.commands.final_video import place_of, put_in_place
+from flamenco_p2p.worker.commands.video_files import cannot_write, copy_final_video, saving_video
 from flamenco_p2p.worker.programs import NO_FFMPEG
 
 _DEFAULT_NAMES: Final = ("ffmpeg", "ffmpeg.exe")
@@ -131,8 +132,7 @@ class _Video:
         frames = await self._frames()
         async with _temporary_folder(self._context) as folder:
             if exe is None or self._uses_scene_settings:
-                video = SCENE_SETTINGS if self._uses_scene_settings else self._output
-                await self._make_with_blender(frames, video, folder)
+                await self._make_with_blender(frames, folder)
                 return
             frames, sound = await self._prepare_inputs(frames, folder)
             names = folder / "frames.txt"
@@ -144,9 +144,10 @@ class _Video:
                 exe, *self._own_args, *self._before, "-r", str(self._rate),
                 "-f", "concat", "-safe", "0", "-i", str(names), *(["-i", sound] if sound else []),
                 *args, *(_WITH_SOUND if sound else []),
-                "-r", str(self._rate), self._output,
+                "-r", str(self._rate),
             ]  # fmt: skip
-            await self._run(argv)
+            async with saving_video(self._output, self._context) as output:
+                await self._run(argv, output)
 
     async def make_final(self) -> None:
         """Make the video in Blender, which knows the scene's settings, and only of all frames."""
@@ -157,15 +158,13 @@ class _Video:
                 frames, folder, SCENE_SETTINGS, pictures=_needs_blender(frames)
             )
             request = replace(request, is_final=True, folder=str(folder))
-            for made in await self._encode_in_blender(request, folder):
-                target = place_of(made, self._output)
-                try:
-                    await drives.wait(target, put_in_place, made, target)
-                except OSError as error:
-                    raise CommandFailed(
-                        f"“{target}” cannot be written: {error.strerror or error}. Close it in "
-                        "other programs, or make room on its disk."
-                    ) from error
+            videos = await self._encode_in_blender(request, folder)
+            async with saving_video(self._output, self._context) as output:
+                for made in videos:
+                    try:
+                        await drives.wait(output, copy_final_video, made, output)
+                    except OSError as error:
+                        raise cannot_write(self._output, error) from error
         if folders and folders.may_lack_retouches:
             await self._context.remark(Notice(remarks.RETOUCHES_UNKNOWN))
 
@@ -205,11 +204,11 @@ class _Video:
             folder=str(Path(self._output).parent),
         )
 
-    async def _make_with_blender(self, frames: Sequence[Frame], video: str, folder: Path) -> None:
-        request = self._video_request(frames, folder, video, pictures=_needs_blender(frames))
-        for path in await self._encode_in_blender(request, folder):
-            if self._context.folders is None:
-                await drives.wait(path, mark_as_farms, path)
+    async def _make_with_blender(self, frames: Sequence[Frame], folder: Path) -> None:
+        async with saving_video(self._output, self._context) as output:
+            video = SCENE_SETTINGS if self._uses_scene_settings else output
+            request = self._video_request(frames, folder, video, pictures=_needs_blender(frames))
+            await self._encode_in_blender(replace(request, folder=str(Path(output).parent)), folder)
 
     async def _encode_in_blender(self, request: VideoRequest, folder: Path) -> list[str]:
         videos = await run_in_blender(request, self._source, folder, self._context)
@@ -287,8 +286,8 @@ class _Video:
             Path(self._output).parent.mkdir(parents=True, exist_ok=True)
         return frames
 
-    async def _run(self, argv: Sequence[str]) -> None:
-        before = await drives.wait(self._output, file_identity, self._output)
+    async def _run(self, argv: Sequence[str], output: str) -> None:
+        before = await drives.wait(output, file_identity, output)
         last_line = unfinished = ""
 
         async def parse_output(line: str) -> None:
@@ -297,10 +296,10 @@ class _Video:
                 unfinished = line.strip()
             last_line = line.strip() or last_line
 
-        status = await run_logged(argv, self._context, on_output=parse_output)
+        status = await run_logged([*argv, output], self._context, on_output=parse_output)
         if status != 0 or unfinished:
-            await drives.wait(self._output, _delete_partial_video, self._output, before)
-            why = f"Its last words: {(unfinished or last_line)[-_MAX_OUTPUT_CHARACTERS:]}"
+            await drives.wait(output, _delete_partial_video, output, before)
+            why = f"Its last words: {unstaged(unfinished or last_line)[-_MAX_OUTPUT_CHARACTERS:]}"
             raise CommandFailed(f"FFmpeg made no video. {why}", exit_code=exit_code(status))
 
 
@@ -336,7 +335,6 @@ def _start_of(frame: Frame) -> bytes:
 
 def _delete_partial_video(path: str, before: tuple[int, ...]) -> None:
     if file_identity(path) != before and Path(path).is_file():
-        drives.progress()  # after a hang, it may be another machine's new video
         with suppress(OSError):  # people need FFmpeg's error, not this one
             disk.delete_file(path)
 

@@ -175,6 +175,7 @@ class TaskRun:
             oom_score_adjust=self.oom_score_adjust,
             measured=self._add_cost,
             job_id=task.job,
+            task_id=task.uuid,
             hold_order=task.holds,
             pass_order=task.raw_passes,
             file_provider=self.file_provider,

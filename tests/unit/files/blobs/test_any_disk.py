@@ -18,8 +18,8 @@ from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import Workspaces, put_manifest
 from flamenco_p2p.files.output_folder import deliver_file
+from flamenco_p2p.in_blender.results import file_operations
 from flamenco_p2p.store.local import OutputFolders
-from flamenco_p2p.system import disk
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 from tests.failing_calls import ACTS, where_calls_fail
 
@@ -40,7 +40,7 @@ NO_OTHER_WAY = {
 @pytest.fixture(autouse=True)
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     """Do not wait for programs that keep a file open."""
-    monkeypatch.setattr(disk, "BUSY_PAUSES_S", (0.0,))
+    monkeypatch.setattr(file_operations, "BUSY_PAUSES_S", (0.0,))
 
 
 class Farm:

@@ -1,0 +1,66 @@
+"""Staging folders, in which programs save the files for a shared folder until they are complete.
+
+A staging folder is hidden within the folder for which its files are meant. So it is on the same
+drive and has the same rights. Its name has two parts, for the task and for the attempt: a later
+attempt can delete what a killed one has left.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import secrets
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from .writer import Writer
+
+_IN_PATH: Final = re.compile(r"\.[0-9a-f]{12}\.part[/\\]+[0-9a-f]{4}(?:[/\\]+|$)")
+
+
+def new_staging_name(task: str) -> str:
+    """Return the path of an attempt's staging folders, below the folders of their files."""
+    return f".{hashlib.sha256(task.encode()).hexdigest()[:12]}.part/{secrets.token_hex(2)}"
+
+
+def unstaged(text: str) -> str:
+    """Return a text in which the paths of staged files name their places."""
+    return _IN_PATH.sub("", text)
+
+
+def put_staged_in_place(
+    staging: Path, on_progress: Callable[[], None] = lambda: None
+) -> Iterator[Path]:
+    """Move all files of a staging folder to their places; yield the backups that this has made.
+
+    The emptied folders are removed. Raises `OSError`, whose `filename2` is the place of the file.
+    """
+    folder, writer = staging.parent.parent, None
+    for parent, _, names in os.walk(staging, topdown=False):
+        for name in sorted(names):
+            writer = writer or Writer.for_shared(folder, on_progress)
+            target = folder / os.path.relpath(parent, staging) / name
+            try:
+                if target.parent != folder:
+                    target.parent.mkdir(parents=True, exist_ok=True)
+                backup = writer.put_in_place(Path(parent, name), target)
+            except OSError as error:
+                error.filename2 = str(target)
+                raise
+            if backup is not None:
+                yield backup
+        with suppress(OSError):
+            os.rmdir(parent)
+    with suppress(OSError):  # another attempt has files there
+        os.rmdir(staging.parent)
+
+
+def discard_staged(staging: Path) -> None:
+    """Delete the files of a staging folder."""
+    for parent, _, names in os.walk(staging):
+        for name in names:
+            with suppress(OSError):
+                os.unlink(Path(parent, name))

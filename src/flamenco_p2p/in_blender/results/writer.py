@@ -1,0 +1,212 @@
+"""The one way in which a result gets its name in a person's folder.
+
+Just before each write, the writer looks at the file that has the name. It replaces the file only if
+the farm has made exactly these bytes, and sets any other file or link aside.
+"""
+
+from __future__ import annotations
+
+import errno
+import itertools
+import os
+import re
+import secrets
+import stat
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from . import file_operations
+from .ledger import Ledger, digest_of, ledger_of
+from .marks import has_output_mark, set_output_mark
+
+OLD: Final = "old"
+UNFINISHED: Final = "unfinished"
+_BACKUP_NAME: Final = re.compile(rf"\.({OLD}|{UNFINISHED})[0-9]*$")
+
+
+class Version(NamedTuple):
+    """The state of a file, which differs after nearly any change."""
+
+    mode: int
+    inode: int
+    size: int
+    mtime_ns: int
+
+
+class Changed(OSError):
+    """Another program has changed the file in a result's place, after the writer's look."""
+
+
+def version_of(path: str | Path) -> Version | None:
+    """Return the state of a file or link; None if there is none. Raises `OSError`."""
+    try:
+        status = os.lstat(path)
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+    return Version(stat.S_IFMT(status.st_mode), status.st_ino, status.st_size, status.st_mtime_ns)
+
+
+def is_backup(name: str) -> bool:
+    """Return whether a file has a name for those that are set aside."""
+    return _BACKUP_NAME.search(name) is not None
+
+
+class Writer:
+    """Writes results. All methods raise `OSError`.
+
+    `ledger`: None if only marks tell the farm's files. `on_progress` is called before each change
+    and while files are read, and may raise an error to stop: hours may pass if a drive hangs.
+    """
+
+    def __init__(
+        self, ledger: Ledger | None, on_progress: Callable[[], None] = lambda: None
+    ) -> None:
+        self._ledger = ledger
+        self._on_progress = on_progress
+
+    @classmethod
+    def for_shared(
+        cls, folder: str | Path, on_progress: Callable[[], None] = lambda: None
+    ) -> Writer:
+        """Return the writer for a folder into which several machines write."""
+        return cls(ledger_of(folder), on_progress)
+
+    def put_in_place(
+        self, new: Path, target: Path, *, digest: str = "", is_retouch: bool = False
+    ) -> Path | None:
+        """Move a complete file to its place; return the new name of a file that has made room.
+
+        `new` should be on the same drive. `digest`: its own, if known. `is_retouch`: a person has
+        made it, so it must never count as the farm's.
+        """
+        backup = None
+        if not is_retouch:
+            self.claim(new, place=target, digest=digest)
+        while True:
+            if (seen := version_of(target)) is None:
+                self._on_progress()
+                if file_operations.rename_if_free(new, target):
+                    return backup
+            elif stat.S_ISDIR(seen.mode):
+                raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), str(target))
+            elif not (self.is_farms(target) or (backup := self._equal_backup(target))):
+                with suppress(FileNotFoundError):  # another machine was faster
+                    backup = self.set_aside(target)
+            elif self._replace(new, target, seen):
+                return backup
+
+    def claim(self, file: Path, *, place: Path | None = None, digest: str = "") -> None:
+        """Record that the farm has made a file. `place`: the path that it is about to get."""
+        if self._ledger is not None:
+            self._ledger.add_made(digest or digest_of(file, self._on_progress))
+        set_output_mark(str(file), str(place or ""))
+
+    def is_farms(self, path: Path) -> bool:
+        """Return whether nothing of a person goes with a file. An empty one is a placeholder."""
+        seen = version_of(path)
+        if seen is None or not stat.S_ISREG(seen.mode):
+            return False
+        if not seen.size or has_output_mark(str(path)):
+            return True
+        if self._ledger is None:
+            return False
+        try:
+            return self._ledger.has_made(digest_of(path, self._on_progress))
+        except (PermissionError, FileNotFoundError):
+            return False
+
+    def set_aside(self, path: Path, ending: str = OLD) -> Path:
+        """Give a file or link the first free name with an ending; return that name."""
+        seen = version_of(path)
+        backup = _reserve_backup(path, ending)
+        try:
+            file_operations.replace(path, backup, self._on_progress)
+        except BaseException:
+            with suppress(OSError):  # a drive may report an error after it has renamed the file
+                if version_of(path) == seen and not os.lstat(backup).st_size:
+                    os.unlink(backup)
+            raise
+        return backup
+
+    def protect(self, path: Path) -> Path | None:
+        """Prepare a file for a program that overwrites it in place; return its backup, if any.
+
+        The name keeps its content, as the program may read it first, or may never write. A link
+        becomes a copy, so that nothing is written through it.
+        """
+        if (seen := version_of(path)) is None:
+            return None
+        if stat.S_ISLNK(seen.mode) and not os.path.exists(path):
+            return self.set_aside(path)
+        if not os.path.isfile(path):
+            return None
+        is_link = stat.S_ISLNK(seen.mode) or os.lstat(path).st_nlink > 1
+        if not is_link and self.is_farms(path):
+            return None
+        if not is_link and (backup := self._equal_backup(path)):
+            return backup
+        copy = path.with_name(f"{secrets.token_hex(8)}.part")
+        try:
+            self._copy(path, copy)
+            if is_link:
+                backup = self.set_aside(path)
+                file_operations.rename_if_free(copy, path)
+            else:
+                backup = _reserve_backup(path, OLD)
+                file_operations.replace(copy, backup)
+        finally:
+            with suppress(OSError):
+                file_operations.delete_file(copy)
+        return backup
+
+    def _replace(self, new: Path, target: Path, seen: Version) -> bool:
+        """Replace a file; return False if it has changed since it was seen."""
+
+        def require_unchanged() -> None:
+            self._on_progress()
+            if version_of(target) != seen:
+                raise Changed
+
+        try:
+            file_operations.replace(new, target, require_unchanged)
+        except Changed:
+            return False
+        return True
+
+    def _equal_backup(self, path: Path) -> Path | None:
+        """Return a file that was set aside earlier and has the same bytes."""
+        seen, digest = version_of(path), ""
+        if seen is None or not stat.S_ISREG(seen.mode):
+            return None
+        for backup in itertools.takewhile(os.path.lexists, _backup_names(path, OLD)):
+            other = version_of(backup)
+            if other is not None and (other.mode, other.size) == (seen.mode, seen.size):
+                with suppress(PermissionError, FileNotFoundError):
+                    digest = digest or digest_of(path, self._on_progress)
+                    if digest_of(backup, self._on_progress) == digest:
+                        return backup
+        return None
+
+    def _copy(self, source: Path, target: Path) -> None:
+        with source.open("rb") as read, target.open("xb") as write:
+            while piece := read.read(file_operations.PIECE_BYTES):
+                write.write(piece)
+                self._on_progress()
+        file_operations.flush(target)
+
+
+def _backup_names(path: Path, ending: str) -> Iterator[Path]:
+    for number in itertools.count(1):
+        yield path.with_name(f"{path.name}.{ending}{number if number > 1 else ''}")
+
+
+def _reserve_backup(path: Path, ending: str) -> Path:
+    """Create an empty file with the first free name, so that no other machine takes it."""
+    for backup in _backup_names(path, ending):
+        if not os.path.lexists(backup):
+            with suppress(FileExistsError):
+                backup.touch(exist_ok=False)
+                return backup
+    raise AssertionError("the names never end")

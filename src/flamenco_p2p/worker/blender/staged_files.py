@@ -1,0 +1,82 @@
+"""Follow the files that a Blender saves into staging folders, and clear these away afterwards."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from flamenco_p2p.in_blender.protocol import lines
+from flamenco_p2p.in_blender.results.staging import put_staged_in_place
+from flamenco_p2p.system import drives
+from flamenco_p2p.system.own_folders import delete_tree
+
+
+class StagedFiles:
+    """The state of one run. `name`: see `in_blender/results/staging`; "" with copied files.
+
+    `waiting`: the places of the files that Blender has reported as saved, but are still staged.
+    """
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self.waiting: list[str] = []
+        self._folders: set[Path] = set()
+        self._arrived: list[str] = []
+        self._backups: list[str] = []
+
+    @property
+    def has_folders(self) -> bool:
+        return bool(self._folders)
+
+    def add(self, line: str) -> bool:
+        """Return whether a line of Blender's output is about staging, and says nothing else."""
+        with suppress(msgspec.DecodeError):  # a script of the file may print anything
+            if line.startswith(lines.STAGING):
+                folder = Path(msgspec.json.decode(line.removeprefix(lines.STAGING), type=str))
+                if self.name and folder.as_posix().endswith(f"/{self.name}"):
+                    self._folders.add(folder)
+            elif line.startswith(lines.IN_PLACE):
+                self._arrive(msgspec.json.decode(line.removeprefix(lines.IN_PLACE), type=list[str]))
+            elif line.startswith(lines.SET_ASIDE):
+                backup = msgspec.json.decode(line.removeprefix(lines.SET_ASIDE), type=str)
+                self._backups.append(backup)
+            else:
+                return False
+            return True
+        return False
+
+    def is_staged(self, line: str) -> bool:
+        """Return whether a line names a staged file."""
+        return bool(self.name) and self.name.partition("/")[0] in line
+
+    def take_news(self) -> tuple[list[str], list[str]]:
+        """Return the files that have arrived since the last call, and the new backups."""
+        news = self._arrived, self._backups
+        self._arrived, self._backups = [], []
+        return news
+
+    def put_rest_in_place(self) -> None:
+        """Do Blender's part if a script has removed its handlers. Blocks. Raises `OSError`."""
+        backups = (put_staged_in_place(one, drives.progress) for one in self._folders)
+        self._arrive([str(backup) for some in backups for backup in some])
+
+    def clear_away(self, *, is_task_done: bool) -> None:
+        """Delete this attempt's staging folders; those of all attempts if it is done. Blocks."""
+        for folder in drives.each(self._folders):
+            delete_staging(folder, is_task_done=is_task_done)
+
+    def _arrive(self, backups: Iterable[str]) -> None:
+        self._arrived += self.waiting
+        self._backups += backups
+        self.waiting = []
+
+
+def delete_staging(folder: Path, *, is_task_done: bool) -> None:
+    """Delete a staging folder, whose name only this task gives to folders. Blocks."""
+    doomed = folder.parent if is_task_done else folder
+    delete_tree(doomed, ignore_errors=True, has_other_record=True)
+    with suppress(OSError):  # it is gone, or another attempt has files there
+        folder.parent.rmdir()

@@ -1,0 +1,59 @@
+"""Put videos in their places: whole or not at all, and never over a file of people."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from functools import partial
+from pathlib import Path
+
+from flamenco_p2p.in_blender.protocol.videos import FINAL_STEM
+from flamenco_p2p.in_blender.results.staging import put_staged_in_place
+from flamenco_p2p.system import disk, drives
+from flamenco_p2p.worker.blender.staged_files import delete_staging
+from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
+
+
+@asynccontextmanager
+async def saving_video(planned: str, context: CommandContext) -> AsyncIterator[str]:
+    """Yield where to save a video; then put all files beside that path in place.
+
+    Raises `CommandFailed`.
+    """
+    if not context.staging_name:  # only this task has the folder
+        yield planned
+        return
+    target = Path(planned)
+    staging, is_done = target.parent / context.staging_name, False
+    try:
+        await drives.wait(target, partial(staging.mkdir, parents=True, exist_ok=True))
+        yield str(staging / target.name)
+        await context.remark_on_backups(await drives.wait(target, _put_in_place, staging))
+        is_done = True
+    except OSError as error:
+        raise cannot_write(error.filename2 or planned, error) from error
+    finally:
+        with suppress(drives.NotAnswering):
+            await drives.run(target, partial(delete_staging, staging, is_task_done=is_done))
+
+
+def cannot_write(video: str | Path, error: OSError) -> CommandFailed:
+    return CommandFailed(
+        f"“{video}” cannot be written: {error.strerror or error}. Close it in other programs, or "
+        "make room on its disk."
+    )
+
+
+def copy_final_video(made: str, planned: str) -> None:
+    """Copy a video to its planned path, with the view and extension that it has. Blocks."""
+    target = Path(planned)
+    target.parent.mkdir(parents=True, exist_ok=True)
+    name = target.stem + Path(made).name.removeprefix(FINAL_STEM)
+    shutil.copyfile(made, target.with_name(name))
+
+
+def _put_in_place(staging: Path) -> list[Path]:
+    for file in drives.each(staging.iterdir()):
+        disk.flush(file)
+    return [*put_staged_in_place(staging, drives.progress)]
