@@ -106,6 +106,26 @@ def test_firewalls_may_come_while_the_farm_runs(
     render_on_all(studio, studio.machines[0])
 
 
+def test_a_download_alone_finds_a_new_firewall(make_studio: StudioFactory) -> None:
+    """The renderer asks the artist's machine for nothing else, as neither manages the farm."""
+    studio = make_studio(3)
+    artist, manager, renderer = studio.machines
+    start(manager, worker=False)
+    studio.wait_one_farm([manager])
+    stand_in_for_blender(manager, studio.folder)
+    start(artist, worker=False)
+    studio.wait_one_farm([manager, artist])
+    start(renderer, worker=True)
+    studio.wait_one_farm()
+    assert studio.manager() is manager
+    studio.lan.firewall(artist.number, [manager.number])
+    (folder := studio.folder / "shot").mkdir()
+    (folder / "shot.blend").write_bytes(new_scene(0))
+    submit(artist, folder / "shot.blend", folder / "frames", f'touch "{folder}/begun"', 1)
+    studio.wait((folder / "begun").exists, "the scene has arrived")
+    studio.wait(lambda: relayed_at(renderer) == [artist.name], "the artist calls back")
+
+
 def test_a_new_machine_finds_the_farm_from_behind_its_firewall(make_studio: StudioFactory) -> None:
     studio = make_studio(2)
     laptop, desk = studio.machines

@@ -76,7 +76,7 @@ class Lines:
         self.admitted: frozenset[bytes] | None = None
         self.policy = NetworkPolicy()
         self.relay_ports: set[tuple[str, int]] = set()
-        self.on_failure: Callable[[URL], None] = lambda _: None
+        self.on_unanswered: Callable[[URL], None] = lambda _: None
         self._keys: dict[tuple[str, int], bytes] = {}
         self._sockets: WeakKeyDictionary[socket.socket, tuple[str, int]] = WeakKeyDictionary()
         self._in_threads: dict[Callable[[], None], tuple[str, int]] = {}
@@ -128,7 +128,7 @@ class Lines:
 
     def report_failure(self, url: URL) -> None:
         self.forget(url)
-        self.on_failure(url)
+        self.on_unanswered(url)
 
     def new_socket(self, to: aiohttp.AddrInfoType) -> socket.socket:
         """Return a socket for aiohttp that `cut` can end."""
@@ -194,7 +194,7 @@ class Lines:
             options = self.options(url, key, headers)
             return await session.request(method, **options, **more, allow_redirects=False)
 
-        with self._forgetting_on_error(url):
+        with self._awaiting_answer(url):
             key = await self.key_at(url)
             response = await send(key)
             if not key and _is_locked_out(response):
@@ -224,7 +224,7 @@ class Lines:
         headers: Mapping[str, str] | None = None,
         **more: Any,
     ) -> tuple[aiohttp.ClientWebSocketResponse, bytes]:
-        with self._forgetting_on_error(url):
+        with self._awaiting_answer(url):
             key = await self.key_at(url)
             while True:
                 try:
@@ -237,9 +237,15 @@ class Lines:
                 key = await self._learn(url)
 
     @contextmanager
-    def _forgetting_on_error(self, url: URL) -> Iterator[None]:
+    def _awaiting_answer(self, url: URL) -> Iterator[None]:
+        """Report an address from which no answer has come, whoever has ended the wait."""
         try:
             yield
+        except asyncio.CancelledError:
+            # A caller's time limit may be shorter than that of the connection. Behind a firewall
+            # that drops packets, its requests then never fail in another way.
+            self.on_unanswered(url)
+            raise
         except (aiohttp.ClientError, OSError):
             self.report_failure(url)
             raise

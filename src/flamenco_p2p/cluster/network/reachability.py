@@ -36,7 +36,7 @@ class Reachability:
     on_changed: Callable[[Connection], None]
 
     async def watch(self, connection: Connection) -> None:
-        """Ping a peer that has dialled this node, and any peer after a failed request."""
+        """Ping a peer that has dialled this node, and any peer after an unanswered request."""
         if connection.relay_url or not connection.peer_greeting.calls_back:
             return
         while True:

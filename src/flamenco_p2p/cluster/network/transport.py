@@ -74,7 +74,7 @@ class Transport:
         self._dials = 0
         self._running = False
         self._connector = lines_of(self.node)
-        self._connector.on_failure = self._on_request_failed
+        self._connector.on_unanswered = self._on_request_unanswered
         self._locked_s = math.inf
         self._told_neighbours: frozenset[NodeId] = frozenset()
         self._reachability: Reachability
@@ -150,7 +150,7 @@ class Transport:
             return False
         return ip in ends or parse_ip(ip).is_loopback or self.relay.arrives_from(ip)
 
-    def _on_request_failed(self, url: URL) -> None:
+    def _on_request_unanswered(self, url: URL) -> None:
         for connection in self.peers.all_connections():
             if connection.address == (url.host, url.port):
                 connection.in_doubt.set()
