@@ -481,6 +481,7 @@ class StateHasher:
 
     def __post_init__(self) -> None:
         self._cancelled = threading.Event()
+        self._reporting = threading.Lock()
         self._thread: threading.Thread | None = None
 
     def start(self) -> None:
@@ -516,10 +517,15 @@ class StateHasher:
             except sqlite3.Error as error:
                 log.warning("cannot compare the tables with those of other nodes: %s", error)
                 return
-        self.report(index, hash_)
+        # A late hash would displace that of the next check, for which the manager then waits.
+        with self._reporting:
+            if not cancelled.is_set():
+                self.report(index, hash_)
 
     def cancel(self) -> None:
-        self._cancelled.set()
+        """Make sure that the present hash is not reported from now on."""
+        with self._reporting:
+            self._cancelled.set()
 
     def close(self) -> None:
         """Stop hashing and wait for the thread. Blocks."""

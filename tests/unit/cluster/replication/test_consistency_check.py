@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
+import threading
 from contextlib import closing
 from pathlib import Path
+from queue import SimpleQueue
 from unittest.mock import Mock
 
 import pytest
@@ -13,6 +15,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from flamenco_p2p.cluster import snapshots
+from flamenco_p2p.cluster.persistence import writer
 from flamenco_p2p.cluster.persistence.writer import StateHasher
 from flamenco_p2p.cluster.replication import consistency_check
 from flamenco_p2p.cluster.replication.consistency_check import reference_hash
@@ -24,6 +27,7 @@ from flamenco_p2p.store.reads.farm import ReaderLock
 from flamenco_p2p.store.tables import SCHEMA_HASH_BYTES
 from tests.unit.cluster.replicas import Member, Network, alone, job_id, up
 from tests.unit.store.in_memory_farm import hash_at
+from tests.unit.store.new_tables import create_farm_tables
 
 A, B, C = (bytes(SCHEMA_HASH_BYTES) + letter * 16 for letter in (b"a", b"b", b"c"))
 OTHER_SCHEMA = b"form" + b"x" * 16
@@ -231,6 +235,32 @@ async def test_a_cancelled_hash_closes_the_tables(tmp_path: Path) -> None:
         await asyncio.to_thread(hasher.close)
         await asyncio.to_thread(wait_for_readers, reader_lock)
         assert {*hashed_indices} <= {member.replica.applied_index}
+
+
+def test_a_late_hash_does_not_follow_that_of_the_next_check(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    create_farm_tables(tmp_path / "farm.db")
+    first_threads, reported = SimpleQueue[threading.Thread](), SimpleQueue[bytes]()
+    may_end = threading.Event()
+
+    def late_hash(*_: object) -> bytes:
+        first_threads.put(threading.current_thread())
+        may_end.wait()
+        return A
+
+    hasher = StateHasher(tmp_path / "farm.db", ReaderLock(), lambda _, hash_: reported.put(hash_))
+    monkeypatch.setattr(writer, "state_hash", late_hash)
+    hasher.start()
+    first_thread = first_threads.get()
+    monkeypatch.setattr(writer, "state_hash", lambda *_: B)
+    hasher.start()
+    next_hash = reported.get()
+    may_end.set()
+    first_thread.join()
+    hasher.close()
+    assert reported.empty()
+    assert next_hash == B
 
 
 def test_tables_that_cannot_be_opened_are_not_hashed(tmp_path: Path) -> None:
