@@ -51,6 +51,7 @@ STALL_TIMEOUT_S: Final = 60.0  # how long to try without progress
 RETRY_S: Final = 1.0
 READ_TIMEOUT_S: Final = 30.0  # the other node may have to make the snapshot first
 CONNECT_S: Final = 3.0
+REPLACEMENT_FOLDER: Final = "replacement"
 
 
 @dataclass(eq=False)
@@ -112,8 +113,16 @@ class SnapshotSchedule:
         leader, generation_id = self.replica.status.leader, self.replica.status.generation_id
         if leader in (None, self.node):
             raise TemporarilyUnavailable("No other machine manages the farm now.")
-        metadata, path = await self.fetch_snapshot(leader, generation_id, min_index)
-        if not await asyncio.to_thread(_has_room_for_copy, path):
+        # A download deletes all others in its folder, and the consensus may need one at any time.
+        folder = self.folder / REPLACEMENT_FOLDER
+        try:
+            await asyncio.to_thread(self.folder.mkdir, PRIVATE_FOLDER_MODE, exist_ok=True)
+            metadata, path = await self._fetch_into(folder, leader, generation_id, min_index)
+            has_room = await asyncio.to_thread(_has_room_for_copy, path)
+        except OSError as error:
+            why = f"The downloaded data of the farm cannot be read: {error.strerror}."
+            raise TemporarilyUnavailable(why) from error
+        if not has_room:
             raise TemporarilyUnavailable("The disk has no room for another copy of the data.")
         if not (
             await self.replica.wait_applied(metadata.index, APPLY_TIMEOUT_S)
@@ -124,13 +133,18 @@ class SnapshotSchedule:
     async def fetch_snapshot(
         self, source: NodeId, gid: GenerationId, min_index: int
     ) -> tuple[SnapshotMetadata, Path]:
-        """Download and check a snapshot of another node. Raises `FarmError`."""
+        """Download and check a snapshot for the consensus. Raises `FarmError`, `OSError`."""
+        return await self._fetch_into(self.folder, source, gid, min_index)
+
+    async def _fetch_into(
+        self, folder: Path, source: NodeId, gid: GenerationId, min_index: int
+    ) -> tuple[SnapshotMetadata, Path]:
         url = partial(self.url_of, source)
         if not url():
             raise TemporarilyUnavailable(
                 "The manager's address is unknown.", remedy="This machine tries again by itself."
             )
-        downloaded = await download_snapshot(url, self.node, self.folder, min_index, gid)
+        downloaded = await download_snapshot(url, self.node, folder, min_index, gid)
         try:
             metadata = await asyncio.to_thread(check_snapshot, downloaded.path, downloaded.sha256)
         except DamagedDatabase as error:

@@ -182,7 +182,7 @@ class Member:
         schedule = SnapshotSchedule(
             self.id, self.folder, store=self.snapshots, replica=self.replica, url_of=lambda _: ""
         )
-        schedule.fetch_snapshot = self._fetch
+        schedule._fetch_into = lambda _, *wanted: self._fetch(*wanted)
         await schedule.replace_tables(min_index)
 
     # --- network
