@@ -326,7 +326,7 @@ class Question:
 
 
 class FLAMENCO_P2P_OT_replace_frames(Question, bpy.types.Operator):
-    """Submit the job again, and let it replace the frames that are there. Your own files are kept, with the ending .old"""
+    """Submit the job again, and replacing the frames that are there; your own are kept as .old"""
 
     bl_idname = "flamenco_p2p.replace_frames"
     bl_label = "Replace Existing Frames?"

@@ -99,6 +99,7 @@ ON_EACH_WHEEL = (
     "tests/unit/worker/blender/test_held_frames.py::test_the_search_for_holds_leaves_persistent_data_alone",
     "tests/unit/worker/blender/test_open_animation.py",
     "tests/unit/worker/blender/test_same_as_blender.py",
+    "tests/unit/worker/blender/test_shared_folder.py",
     "tests/unit/worker/blender/test_untouched_scene.py",
     "tests/unit/worker/commands/test_blender_video.py",
 )

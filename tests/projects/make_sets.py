@@ -96,6 +96,35 @@ clear.forgets_frames = True
 bpy.app.handlers.frame_change_post.append(clear)
 """
 
+READS_FRAMES = """
+import bpy, os
+
+def describe(scene, *_):
+    frame, render = scene.frame_current, scene.render
+    tree = getattr(scene, "node_tree", None) or bpy.data.node_groups[0]
+    (node,) = (one for one in tree.nodes if one.type == "OUTPUT_FILE")
+    passes = getattr(node, "directory", None) or node.base_path
+    files = [render.frame_path(frame=one) for one in range(1, frame + 1)]
+    files.append(bpy.path.abspath(f"{passes}graded{frame:04}.png"))
+    with open(render.frame_path(frame=frame) + ".txt", "w") as file:
+        print(passes, *(os.path.getsize(one) > 0 for one in files), file=file)
+
+describe.forgets_frames = True
+bpy.app.handlers.render_write.append(describe)
+"""
+
+WATCHES_THE_FOLDER = """
+import bpy, os
+
+def look(scene, *_):
+    path = scene.render.frame_path(frame=scene.frame_current)
+    if os.path.exists(path):
+        os.write(2, b"The old frame is there.\\n")
+
+look.forgets_frames = True
+bpy.app.handlers.render_pre.append(look)
+"""
+
 scene = None
 
 
@@ -148,6 +177,34 @@ def rebuilding():
 
 def leaving():
     add_text(REMOVES_ITSELF)
+
+
+def still():
+    """Remove all animation and scripts, so that each frame is held."""
+    for owner in (*scene.objects, scene, getattr(scene, "node_tree", None), *bpy.data.node_groups):
+        if owner is not None:
+            owner.animation_data_clear()
+    bpy.data.texts.remove(bpy.data.texts["script.py"])
+
+
+def reading():
+    add_text(READS_FRAMES)
+
+
+def watching():
+    add_text(WATCHES_THE_FOLDER)
+
+
+def odd_nodes():
+    """Add nodes whose files lie above their folder, and in a folder that a variable names."""
+    tree = getattr(scene, "node_tree", None) or bpy.data.node_groups[0]
+    source = tree.nodes["Exposure"].outputs[0]
+    node = add_file_output(tree, source, "//alone/deep/er/", "up")
+    if hasattr(node, "file_name"):
+        node.file_name = "../../"
+    else:
+        node.file_slots[0].path = "../../up"
+    add_file_output(tree, source, "//alone/{scene_name}/{{x}}/", "named")
 
 
 def clears_last_handlers():

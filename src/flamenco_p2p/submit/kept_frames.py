@@ -370,6 +370,7 @@ def _copy(file: _OldFile, target: Path) -> None:
         Path(os.fsdecode(file.source.path)),
         Writer.for_shared(target.parent, drives.progress),
     )
+    part.unlink(missing_ok=True)  # after a crash, it may be a link to the target
     shutil.copyfile(source, part)
     disk.flush(part)
     is_farms = file.is_restamped or writer.is_farms(source)

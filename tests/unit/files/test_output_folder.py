@@ -20,6 +20,7 @@ from flamenco_p2p.files.output_folder import (
     Unwritable,
     deliver_file,
 )
+from flamenco_p2p.in_blender.results.marks import set_output_mark
 from flamenco_p2p.rules.files.file_names import InvalidPath
 from flamenco_p2p.store.local import OutputFolders
 from tests.failing_calls import where_calls_fail
@@ -218,7 +219,8 @@ def test_a_failed_delivery_can_be_repeated_and_leaves_no_files(
 def test_a_file_delivered_before_a_crash_can_be_replaced(home: OutputFolder) -> None:
     home.put("0001.png", "old")
     home.homes.deliveries_of(JOB).begin_delivery(home.folder, "0001.png", blob_of(b"new"))
-    (home.folder / "0001.png").write_text("new")  # then the power failed
+    (home.folder / "0001.png").write_text("new")
+    set_output_mark(str(home.folder / "0001.png"))  # then the power failed
     assert not home.put("0001.png", "newest").is_renamed
     assert home.files() == {"0001.png": "newest"}
 

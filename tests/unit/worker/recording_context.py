@@ -11,8 +11,10 @@ from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
 from flamenco_p2p.farm.jobs import FrameProgress, PassOrder
 from flamenco_p2p.farm.raw_passes import PassReport
+from flamenco_p2p.in_blender.results.staging import new_staging_name
 from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
 from flamenco_p2p.worker.blender.shared_card import SharedCard
+from flamenco_p2p.worker.commands.context import CommandContext
 from flamenco_p2p.worker.frames_at_once import FrameCost
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs
 from flamenco_p2p.worker.tasks.slot import TaskStopwatch
@@ -61,7 +63,11 @@ class RecordingContext:
     first_file: asyncio.Event = field(default_factory=asyncio.Event)
     first_end: asyncio.Event = field(default_factory=asyncio.Event)
 
+    staging_name = CommandContext.staging_name
+    remark_on_backups = CommandContext.remark_on_backups
+
     def __post_init__(self) -> None:
+        self._staging_name, self._has_backups = new_staging_name("task"), False
         self.resident_blender = ResidentBlender(self.on_start, self.on_end)
 
     async def log(self, line: str) -> None:

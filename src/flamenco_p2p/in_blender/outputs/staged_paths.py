@@ -37,15 +37,16 @@ _write = bpy.types.bpy_struct.__setattr__
 _staging: _Staging | None = None
 
 
-def stage_outputs(name: str, outdated: Sequence[str]) -> None:
+def stage_outputs(name: str, outdated: Sequence[str] = (), frames: Sequence[int] = ()) -> None:
     """Stage the files of all further renders. `name`: see `results/staging`; "": stage nothing.
 
-    `outdated`: frames that exist, but are rendered again even without *Overwrite*.
+    `outdated`: frames that exist, but are rendered again even without *Overwrite*. `frames`: those
+    that are asked for, if known; an animation that runs on must not touch the others.
     """
     global _staging
     if _staging is not None:
         _staging.close()
-    _staging = _Staging(name, outdated) if name else None
+    _staging = _Staging(name, outdated, frames) if name else None
     watch_reading()
 
 
@@ -87,11 +88,25 @@ def saving(paths: Sequence[Path]) -> Iterator[list[Path]]:
     _staging.put_in_place()
 
 
+@contextmanager
+def discarding(scene: Any) -> Iterator[None]:
+    """Let no file reach a shared folder in a context, whose renders lack the handlers."""
+    if _staging is None:
+        yield
+        return
+    _staging.begin(scene)
+    try:
+        yield
+    finally:
+        _staging.cancel(scene)
+
+
 class _Staging:
     """The handlers of one attempt. Their calls may nest, as scene strips render within a render."""
 
-    def __init__(self, name: str, outdated: Sequence[str]) -> None:
+    def __init__(self, name: str, outdated: Sequence[str], frames: Sequence[int]) -> None:
         self._name = name
+        self._frames = frames
         self.outdated = {os.path.abspath(path) for path in outdated}
         self.originals: dict[str, str] = {}  # the artist's paths, by the staged ones
         self._folders: dict[Path, None] = {}
@@ -100,16 +115,16 @@ class _Staging:
         self._stages_frames = False
         self._handlers: list[tuple[list[Any], Any]] = []
         for event, method in {
-            "render_init": self._begin,
+            "render_init": self.begin,
             "render_pre": self._stage_frames,
             "render_post": self._end_frame,
             "render_complete": self._complete,
-            "render_cancel": self._cancel,
+            "render_cancel": self.cancel,
             "save_pre": self._restore_paths,
             "save_post": self._stage_again,
         }.items():
             self._add_handler(event, method, is_first=event != "render_init")
-        self._add_handler("render_write", lambda _: update_view_layers(), is_first=False)
+        self._add_handler("render_write", _after_scripts, is_first=False)
 
     @property
     def is_rendering(self) -> bool:
@@ -145,7 +160,7 @@ class _Staging:
         handlers.insert(0 if is_first else len(handlers), bpy.app.handlers.persistent(stage))
         self._handlers.append((handlers, stage))
 
-    def _begin(self, scene: Any) -> None:
+    def begin(self, scene: Any) -> None:
         self._depth += 1
         if self._depth > 1:
             return
@@ -176,7 +191,9 @@ class _Staging:
             self._stage_frames(self._scene)
 
     def _end_frame(self, scene: Any) -> None:
-        if self._depth == 1 and not scene.render.is_movie_format:  # a video is still growing
+        is_asked = not self._frames or scene.frame_current in self._frames
+        is_growing = scene.render.is_movie_format
+        if self._depth == 1 and is_asked and not is_growing:
             self._try_to_put_in_place()
 
     def _complete(self, _: Any) -> None:
@@ -184,7 +201,7 @@ class _Staging:
             self._try_to_put_in_place()
         self._end()
 
-    def _cancel(self, _: Any) -> None:
+    def cancel(self, _: Any) -> None:
         """Delete the files of a frame that has failed; later frames would take them along."""
         with watched_files().unwatched():
             for folder in self._folders if self._depth == 1 else ():
@@ -254,6 +271,11 @@ class _Staging:
             folder, last = os.path.split(folder)
             rest = f"{escape_braces(last)}/{rest}"
         return f"{escape_braces(with_slashes(str(self.folder_for(folder))))}/{rest}"
+
+
+def _after_scripts(_: Any) -> None:
+    watched_files().end_writes()
+    update_view_layers()
 
 
 def _fixed_start(path: str) -> str:

@@ -22,6 +22,7 @@ from typing import Any, NoReturn
 import bpy
 
 from ..console import print_lines
+from ..scripts.script_files import end_all_writes
 from . import render_calls, scene_settings
 
 _STATISTICS_EVERY_S = 0.5
@@ -87,6 +88,7 @@ def run_as_program(words: list[str]) -> NoReturn:
     except BaseException:
         traceback.print_exc()
         status = 1
+    end_all_writes()
     sys.stdout.flush()
     sys.stderr.flush()
     # With Blender's threads and memory, a normal exit of Python is slow and may crash.

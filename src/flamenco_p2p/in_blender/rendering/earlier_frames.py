@@ -19,6 +19,7 @@ from typing import Any
 import bpy
 
 from ..handlers import handling, muted
+from ..outputs.staged_paths import discarding
 from ..protocol import lines
 from ..scene.motion_times import motion_times
 from ..scene.simulations import moves_bodies
@@ -179,11 +180,12 @@ def _other_engine(scene: Any, other: type[_NoPicture | _NoPictures]) -> Iterator
         bpy.utils.register_class(other)
     other.stands_in_for = scene.render.engine
     handler_lists = [getattr(bpy.app.handlers, name, []) for name in _ONLY_FOR_PICTURES]
-    # Blender would skip the frames that exist, and some Blenders save empty pictures.
+    # Blender would skip the frames that exist, and some Blenders save empty pictures and passes.
     with (
         tempfile.TemporaryDirectory(dir=bpy.app.tempdir) as folder,
         changed(scene.render, engine=other.bl_idname, filepath=str(Path(folder, "######"))),
         muted(*handler_lists),
+        discarding(scene),
     ):
         yield
 

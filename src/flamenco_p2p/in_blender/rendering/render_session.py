@@ -80,7 +80,7 @@ class RenderSession:
     async def close(self) -> None:
         """End the session's animation, and drop its handlers, its held frames and its image."""
         await self.end_animation()
-        stage_outputs("", ())
+        stage_outputs("")
         render_outputs.forget_file()
         self._forget_holds()
         self._forget_passes()
@@ -96,7 +96,7 @@ class RenderSession:
             sequence.remembers = True
         scene = bpy.context.scene
         scene.render.filepath = escape_braces(request["output"])
-        stage_outputs(request["staging"], request["outdated"])
+        stage_outputs(request["staging"], request["outdated"], request["frames"])
         render_outputs.follow_outputs(
             request["outputs"],
             request["node_folders"],
@@ -137,7 +137,7 @@ class RenderSession:
                 return sequence
             await sequence.close()
             self._forget_passes()
-            stage_outputs("", ())
+            stage_outputs("")
             _open_again(request["arguments"])
         self._files = files
         render_outputs.forget_file()

@@ -42,6 +42,12 @@ def watched_files() -> ScriptFiles:
     return files
 
 
+def end_all_writes() -> None:
+    """Do what Python's exit would do, for a Blender that ends without it."""
+    if watched_files.cache_info().currsize:
+        watched_files().end_writes()
+
+
 class ScriptFiles:
     """This watcher finds the files that scripts write while `is_on` is set.
 
@@ -158,11 +164,12 @@ class ScriptFiles:
                 self._guard(path)
                 with suppress(OSError):  # the operator reports the error
                     self._add(path)
+        within_still = self.renders_still
         self.renders_still = _properties(values, named).get("write_still") is True
         try:
             result = call(*values, **named)
         finally:
-            self.renders_still = False
+            self.renders_still = within_still
         for path, state in states_before.items():
             if _state(path) != state:
                 self.written.add(path)

@@ -1,4 +1,4 @@
-"""Unfinished and outdated frames are moved away; complete ones stay."""
+"""Unfinished frames are moved away; complete ones stay until their new ones arrive."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ from flamenco_p2p.worker.blender.frame_files import (
     check_saved_frames,
     count_frames,
     expected_frame_patterns,
-    move_stale_frames_aside,
+    move_unfinished_frames_aside,
+    outdated_frames,
 )
 
 
@@ -86,8 +87,8 @@ def test_complete_frames_stay_and_incomplete_ones_are_moved_away(tmp_path: Path)
     torn = picture(tmp_path / "0002.png")
     torn.write_bytes(torn.read_bytes()[:-500])
     (tmp_path / "0003.png").touch()
-    lines = move_stale_frames_aside(
-        [str(tmp_path / f"000{n}.png") for n in (1, 2, 3, 4)], known=(), stale=()
+    lines = move_unfinished_frames_aside(
+        [str(tmp_path / f"000{n}.png") for n in (1, 2, 3, 4)], known=()
     )
     assert whole.exists()
     assert sorted(path.name for path in tmp_path.iterdir()) == [
@@ -102,7 +103,7 @@ def test_complete_frames_stay_and_incomplete_ones_are_moved_away(tmp_path: Path)
 def test_moved_frames_never_replace_earlier_ones(tmp_path: Path) -> None:
     for _ in range(3):
         (tmp_path / "0001.png").touch()
-        move_stale_frames_aside([str(tmp_path / "0001.png")], known=(), stale=())
+        move_unfinished_frames_aside([str(tmp_path / "0001.png")], known=())
     assert sorted(path.name for path in tmp_path.iterdir()) == [
         "0001.png.unfinished",
         "0001.png.unfinished2",
@@ -110,36 +111,35 @@ def test_moved_frames_never_replace_earlier_ones(tmp_path: Path) -> None:
     ]
 
 
-def test_outdated_frames_are_moved_away_even_if_complete(tmp_path: Path) -> None:
+def test_the_frames_of_an_earlier_round_are_outdated_and_stay(tmp_path: Path) -> None:
     old = picture(tmp_path / "0001.png")
-    lines = move_stale_frames_aside([], known=(), stale=[str(old), str(tmp_path / "gone.png")])
-    assert [path.name for path in tmp_path.iterdir()] == ["0001.png.old"]
-    assert len(lines) == 1
+    picture(tmp_path / "0002.png")
+    patterns = [str(tmp_path / f"000{n}.png") for n in (1, 2)]
+    assert outdated_frames(patterns, known=(), stale=[str(old)], from_scratch=False) == [str(old)]
+    assert old.exists()
 
 
-def test_with_from_scratch_only_frames_of_the_same_attempt_stay(
+def test_with_from_scratch_all_frames_but_those_of_the_same_attempt_are_outdated(
     tmp_path: Path,
 ) -> None:
     old, own = picture(tmp_path / "0001.png"), picture(tmp_path / "0002.png")
     picture(tmp_path / "0003.png")
     patterns = [str(tmp_path / f"000{n}.png") for n in (1, 2)]
-    move_stale_frames_aside(patterns, known={str(own)}, stale=[str(old)], from_scratch=True)
-    names = sorted(path.name for path in tmp_path.iterdir())
-    assert names == ["0001.png.old", "0002.png", "0003.png"]
+    assert outdated_frames(patterns, known={str(own)}, stale=(), from_scratch=True) == [str(old)]
 
 
 def test_a_known_frame_is_not_checked_again(tmp_path: Path) -> None:
     strange = tmp_path / "0001.dpx"
     strange.write_bytes(b"of a kind nobody here can read")
     pattern = str(tmp_path / "0001.dpx")
-    assert move_stale_frames_aside([pattern], known={str(strange)}, stale=()) == []
-    assert len(move_stale_frames_aside([pattern], known=(), stale=())) == 1
+    assert move_unfinished_frames_aside([pattern], known={str(strange)}) == []
+    assert len(move_unfinished_frames_aside([pattern], known=())) == 1
 
 
 def test_for_an_unknown_format_only_images_are_checked(tmp_path: Path) -> None:
     for name in ("0001.png", "0001.txt", "0001.png.old"):
         (tmp_path / name).touch()
-    move_stale_frames_aside([str(tmp_path / "0001.*")], known=(), stale=())
+    move_unfinished_frames_aside([str(tmp_path / "0001.*")], known=())
     assert sorted(path.name for path in tmp_path.iterdir()) == [
         "0001.png.old",
         "0001.png.unfinished",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import shlex
 from collections.abc import Mapping
 from pathlib import Path
@@ -106,7 +107,7 @@ async def failure(values: Mapping[str, Any], context: RecordingContext) -> str:
              "exeArgs": ' --factory-startup --python-expr "import bpy; print(\\"hello world\\")"',
              "argsBefore": ["-no-audio"], "blendfile": "file with spaces.blend",
              "args": ["--debug"]},
-            ["D:\\B\\blender.exe", "--python-exit-code", "1", "--factory-startup", "--python-expr",
+            ["D:\\B\\blender.exe", "--factory-startup", "--python-expr",
              'import bpy; print("hello world")', "-no-audio", "file with spaces.blend", "--debug"],
         ),
         (
@@ -121,7 +122,19 @@ async def test_the_command_line_has_all_arguments_in_order(
 ) -> None:
     context = RecordingContext()
     await failure(values, context)  # none of these programs exists
-    assert shlex.split(context.command_line()) == argv
+    assert without_own_calls(shlex.split(context.command_line())) == argv
+
+
+def without_own_calls(argv: list[str]) -> list[str]:
+    """Return a command line without the calls with which each Blender guards shared files."""
+    calls = [at for at, word in enumerate(argv) if re.search("guard_shared|stage_outputs", word)]
+    assert len(calls) == 2
+    own = {
+        *calls,
+        *(at - 1 for at in calls),
+        *(argv.index("--python-exit-code") + n for n in (0, 1)),
+    }
+    return [word for at, word in enumerate(argv) if at not in own]
 
 
 @pytest.mark.parametrize(
@@ -144,21 +157,21 @@ async def test_errors_name_wrong_parameters(values: dict[str, Any], says: str) -
 @pytest.mark.posix
 async def test_another_program_name_is_used_unchanged(tmp_path: Path) -> None:
     context = RecordingContext()
-    exe = fake_blender(tmp_path, "echo $@")
+    exe = fake_blender(tmp_path, "printf '%s\\n' \"$@\"")
     await run_command("blender-render", {"exe": exe, "blendfile": "f.blend"}, context)
-    assert context.output() == ["f.blend"]
+    assert without_own_calls(context.output()) == ["f.blend"]
 
 
 @pytest.mark.parametrize("exe", ["blender", "blender.exe"])
 @pytest.mark.posix
 async def test_the_default_name_means_a_suitable_blender(tmp_path: Path, exe: str) -> None:
-    path = fake_blender(tmp_path, "echo $@")
+    path = fake_blender(tmp_path, "printf '%s\\n' \"$@\"")
     program = BlenderProgram((4, 2, 0), "installed", (path, "first"), path)
     context = RecordingContext(
         programs=Programs((program,)), required_blender=BlenderRequirement((4, 2), False)
     )
     await run_command("blender-render", {"exe": exe, "blendfile": "f.blend"}, context)
-    assert context.output() == ["first f.blend"]
+    assert without_own_calls(context.output()) == ["first", "f.blend"]
 
 
 async def test_a_file_is_never_opened_by_an_older_blender(

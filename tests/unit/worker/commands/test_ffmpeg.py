@@ -15,6 +15,7 @@ from typing import Any
 import pytest
 from PIL import Image
 
+from flamenco_p2p.in_blender.results.staging import unstaged
 from flamenco_p2p.worker import programs
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.ffmpeg import VideoFrames, with_renamed_frames
@@ -115,11 +116,14 @@ def picture(path: Path, frame: int, size: tuple[int, int] = (64, 36)) -> None:
     Image.new("RGB", size, (frame * 10, 100, 100)).save(path)
 
 
-async def test_the_command_line_has_all_arguments_in_order(tmp_path: Path) -> None:
+async def test_the_command_line_has_all_arguments_in_order(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
     make_frames(tmp_path / "renders")
     context = RecordingContext()
     await failure({**VALUES, "inputGlob": str(tmp_path / "renders" / "*.png")}, context)
-    argv = shlex.split(context.command_line())
+    argv = shlex.split(unstaged(context.command_line()))
     assert argv[:10] == ["/f", "-v", "quiet", "-report", "-r", "10", "-f", "concat", "-safe", "0"]
     assert argv[12:] == ["-c:v", "hevc", "-r", "10", "path/to/renders/preview.mkv"]
 
