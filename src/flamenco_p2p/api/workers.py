@@ -34,6 +34,7 @@ from flamenco_p2p.farm.errors import NotManager, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import TagId, TaskKey, WorkerId, format_id, parse_task_id
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.lock import Role
+from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.farm.workers import StatusRequest, Tag, Worker
 from flamenco_p2p.files.artifacts.previews import make_thumbnail
@@ -164,7 +165,7 @@ def _batch_size(request: web.Request) -> int:
 async def _assignment_response(
     farm: Farm, worker: WorkerId, assignment: Assignment | None
 ) -> web.Response:
-    if assignment is None:
+    if assignment is None or not await farm.manager.file_protection.prepare(worker, assignment):
         return empty_response()
     commands = await farm.manager.dispatch.commands_of(assignment, worker)
     lease = farm.manager.live_state.claims.lease_of(worker, assignment.task)
@@ -188,6 +189,8 @@ async def task_update(request: web.Request, farm: Farm, worker: WorkerId) -> Non
         validate_file_path(file.path)
     if context_of(request).resent:
         update = structs.replace(update, redelivered=True)
+    if update.task_status is TaskStatus.COMPLETED:  # before anybody learns of the files
+        await farm.manager.file_protection.claim_results(worker, task)
     await farm.manager.dispatch.report(worker, task, update, request_id(request))
 
 

@@ -50,6 +50,7 @@ from flamenco_p2p.manager.state_sync import StateSync
 from flamenco_p2p.manager.work.comparisons import Comparisons
 from flamenco_p2p.manager.work.dispatch import Dispatch
 from flamenco_p2p.manager.work.failures import Failures
+from flamenco_p2p.manager.work.file_protection import FileProtection, ProtectionStandIn
 from flamenco_p2p.manager.work.frame_checks import FrameChecks
 from flamenco_p2p.manager.work.frame_gates import FrameGates
 from flamenco_p2p.manager.work.frame_segments import FrameSegments
@@ -97,7 +98,7 @@ class Management:
 
     `publish` sends a message of ephemeral state to the members, which `receive` it. `nodes`: the
     members, and whether they are up. `cards_of`: a node's network cards; `wake_machines` wakes
-    machines by theirs.
+    machines by theirs. `node`: this one.
     """
 
     proposer: Proposer
@@ -114,6 +115,7 @@ class Management:
     wake_machines: Callable[[tuple[NetworkCard, ...]], None] = lambda _: None
     is_provisional: Callable[[], bool] = lambda: False
     duties: Sequence[ManagerDuty] = ()
+    node: NodeId | None = None
 
     def __post_init__(self) -> None:
         settings, reads = self.settings, self.reads
@@ -262,6 +264,7 @@ class Manager:
         )
         self.failures = Failures(context, workers, self.ready_tasks)
         self.task_updates = TaskUpdates(context, workers, self.failures)
+        self.file_protection = FileProtection(context, self.task_updates)
         self.task_timeouts = TaskTimeouts(context, workers, self.failures, queue)
         self.frame_checks = FrameChecks(context, thumbnails)
         self.lost_attempts = lost = LostAttempts(context, choosing := asyncio.Lock())
@@ -305,13 +308,18 @@ class Manager:
         self.state_sync = StateSync(context)
 
         listeners: list[_Listener] = [workers.files, self.ready_tasks, self.frame_checks]
-        self.work: Sequence[Callable[[], Coroutine[None, None, None]]] = ()
+        self.work: Sequence[Callable[[], Coroutine[None, None, None]]]
         if is_elected:
             listeners += (
                 workers.probation, images, self._log_notes, self.second_attempts, self.comparisons,
                 self.pause_tasks, self.provider, self.outdated_results, self.ephemeral_state,
+                self.file_protection,
             )  # fmt: skip
             self.work = self.ephemeral_state.run, self.outdated_results.run, node.shaman.run
+        else:
+            stand_in = ProtectionStandIn(context, node.node)
+            listeners.append(stand_in)
+            self.work = (stand_in.run,)
         self.events = EventBus()
         for listener in listeners:
             self.events.subscribe(listener.on_event)

@@ -46,6 +46,25 @@ def output_files(settings: Mapping[str, Any], frames: Collection[int]) -> Output
     return found
 
 
+def overwritten_files(settings: Mapping[str, Any], frames: Collection[int]) -> list[str]:
+    """Return the files that a job replaces in a shared folder, as far as its settings tell."""
+    if not isinstance(settings.get("render_output_path"), str):
+        return []
+    known = {**settings, "image_file_extension": frame_extension(settings)}
+    try:
+        files = output_files(known, frames)
+    except ValueError:  # another job type gives these settings another meaning
+        return []
+    return [*(files.frames if settings.get("overwrite") else ()), *files.passes, *files.videos]
+
+
+def frame_extension(settings: Mapping[str, Any]) -> str:
+    """Return the extension with which machines save a job's frames; "" if it is unknown."""
+    if format_of_frames(settings) == "PNG":
+        return ".png"
+    return str(settings.get("image_file_extension") or "")
+
+
 def saves_only_passes(output_rules: str) -> bool:
     """Return whether a job leaves the checkbox of Blender's Output panel off."""
     return "only_passes=1" in output_rules.split("&")

@@ -1,0 +1,65 @@
+"""Copy people's files before an older program overwrites them, on drives that may hang."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.in_blender.results.ledger import digest_of
+from flamenco_p2p.in_blender.results.protection import protect_all
+from flamenco_p2p.in_blender.results.writer import Version, Writer, version_of
+from flamenco_p2p.system import drives
+from flamenco_p2p.system.errors import file_error_text
+
+States = Mapping[Path, Version | None]
+"""The states of files at one time; None for those that were missing."""
+
+
+class NotProtected(Refused):
+    def __init__(self, error: OSError) -> None:
+        super().__init__(
+            f"“{error.filename2}” would be overwritten, and no copy of it can be kept: "
+            f"{file_error_text(error)}.",
+            remedy="Move that file to another folder.",
+        )
+
+
+async def protect(paths: Sequence[str | Path]) -> list[Path]:
+    """Return the backups of people's files. Raises `NotProtected` and `NotAnswering`."""
+    if not paths:
+        return []
+    try:
+        return await drives.run(Path(paths[0]).parent, protect_all, paths, drives.progress)
+    except OSError as error:
+        raise NotProtected(error) from error
+
+
+async def states_of(paths: Sequence[str]) -> States:
+    """Leave out the files at which this machine may not look. Raises `NotAnswering`."""
+
+    def look() -> States:
+        states = {}
+        for path in drives.each(map(Path, paths)):
+            with suppress(OSError, ValueError):
+                states[path] = version_of(path)
+        return states
+
+    return await drives.run(Path(paths[0]).parent, look) if paths else {}
+
+
+async def claim_changed(before: States) -> None:
+    """Record files that have changed as the farm's. Raises `OSError` and `NotAnswering`."""
+
+    def claim() -> None:
+        for path, old in drives.each(before.items()):
+            if (new := version_of(path)) in (None, old) or path.is_symlink():
+                continue
+            if not (writer := Writer.for_shared(path.parent, drives.progress)).is_farms(path):
+                digest = digest_of(path, drives.progress)
+                if version_of(path) == new:  # else a person has saved it meanwhile
+                    writer.claim(path, digest=digest)
+
+    if before:
+        await drives.run(next(iter(before)).parent, claim)

@@ -1,0 +1,198 @@
+"""Protects people's files in a shared folder from workers that overwrite them in place.
+
+These are Flamenco's workers and older nodes. Other workers cost nothing here.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import defaultdict
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Final
+
+import msgspec
+
+from flamenco_p2p import clock
+from flamenco_p2p.config import os_name
+from flamenco_p2p.farm.errors import single_error
+from flamenco_p2p.farm.events import JobChanged, TaskLeaseChanged
+from flamenco_p2p.farm.files import ReturnCause
+from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
+from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.notices import Notice, remarks
+from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.files.protection import NotProtected, States, claim_changed, protect, states_of
+from flamenco_p2p.manager.context import ManagerPart
+from flamenco_p2p.manager.work.claims import Claim
+from flamenco_p2p.manager.work.updates import TaskUpdates, log_note
+from flamenco_p2p.rules.jobs.overwritten_files import Overwritten, overwritten_by_task, stand_in
+from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable
+from flamenco_p2p.rules.jobs.status import SCHEDULABLE
+from flamenco_p2p.rules.jobs.worker_commands import (
+    add_rendered_frames,
+    commands_for_worker,
+    makes_video,
+)
+from flamenco_p2p.rules.workers.careful_writers import is_careful_worker
+from flamenco_p2p.system.background import FailureLog, background
+from flamenco_p2p.system.drives import NotAnswering
+from flamenco_p2p.wire.tasks import TaskUpdate
+
+_SEEN_EVERY_S: Final = 5.0
+_TASKS_AHEAD: Final = 4
+_CLAIM_WITHIN_S: Final = 3.0  # the worker waits for the answer to its report
+
+
+class _Protector(ManagerPart):
+    def _is_at_risk(self, worker_id: WorkerId, job_id: JobId) -> bool:
+        worker, job = self._live_state.workers.get(worker_id), self._live_state.jobs.get(job_id)
+        if worker is None or job is None or not self._settings.shared_folders:
+            return False
+        return job.spec.checkout is None and not is_careful_worker(worker.software)
+
+    async def _overwritten(self, key: TaskKey) -> Overwritten:
+        """Return a task's files, with the paths of this machine."""
+        if (found := await self._reads.task(key)) is None:
+            return Overwritten()
+        task, spec = found[0], found[1].spec
+        commands, variables = task.commands, self._settings.variables
+        if makes_video(commands):  # added frames change its name
+            add_frames = partial(add_rendered_frames, task.role, commands, settings=spec.settings)
+            commands = await self._reads.from_dependency_commands(key, add_frames)
+        settings = variables.expand_parameters(
+            msgspec.json.decode(spec.settings), platform=os_name(), job_name=spec.name
+        )
+        commands = commands_for_worker(commands, {}, variables, os_name(), spec.name)
+        return overwritten_by_task(commands, settings, self._settings.shared_folders)
+
+
+@dataclass(eq=False)
+class FileProtection(_Protector):
+    """The manager's part: a worker gets its task only when the files are protected."""
+
+    _updates: TaskUpdates
+    _protected: dict[TaskKey, States] = field(default_factory=dict)  # for the present leases
+    _saved_last: set[TaskKey] = field(default_factory=set)
+    # A worker may give up waiting for a long copy, and ask again.
+    _turns: defaultdict[WorkerId, asyncio.Lock] = field(
+        default_factory=lambda: defaultdict(asyncio.Lock)
+    )
+
+    def on_event(self, event: TaskLeaseChanged) -> None:
+        if event.attempt is None:
+            self._protected.pop(event.task, None)
+            self._saved_last.discard(event.task)
+
+    async def prepare(self, worker: WorkerId, assignment: Assignment) -> bool:
+        """Return whether a worker may be told of its task; if not, the task is taken back.
+
+        Only leases write into shared folders, so other claims need nothing.
+        """
+        lease = self._claims.lease_of(worker, assignment.task)
+        if lease is None or not self._is_at_risk(worker, lease.task.job):
+            return True
+        try:
+            with single_error():
+                async with background(self._keep_alive(lease)), self._turns[worker]:
+                    await self._protect(lease, assignment)
+        except (NotProtected, NotAnswering) as error:
+            if self._is_held(lease):
+                await self._take_back(lease, str(error))
+            return False
+        return self._is_held(lease)
+
+    async def claim_results(self, worker: WorkerId, task: TaskKey) -> None:
+        """Record the files of a completed task as the farm's, so that they need no copies later.
+
+        The first frames of a longer task are left out, as people may have retouched them already.
+        """
+        if task in self._saved_last and self._claims.lease_of(worker, task) is not None:
+            with suppress(OSError, NotAnswering, TimeoutError):  # they count as people's then
+                async with asyncio.timeout(_CLAIM_WITHIN_S):
+                    await claim_changed(self._protected[task])
+
+    async def _protect(self, lease: Claim, assignment: Assignment) -> None:
+        files = await self._overwritten(lease.task)
+        if self._protected.get(lease.task) == await states_of(files.paths):
+            return
+        is_node = self._live_state.worker(lease.worker).node is not None
+        renamed = assignment.outputs_stale if is_node else ()  # a node sets these aside by itself
+        for backup in await protect([path for path in files.paths if path not in renamed]):
+            kept = Notice(remarks.SET_ASIDE, {"path": str(backup)})
+            self._logs.append_buffered(lease.task, log_note(str(kept)))
+        states = await states_of(files.paths)
+        if self._is_held(lease):
+            self._protected[lease.task] = states
+            if files.are_saved_last:
+                self._saved_last.add(lease.task)
+
+    async def _keep_alive(self, lease: Claim) -> None:
+        """A worker is silent while it waits, but must not lose its task for that."""
+        while True:
+            await asyncio.sleep(_SEEN_EVERY_S)
+            lease.last_report_ms = clock.now_ms()
+            self._live_state.mark_seen(lease.worker, clock.now_ms())
+
+    def _is_held(self, lease: Claim) -> bool:
+        return self._claims.lease_of(lease.worker, lease.task) is lease
+
+    async def _take_back(self, lease: Claim, why: str) -> None:
+        """Return the task as its worker would: others may take it, and it tries again soon."""
+        activity = f"The manager cannot protect people's files from this worker. {why}"
+        update = TaskUpdate(
+            task_status=TaskStatus.QUEUED, activity=activity, cause=ReturnCause.NOT_SHARED,
+            log=log_note(activity),
+        )  # fmt: skip
+        await self._updates.report(lease, update, None)
+
+
+@dataclass(eq=False)
+class ProtectionStandIn(_Protector):
+    """Protects files while the manager is too old for that. `_node`: this one.
+
+    It learns of a task no sooner than the worker, so it also looks at the tasks that come next.
+    """
+
+    _node: NodeId | None
+    _due: asyncio.Queue[TaskKey | JobId] = field(default_factory=asyncio.Queue)
+
+    def on_event(self, event: TaskLeaseChanged | JobChanged) -> None:
+        match event:
+            case TaskLeaseChanged(worker=worker, task=task, attempt=attempt) if attempt:
+                if self._is_at_risk(worker, task.job) and self._stands_in():
+                    self._due.put_nowait(task)
+                    self._due.put_nowait(task.job)
+            case JobChanged(job=job, previous=previous) if previous not in SCHEDULABLE:
+                if self._risky_types(job.id) and self._stands_in():
+                    self._due.put_nowait(job.id)
+            case _:
+                pass
+
+    async def run(self) -> None:
+        failures = FailureLog("protecting people's files from an older worker")
+        while True:
+            due = await self._due.get()
+            with failures:
+                for task in [due] if isinstance(due, TaskKey) else await self._next_tasks(due):
+                    await protect((await self._overwritten(task)).paths)
+
+    def _stands_in(self) -> bool:
+        return self._node is not None and stand_in(self._nodes()) == self._node
+
+    def _risky_types(self, job_id: JobId) -> set[str]:
+        """Return the types of a job's tasks that a worker may get now, and overwrite files for."""
+        if (job := self._live_state.jobs.get(job_id)) is None or not is_schedulable(job):
+            return set()
+        state = self._live_state
+        awake = state.awake_workers()
+        risky = (state.worker(one) for one in awake if self._is_at_risk(one, job_id))
+        return {task_type for one in risky for task_type in allowed_task_types(job, one)}
+
+    async def _next_tasks(self, job: JobId) -> list[TaskKey]:
+        tasks: list[TaskKey] = []
+        for task_type in sorted(self._risky_types(job)):
+            ready = await self._reads.ready_tasks(job, task_type, None, _TASKS_AHEAD)
+            tasks += (TaskKey(job, no) for _, no in ready)
+        return tasks

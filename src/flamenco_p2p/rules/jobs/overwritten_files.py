@@ -1,0 +1,79 @@
+"""Find the files in a shared folder that a task overwrites, and the node that protects them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.rules.files.transfer_mode import is_inside, with_forward_slashes
+from flamenco_p2p.rules.frames.blender_arguments import RenderCommand, render_commands
+from flamenco_p2p.rules.frames.output_files import frame_extension, frame_path, overwritten_files
+from flamenco_p2p.rules.jobs.worker_commands import IS_FINAL_PARAMETER, VIDEO_COMMAND
+from flamenco_p2p.rules.workers.careful_writers import is_careful_version
+
+_SKIPS_FRAMES: Final = re.compile(r"\.use_overwrite( *= *[\w.]+)*? *= *False\b")
+
+
+class Overwritten(NamedTuple):
+    """`are_saved_last`: all files are saved just before the task ends."""
+
+    paths: Sequence[str] = ()
+    are_saved_last: bool = False
+
+
+def overwritten_by_task(
+    commands: bytes, settings: Mapping[str, Any], shared_folders: Sequence[str]
+) -> Overwritten:
+    """Return a task's files that are known beforehand. All variables must be replaced.
+
+    Outside the shared folders, a path may name another file on each machine.
+    """
+    paths: list[str] = []
+    steps = 0
+    for command in msgspec.json.decode(commands):
+        match command:
+            case {"name": "blender-render", "parameters": {"args": list(words)}}:
+                args = [*map(str, words)]
+                overwrites = not any(map(_SKIPS_FRAMES.search, args))
+                for render in render_commands(args):
+                    paths += _files_of_render(render, {**settings, "overwrite": overwrites})
+                    steps += max(1, len(render.frames))
+            case {"name": name, "parameters": dict(values)} if name == VIDEO_COMMAND:
+                if not values.get(IS_FINAL_PARAMETER):  # every worker sets a file aside for that
+                    paths += (str(values.get("outputFile")), *overwritten_files(settings, ()))
+                steps += 1
+            case _:
+                steps += 1
+    shared = (path for path in dict.fromkeys(paths) if _is_in_any(path, shared_folders))
+    return Overwritten([*shared], are_saved_last=steps == 1)
+
+
+def _files_of_render(render: RenderCommand, settings: Mapping[str, Any]) -> Iterator[str]:
+    own = {**settings, "render_output_path": render.options.get("output")}
+    videos = overwritten_files(own, ())
+    yield from (path for path in overwritten_files(own, render.frames) if path not in videos)
+    has_previews = settings.get("has_previews") and frame_extension(settings) == ".exr"
+    if has_previews and settings["overwrite"] and (output := render.options.get("output")):
+        yield from (f"{frame_path(output, frame)}.jpg" for frame in render.frames)
+
+
+def _is_in_any(path: str, folders: Iterable[str]) -> bool:
+    leads_up = ".." in with_forward_slashes(path).split("/")
+    return not leads_up and any(is_inside(path, folder) for folder in folders)
+
+
+def stand_in(nodes: Iterable[NodeView]) -> NodeId | None:
+    """Return the node that protects files for an older manager; several would each make a copy."""
+    able = [
+        node
+        for node in nodes
+        if node.responds and node.role != "guest" and is_careful_version(node.version)
+    ]
+    if any(node.role == "leader" for node in able):
+        return None
+    return min((node.id for node in able), default=None)

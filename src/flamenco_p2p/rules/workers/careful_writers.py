@@ -1,0 +1,27 @@
+"""Tell which programs look at a file before they replace it; all others overwrite it in place.
+
+The add-on contains a copy of this file, so it uses only the standard library of Python 3.10.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+_PRODUCT: Final = "flamenco-p2p"
+_FIRST_CAREFUL: Final = (0, 5)
+
+
+def is_careful_version(version: str) -> bool:
+    """Return whether a version of this program keeps people's files in a shared folder."""
+    numbers = re.match(r"([0-9]{1,9})\.([0-9]{1,9})", version)
+    return numbers is not None and (int(numbers[1]), int(numbers[2])) >= _FIRST_CAREFUL
+
+
+def is_careful_worker(software: str) -> bool:
+    """`software`: the product and version with which a worker has signed on.
+
+    An older manager would drop a field of its own, but every manager stores and lists this one.
+    """
+    product, _, version = software.partition(" ")
+    return product == _PRODUCT and is_careful_version(version)
