@@ -63,6 +63,7 @@ from flamenco_p2p.submit.job_scan import (
 from flamenco_p2p.submit.kept_frames import KeptFrameFiles, is_check_wanted
 from flamenco_p2p.submit.keys.stored_keys import StoredKeys, save_keys
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
+from flamenco_p2p.submit.older_workers import protect_from_older_workers
 from flamenco_p2p.submit.origins_file import origins_file
 from flamenco_p2p.submit.retries import retry_while_unavailable
 from flamenco_p2p.submit.scene_output import add_scene_output
@@ -299,6 +300,8 @@ class SubmissionRun:
 
     async def _submit_job(self, job: AnyJson) -> str:
         await self._reuse_frames(job)
+        if self._view.way == "shared":
+            await self._retry(lambda: protect_from_older_workers(job, self._context.url()))
         scan, need = self._scan_result, self._scan_result.device
         if isinstance(name := job["settings"].get("format"), str) and name in IMAGE_FORMATS:
             need = join_device_needs(need, DeviceNeed(features=(name,)))  # to save the frames

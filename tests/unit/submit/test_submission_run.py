@@ -47,6 +47,12 @@ class ScriptedFarm:
         self.keys: set[str] = set()
         self.deleted: list[str] = []
         self.on_submission: Callable[[], object] = lambda: None
+        self.worker_versions: list[str] = []
+
+    async def workers(self, _: web.Request) -> web.Response:
+        worker = {"id": "w", "name": "anna", "status": "offline", "can_restart": False}
+        listed = [worker | {"version": version} for version in self.worker_versions]
+        return web.json_response({"workers": listed})
 
     async def submit(self, request: web.Request) -> web.Response:
         self.jobs.append(msgspec.json.decode(await request.read()))
@@ -78,6 +84,7 @@ async def context(
     app = web.Application()
     app.router.add_post("/api/v3/jobs", farm.submit)
     app.router.add_delete("/api/v3/jobs/{job}", farm.delete)
+    app.router.add_get("/api/v3/worker-mgt/workers", farm.workers)
     digests = await asyncio.to_thread(DigestCache, tmp_path / "digests.db", 0)
     with ThreadPoolExecutor(4) as threads:
         async with served(app) as url:
@@ -292,3 +299,31 @@ async def test_an_unexpected_error_names_itself(
     assert "The submission failed (ZeroDivisionError: division by zero)." in str(
         submission_run.view()
     )
+
+
+@pytest.mark.parametrize(
+    ("software", "backups"),
+    [
+        ("flamenco-p2p 0.5.0", []),
+        ("flamenco-p2p 0.4.0", ["0002.png.old"]),
+        ("3.8.5", ["0002.png.old"]),
+    ],
+)
+async def test_a_retouch_in_a_shared_folder_is_copied_if_a_worker_would_overwrite_it(
+    context: SubmissionContext, farm: ScriptedFarm, scene: str, tmp_path: Path, software, backups
+) -> None:
+    farm.worker_versions = ["flamenco-p2p 0.5.0", software]
+    for name in ("0002.png", "0003.png"):
+        (tmp_path / name).write_text("painted")
+    settings = {
+        "blendfile": scene, "render_output_path": f"{tmp_path}/####", "format": "PNG",
+        "frames": "1-2", "overwrite": True,
+    }  # fmt: skip
+    wanted = SubmissionWanted(
+        blendfile=scene, job=msgspec.Raw(msgspec.json.encode({"settings": settings}))
+    )
+    shared = msgspec.structs.replace(context, shared_folders=lambda: [str(tmp_path)])
+    found: list[str] = []
+    farm.on_submission = lambda: found.extend(path.name for path in tmp_path.glob("*.old"))
+    await (run := SubmissionRun(wanted, str(uuid4()), shared)).run()
+    assert (run.state, found) == ("done", backups)

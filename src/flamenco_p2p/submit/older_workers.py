@@ -1,0 +1,39 @@
+"""Protect people's files in a shared folder from workers that overwrite them in place.
+
+A manager does this, too, before each task. But it may be older itself, or may not see the folder.
+"""
+
+from __future__ import annotations
+
+import asyncio
+
+from flamenco_p2p import routes
+from flamenco_p2p.client.base_client import AnyJson
+from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.files.protection import protect
+from flamenco_p2p.rules.frames.frame_ranges import InvalidFrames, listed_frames
+from flamenco_p2p.rules.frames.output_files import overwritten_files
+from flamenco_p2p.rules.workers.careful_writers import is_careful_worker
+
+
+async def protect_from_older_workers(job: AnyJson, url: str) -> None:
+    """Copy people's files that a new job would replace, if the farm has such a worker.
+
+    Workers that are off count, as they may be back in time. Raises `FarmError`.
+    """
+    if not (paths := await asyncio.to_thread(_files_at_risk, job)):
+        return
+    async with FarmClient(url) as farm:
+        listed = await farm.call(routes.FETCH_WORKERS)
+    if not all(is_careful_worker(one.version) for one in listed.workers):
+        await protect(paths)
+
+
+def _files_at_risk(job: AnyJson) -> list[str]:
+    settings = job["settings"]
+    kept = {one.frame for one in job["keep"].get("files", ())} if job.get("keep") else set()
+    try:
+        frames = listed_frames(str(settings.get("frames", "")))
+    except InvalidFrames:  # the job's type judges them
+        return []
+    return overwritten_files(settings, [frame for frame in frames if frame not in kept])
