@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from flamenco_p2p.farm.notices import jobs as codes
 from flamenco_p2p.rules.jobs.plain_views import ALMOST_FULL, view_of
@@ -250,6 +250,12 @@ class ChangedFrames:
     is_current: bool = False
     is_estimate: bool = False  # the submission may keep more frames
     sentence: str = ""
+
+
+class ExistingOutput(NamedTuple):
+    existing: list[str]  # the names of files in an output folder
+    others: list[str]  # those of them that the farm has not made
+    keeps_others: bool = True  # when results replace them; older nodes drop them
 
 
 @dataclass(frozen=True)

@@ -105,6 +105,11 @@ class FarmClient:
         found = [answers.read_worker(worker, own_name, cards, own) for worker in workers]
         return tuple(sorted(found, key=lambda one: (not one.here, one.name.casefold())))
 
+    def worker_versions(self) -> list[str]:
+        """Return the software of all workers, also of those that are off."""
+        workers = self._json("GET", f"{_V3}/worker-mgt/workers").get("workers") or []
+        return [str(worker.get("version", "")) for worker in workers]
+
     def job_types(self) -> Mapping[str, Any]:
         return self._json("GET", f"{_V3}/jobs/types")
 
@@ -226,15 +231,16 @@ class FarmClient:
         raw = self._json("POST", f"{_P2P}/preflight", body, timeout_s=None)
         return answers.read_preflight(raw)
 
-    def existing_output(self, **wanted: Any) -> tuple[list[str], list[str]]:
+    def existing_output(self, **wanted: Any) -> answers.ExistingOutput:
         """Return which files exist in an output folder, and which of them the farm did not write.
 
         If there are none of these, or with `replace`, the next job replaces what exists.
         """
         with suppress(NotFound):  # without a time limit, as files may have to be read
             found = self._json("POST", f"{_P2P}/existing-output", wanted, timeout_s=None)
-            return list(found["existing"]), list(found["others"])
-        return [], []  # an older node, which delivers new frames beside the old ones
+            keeps_others = bool(found.get("keeps_others"))
+            return answers.ExistingOutput([*found["existing"]], [*found["others"]], keeps_others)
+        return answers.ExistingOutput([], [])  # an older node delivers new frames beside old ones
 
     def changed_frames(self, body: Mapping[str, Any]) -> answers.ChangedFrames:
         """Compare a saved scene with its last version. `body`: as for its submission."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import platform
 import uuid
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
@@ -16,10 +16,17 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from flamenco_p2p.in_blender.results.protection import protect_all
 from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.in_blender.submission.scene_output import SceneOutput
-from flamenco_p2p.rules.frames.output_files import OutputFiles, output_files, without_existing
+from flamenco_p2p.rules.frames.output_files import (
+    OutputFiles,
+    output_files,
+    overwritten_files,
+    without_existing,
+)
 from flamenco_p2p.rules.queue.typed_times import parse_deadline, read_time
+from flamenco_p2p.rules.workers.careful_writers import is_careful_worker
 from flamenco_p2p.submit.following import RETRY_S, Retry, follow_submission
 from flamenco_p2p.submit.new_job import NewJob
 
@@ -165,7 +172,9 @@ async def _submit_elsewhere(
     folders = client.shared_folders(platform.system().lower())
     is_shared = any(_is_below(request.blendfile, folder) for folder in folders)
     job = request.body(submitter())
-    if not is_shared:
+    if is_shared:
+        _protect_from_older_workers(client, request)
+    else:
         job = packed_job(client, job, request.blender, reporter, uploads)
     reporter.check_stopped()
 
@@ -229,7 +238,7 @@ def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
         overwrites=bool(request.settings.get("overwrite")),
     )
     if not output.overwrite:
-        existing = [paths[name] for name in look(names=[*paths], replace=False)[0]]
+        existing = [paths[name] for name in look(names=[*paths], replace=False).existing]
         settings = without_existing(request.settings, files, existing, frames_text)
         if not settings["frames"]:
             if placeholders := placeholders_text(request):
@@ -241,7 +250,7 @@ def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
         request = replace(request, settings=settings) if existing else request
         files, paths = files_of(output, settings), {}
     passes = [*map(output.name_of, files.passes)]
-    found, others = look(names=[*paths], replace=request.replace, passes=passes)
+    found, others, keeps_others = look(names=[*paths], replace=request.replace, passes=passes)
     if others and not request.replace:
         noun = "frame" if not output.video and all(one in paths for one in others) else "file"
         of_farm = len({*found} - {*others})
@@ -249,7 +258,29 @@ def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
     if found and not request.replace and "overwrite" not in request.settings:
         # The job's type lacks that setting, so its results replace only what is released.
         look(names=[*paths], replace=True, passes=passes)
+    if not keeps_others:
+        unseen = sorted({*passes} - {*found})  # older nodes ignore passes in a shared folder
+        _protect(Path(output.folder, name) for name in (*others, *unseen))
     return request
+
+
+def _protect_from_older_workers(client: FarmClient, request: JobRequest) -> None:
+    """Do what a node does when it submits a job in a shared folder."""
+    frames = frames_of(str(request.settings.get("frames", "")))
+    paths = [*filter(os.path.lexists, overwritten_files(request.settings, frames))]
+    if paths and not all(map(is_careful_worker, client.worker_versions())):
+        _protect(paths)
+
+
+def _protect(paths: Iterable[str | Path]) -> None:
+    try:
+        protect_all(paths)
+    except OSError as error:
+        raise FarmError(
+            f"“{error.filename2}” would be overwritten, and no copy of it can be kept: "
+            f"{error.strerror or error}.",
+            "Move that file to another folder.",
+        ) from error
 
 
 def files_of(output: SceneOutput, settings: Mapping[str, Any]) -> OutputFiles:
@@ -275,16 +306,17 @@ def placeholders_text(request: JobRequest) -> str:
 
 def _existing_output_here(
     *, folder: str, names: list[str], passes: list[str], replace: bool, overwrites: bool, **_: str
-) -> tuple[list[str], list[str]]:
+) -> answers.ExistingOutput:
     """Stand in for `FarmClient.existing_output`. Frames that machines would skip are renamed."""
     paths = {name: os.path.join(folder, name) for name in (*names, *passes)}  # noqa: PTH118
     existing = [name for name, path in paths.items() if os.path.lexists(path)]
     writer = Writer.for_shared(folder)
     if overwrites or not names:
-        return existing, [name for name in existing if not writer.is_farms(Path(paths[name]))]
+        others = [name for name in existing if not writer.is_farms(Path(paths[name]))]
+        return answers.ExistingOutput(existing, others)
     for name in existing if replace else ():
         writer.set_aside(Path(paths[name]))
-    return existing, existing
+    return answers.ExistingOutput(existing, existing)
 
 
 def job_conditions(

@@ -57,14 +57,14 @@ def existing_output(
     if skips:  # the job's type cannot overwrite, so these would stay in place of its frames
         for name in names if wanted.replace else ():
             writer.set_aside(folder / name)
-        return ExistingOutput(existing=names, others=names)
+        return ExistingOutput(existing=names, others=names, keeps_others=True)
     others = [name for name in drives.each(names) if not writer.is_farms(folder / name)]
     if not writes_there and (wanted.replace or not others):
         delivered = records.deliveries_in(folder)
         unrecorded = _unrecorded(folder, names, delivered, records.contents)
         of_jobs = _to_release(wanted, delivered) if by_node else delivered
         records.release(folder, unrecorded, of_jobs)
-    return ExistingOutput(existing=names, others=others)
+    return ExistingOutput(existing=names, others=others, keeps_others=True)
 
 
 def _unrecorded(

@@ -7,9 +7,10 @@ This machine's node does the work, also across its restarts. Where none runs,
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager, suppress
 from functools import partial
+from pathlib import Path
 from typing import Final
 
 from flamenco_p2p import clock, routes
@@ -17,10 +18,12 @@ from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, suppress_statu
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.library.members import pauses_for
 from flamenco_p2p.library.target import TargetNode, local_node_token
 from flamenco_p2p.rules.files.file_names import InvalidPath
 from flamenco_p2p.submit.following import Retry, follow_submission
+from flamenco_p2p.system import drives
 from flamenco_p2p.system.node_search import read_token
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
 from flamenco_p2p.wire.submissions import (
@@ -75,7 +78,19 @@ async def find_existing_output(target: TargetNode, wanted: ExistingOutputWanted)
         if isinstance(error, FarmSaid) and error.answered not in (400, 404):
             raise
         # The node is older, or only machines that write there themselves can use these names.
-        return ExistingOutput(existing=[*wanted.names], others=[*wanted.names])
+        names = [*wanted.names, *wanted.passes]
+        is_too_old = isinstance(error, FarmSaid) and error.answered == 404
+        if wanted.replace and (is_too_old or not wanted.overwrites):
+            await drives.run(wanted.folder, _set_aside, Path(wanted.folder), names)
+        return ExistingOutput(existing=names, others=names)
+
+
+def _set_aside(folder: Path, names: Iterable[str]) -> None:
+    """Free names that results could not take otherwise. Blocks."""
+    writer = Writer.for_shared(folder, drives.progress)
+    for name in drives.each(names):
+        with suppress(FileNotFoundError):
+            writer.set_aside(folder / name)
 
 
 async def submit_scene(

@@ -14,6 +14,7 @@ from typing import Any
 from msgspec import structs
 
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.files.protection import protect
 from flamenco_p2p.library.node_submission import find_existing_output
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.rules.files.transfer_mode import output_folder
@@ -95,6 +96,9 @@ class OldFiles:
         if found.existing and not found.others and "overwrite" not in self._settings:
             # The job's type lacks that setting, so its results replace only what is released.
             await find_existing_output(target, structs.replace(wanted, replace=True))
+        if not found.keeps_others and (is_agreed or not found.others):
+            unseen = {*wanted.passes} - {*found.existing}  # older nodes ignore shared passes
+            await protect([folder / name for name in (*found.others, *sorted(unseen))])
         return sorted({folder / name for name in found.others})
 
     def question(self, others: Sequence[Path]) -> str:

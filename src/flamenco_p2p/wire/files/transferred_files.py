@@ -303,8 +303,10 @@ class ExistingOutputWanted(Struct, frozen=True, kw_only=True):
 class ExistingOutput(Struct, frozen=True, kw_only=True):
     """The names of files that exist already.
 
-    `others`: those that the farm did not write; all if machines would skip them.
+    `others`: those that the farm did not write; all if machines would skip them. `keeps_others`:
+    they get the ending “.old” when results replace them. Older nodes lack it, and drop such files.
     """
 
     existing: list[str]
     others: list[str]
+    keeps_others: bool = False
