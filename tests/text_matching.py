@@ -32,7 +32,7 @@ SAFE = {
         "worker/commands/ffmpeg.py: line", "worker/blender/output_parser.py: re.compile",
         "worker/commands/blender_run.py: _DENOISED", "worker/blender/pictures.py: lines",
         "worker/commands/context.py: OBSERVED", "blender_addon/core/remote_node.py: NOT_PACKED",
-        "worker/blender/frame_sources.py: lines",
+        "worker/blender/frame_sources.py: lines", "worker/blender/staged_files.py: lines",
     ),
     "reads the node's requests, which are JSON or one fixed line": (
         "in_blender/rendering/frame_server.py",
