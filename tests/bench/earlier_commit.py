@@ -109,7 +109,8 @@ async def wake_ups_per_s(node: InstalledNode, seconds: float) -> float:
 
 
 async def compare(folder: Path, options: argparse.Namespace, console: Console) -> None:
-    scene = folder / "scene.blend"
+    (project := folder / "project").mkdir()
+    scene = project / "scene.blend"
     await run(
         *("blender", "-b", "--factory-startup", "--python-exit-code", 1),
         *("--python", SCENES, "--", scene, "plain", options.frame_s),
@@ -119,6 +120,9 @@ async def compare(folder: Path, options: argparse.Namespace, console: Console) -
             commit: await installed_node(commit, folder / str(at), stack)
             for at, commit in enumerate((*options.commits, "HEAD"))
         }
+        for node in nodes.values() if options.shared else ():
+            setting = ("settings", "shared_storage_path", project, "--data-dir", node.folder)
+            await run(*node.command, *setting)
         renders = {name: on_farm(node, options.frames) for name, node in nodes.items()}
         renders[ALONE] = with_blender(options.frames)
         names = [*renders]
@@ -127,7 +131,7 @@ async def compare(folder: Path, options: argparse.Namespace, console: Console) -
         for number in range(options.repeats + 1):  # the first round loads the nodes' parts
             for at in range(number, number + len(names)):
                 name = names[at % len(names)]
-                copy = Path(shutil.copy(scene, folder / f"shot-{number}-{at}.blend"))
+                copy = Path(shutil.copy(scene, project / f"shot-{number}-{at}.blend"))
                 await asyncio.sleep(QUIET_S)
                 node = nodes.get(name)
                 cpu_s, began_s = node.cpu_s() if node else 0, time.perf_counter()
@@ -161,6 +165,7 @@ def main() -> None:
     parser.add_argument("--repeats", type=int, default=6)
     parser.add_argument("--frames", type=int, default=24)
     parser.add_argument("--frame-s", type=float, default=0.6, help="seconds of each frame")
+    parser.add_argument("--shared", action="store_true", help="render in a shared folder")
     parser.add_argument("--settle", type=float, default=60.0, help="seconds before the rest counts")
     parser.add_argument("--seconds", type=float, default=60.0, help="duration of the rest")
     options = parser.parse_args()
