@@ -185,17 +185,23 @@ def test_the_scenes_own_files_stay_or_get_other_names(farm: Studio, tmp_path: Pa
     second = next_version(farm, first, UNCHANGED)
     assert second["kept"]["frames"] == UNCHANGED
     assert (tmp_path / "out" / "a_01.png").read_bytes() == retouched
-    (backup,) = (tmp_path / "out").glob("*.old")
-    assert backup.read_bytes() == retouched
-    backup.unlink()
+    assert not [*(tmp_path / "out").glob("*.old")]
     after = contents(tmp_path / "out")
     changed = {name for name in after if before[name] != after[name]}
     assert changed == {"a_01.png", "a_04.png", "a_05.png", "shot-1-8.mp4"}
 
     path = str(tmp_path / "other" / "b_##")
-    assert next_version(farm, second["id"], "1-8", render_output_path=path)["kept"]["count"] == 8
+    third = next_version(farm, second["id"], "1-8", render_output_path=path)
+    assert third["kept"]["count"] == 8
     names = {name.replace("a_", "b_"): one for name, one in after.items()}
     assert contents(tmp_path / "other") == names
+
+    # The retouch is a result of two jobs now, and still a person's file.
+    for job, frame in ((second["id"], "out/a_01.png"), (third["id"], "other/b_01.png")):
+        farm.ask("POST", f"{P2P}/jobs/{job}/frames", {"frames": "1"}).says(200)
+        when_done(farm, job)
+        assert (tmp_path / f"{frame}.old").read_bytes() == retouched
+        assert (tmp_path / frame).read_bytes() != retouched
 
 
 def test_a_scenes_own_video_is_whole(farm: Studio, tmp_path: Path) -> None:

@@ -93,7 +93,7 @@ def test_frames_that_exist_are_replaced_or_left_as_the_scene_says(
     submit = ("submit", str(file), "--output", "scene", *NO_VIDEO)
     job = farm.answer(*submit, "--wait")
     assert job["settings"]["frames"] == ("8-10" if overwrite else "8,10")
-    assert len(frames(file.parent)) == 3 + overwrite  # the old one is kept under another name
+    assert len(frames(file.parent)) == 3  # an empty file has nothing to keep
     assert (old.stat().st_size > 0) == overwrite
     if not overwrite:
         more = farm.run(*submit, "--frames", "7-9", "--paused").stderr

@@ -219,7 +219,7 @@ def test_rendering_again_says_that_it_has_renamed_a_foreign_frame(farm: Farm, fi
     (folder / "frames").mkdir(exist_ok=True)
     paint(folder / "frames/0001.png", "red")
     answer = ask(farm, "POST", f"/jobs/{job['id']}/render-again").json()
-    assert answer["warning"] == "1 file not written by the farm got the ending “.old”."
+    assert answer["warning"] == "1 file not written by the farm will get the ending “.old”."
     assert (folder / "frames/0001.png.old").exists()
 
 

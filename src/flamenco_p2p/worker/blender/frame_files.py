@@ -1,7 +1,7 @@
 """The frames that a Blender run will write, and unfinished ones that an earlier run left.
 
-Blender skips frames that exist, so the worker moves unfinished ones away first, and names the
-outdated ones. It only looks at files of the run's own frames, because other workers may be writing
+Blender skips frames that exist, so the worker names the outdated and unfinished ones, or moves the
+latter away. It only looks at files of the run's own frames, because other workers may be writing
 other files in the same folder.
 """
 
@@ -90,17 +90,30 @@ def outdated_frames(
     return sorted(found - {*known})
 
 
-def move_unfinished_frames_aside(patterns: Iterable[str], *, known: Collection[str]) -> list[str]:
-    """Rename the incomplete files that `patterns` match; return a log line for each. Blocks.
+def unfinished_frames(patterns: Iterable[str], *, known: Collection[str]) -> list[str]:
+    """Return the files that `patterns` match and that are no whole pictures. Blocks.
 
-    `known` files are complete. Raises `OSError`.
+    `known` files are complete, and so were those with the farm's mark; neither is read.
     """
-    lines = []
-    for path in dict.fromkeys(matching_files(patterns)):
-        if path not in known and check_image(Path(path)) is not ImageState.WHOLE:
-            new_path = _set_aside(path)
-            lines.append(f"moved an unfinished frame of an earlier attempt to {new_path}")
-    return lines
+    unknown = (path for path in dict.fromkeys(matching_files(patterns)) if path not in known)
+    unmarked = (path for path in unknown if not has_output_mark(path))
+    return [path for path in unmarked if check_image(Path(path)) is not ImageState.WHOLE]
+
+
+def move_unfinished_frames_aside(patterns: Iterable[str], *, known: Collection[str]) -> list[str]:
+    """Rename the `unfinished_frames`; return a log line for each. Blocks. Raises `OSError`."""
+    return [
+        f"moved an unfinished frame of an earlier attempt to {_set_aside(path)}"
+        for path in unfinished_frames(patterns, known=known)
+    ]
+
+
+def check_skipped_frames(skipped: Iterable[str]) -> str | None:
+    """Rename the farm's frames that a power failure has damaged, and say so. Blocks."""
+    marked = (path for path in dict.fromkeys(skipped) if has_output_mark(path))
+    broken = [path for path in marked if check_image(Path(path)) is ImageState.BROKEN]
+    move_doubtful_frames_aside(broken)
+    return f"The existing frame {broken[0]} was incomplete." if broken else None
 
 
 def move_doubtful_frames_aside(paths: Iterable[str]) -> list[str]:

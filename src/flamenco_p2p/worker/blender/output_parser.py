@@ -121,6 +121,7 @@ class BlenderOutput:
         self._secondary = secondary
         self.finished = self._written = 0
         self.saved: list[str] = []
+        self.skipped: list[str] = []
         self.removed: set[str] = set()
         """Files that scripts have renamed or deleted."""
         self.doubtful: list[str] = []
@@ -147,6 +148,7 @@ class BlenderOutput:
         if skipped := _SKIPPED.search(line):
             self._written += 1
             self.finished += 1
+            self.skipped += filter(None, [skipped[1]])
             return ParsedLine(kept=skipped[1], step=True)
         if took := _FRAME_TIME.search(line):
             self.finished += 1

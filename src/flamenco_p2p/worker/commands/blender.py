@@ -187,8 +187,8 @@ async def _render(
         args += ("--render-output", output, "--render-frame", str(image.frame))
 
     patterns = await drives.wait(blendfile, frame_files.expected_frame_patterns, args, blendfile)
-    await _move_unfinished_frames_aside(patterns, context)
-    outdated = await _outdated_frames(patterns, context)
+    request = split_frame_request([*own_args, *before], args) if blendfile else None
+    outdated = await _outdated_frames(patterns, context, is_open=request is not None)
     frames = frame_files.count_frames(args)
     await _remark_on_own_colours(context, is_at_risk=bool(frames) and not variables)
     device = device_choice if frames or parameters.optional_text("device") == "best" else ()
@@ -208,7 +208,6 @@ async def _render(
     run = BlenderRun(context, variables, required, patterns, blendfile, shown_file)
     makes_results = bool(frames) or parameters.flag("ownCheckout")
     await drives.wait(blendfile, lambda: run.prepare(makes_results=makes_results))
-    request = split_frame_request([*own_args, *before], args) if blendfile else None
     is_batch = context.frame_finished is not None
     if request is None:
         if is_batch:
@@ -256,8 +255,8 @@ async def _render(
             raise
         await context.log(f"note: a new Blender renders this again, as an open one failed: {error}")
         context.pass_order = None  # raw passes may be the cause
-        await _move_unfinished_frames_aside(patterns, context)
         is_plain = isinstance(error, CannotStayOpen) and not is_range
+        outdated = await _outdated_frames(patterns, context, is_open=not is_plain)
         plain = _command_line(program, [*opens, *REPORT_OPEN_FILE, *_portable_arguments(args)])
         try:
             await (run.alone(plain) if is_plain else in_open_blender())
@@ -417,13 +416,29 @@ def _portable_arguments(args: Sequence[str]) -> list[str]:
     return portable
 
 
-async def _outdated_frames(patterns: Sequence[str], context: CommandContext) -> list[str]:
-    if not (context.stale_outputs or context.from_scratch):
+async def _outdated_frames(
+    patterns: Sequence[str], context: CommandContext, *, is_open: bool
+) -> list[str]:
+    """Return the existing frames that Blender must not skip.
+
+    Only an open Blender in a shared folder takes them one by one. Other Blenders would skip
+    unfinished frames, or none at all, so these are moved away.
+    """
+    names_unfinished, known = is_open and bool(context.staging_name), context.known_outputs
+    if not names_unfinished:
+        await _move_unfinished_frames_aside(patterns, context)
+    if not context.staging_name:
         return []
-    find = partial(
-        frame_files.outdated_frames, patterns, known=context.known_outputs,
-        stale=context.stale_outputs, from_scratch=context.from_scratch,
-    )  # fmt: skip
+
+    def find() -> list[str]:
+        outdated = frame_files.outdated_frames(
+            patterns, known=known, stale=context.stale_outputs, from_scratch=context.from_scratch
+        )
+        unfinished = (
+            frame_files.unfinished_frames(patterns, known=known) if names_unfinished else []
+        )
+        return [*outdated, *unfinished]
+
     return await drives.wait(next(iter(patterns), ""), find)
 
 

@@ -491,7 +491,8 @@ class BlenderRun:
                 errors.NOT_SAVED, {"path": error.filename2, "why": f" ({error.strerror})"}
             )
         kept = [one for one in output.saved if os.path.normpath(one) not in output.removed]
-        if problem := frame_files.check_saved_frames(kept):
+        problem = frame_files.check_saved_frames(kept)
+        if problem := problem or frame_files.check_skipped_frames(output.skipped):
             return said(problem, errors.NOT_SAVED)
         if folders is None or not self._frames:
             return None

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 import shutil
 import subprocess
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -13,7 +15,7 @@ from PIL import Image
 
 from flamenco_p2p.farm.holds import HoldOrder
 from flamenco_p2p.in_blender.results.ledger import MARKS
-from flamenco_p2p.in_blender.results.marks import has_output_mark
+from flamenco_p2p.in_blender.results.marks import has_output_mark, set_output_mark
 from flamenco_p2p.in_blender.results.staging import new_staging_name
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
@@ -239,3 +241,19 @@ async def test_a_folder_in_the_place_of_a_pass_fails_the_task_and_stays(shot: Sh
     with pytest.raises(CommandFailed, match=r"could not write .*graded0001\.png"):
         await shot.render("1")
     assert shot.files()["passes/graded0001.png/mine.png"] == painted
+
+
+@EACH_WAY
+async def test_a_frame_that_a_power_failure_has_damaged_is_not_skipped(
+    shot: SharedShot, more: tuple[str, ...]
+) -> None:
+    shot.make()
+    await shot.render("1", *more, overwrites=False)
+    rendered, frame = shot.files(), shot.out / "0001.png"
+    frame.write_bytes(frame.read_bytes()[:100])
+    await asyncio.to_thread(set_output_mark, str(frame))
+    with suppress(CommandFailed):  # the farm tries again
+        await shot.render("1", *more, overwrites=False)
+    await shot.render("1", *more, overwrites=False)
+    (shot.out / "0001.png.unfinished").unlink()
+    assert shot.files() == rendered

@@ -319,7 +319,7 @@ async def test_incomplete_frames_are_rendered_again_and_complete_ones_skipped(
     assert again.kept_files == [str(whole)]
     assert again.steps == 2
     assert whole.read_bytes() == content
-    assert (tmp_path / "2.png.unfinished").exists()
+    assert (tmp_path / "2.png.old").exists()  # a person's program may have saved it so
 
     afresh = RecordingContext(programs=machine.programs, stale_outputs=frozenset({str(whole)}))
     await run_command("blender-render", values, afresh)
