@@ -163,6 +163,13 @@ class DeliveredFile(NamedTuple):
     backup: Path | None = None
 
 
+class _Rights(NamedTuple):
+    """The unrecorded files whose name a result may take; see `deliver_file`."""
+
+    earlier: Collection[Blob]
+    until_ms: int
+
+
 class _Existing(Enum):
     NOTHING = auto()
     THIS = auto()
@@ -180,19 +187,23 @@ def deliver_file(
     *,
     disk: Path | None = None,
     earlier: Collection[Blob] | None = (),
+    overwrites_until_ms: int = 0,
 ) -> DeliveredFile:
     """Deliver a blob, stored in the file `source`, to a path below a folder, unless it is there.
 
     `disk`: the mount point that the folder needs, if known. `earlier`: what the job has ever made
-    with this path, as far as the farm knows; None: replace nothing. Raises `Undeliverable`,
-    `InvalidPath`, `Unwritable` and `DiskNotMounted`. The call can be repeated after these errors
-    and after a crash. The file's name is durable after `flush_folders`.
+    with this path, as far as the farm knows; None: replace nothing. `overwrites_until_ms`: older
+    files give up the name, unless they are another job's; a submission cannot foresee all names.
+
+    Raises `Undeliverable`, `InvalidPath`, `Unwritable` and `DiskNotMounted`. The call can be
+    repeated after these errors and after a crash. The file's name is durable after `flush_folders`.
     """
     names = name_candidates(folder, path, platform)
+    rights = None if earlier is None else _Rights(earlier, overwrites_until_ms)
     for name in names:
         try:
             with _on_disk(disk, folder, name):
-                return _deliver_as(folder, name, blob, source, records, disk, earlier)
+                return _deliver_as(folder, name, blob, source, records, disk, rights)
         except OSError as error:
             if error.errno not in _NO_SUCH_NAME or name == names[-1]:
                 raise Unwritable(folder, error) from error
@@ -223,7 +234,7 @@ def _deliver_as(
     source: str,
     records: DeliveryRecords,
     disk: Path | None,
-    earlier: Collection[Blob] | None,
+    rights: _Rights | None,
 ) -> DeliveredFile:
     parent, _, name = path.rpartition("/")
     subfolder = _make_subfolder(folder, parent)
@@ -235,19 +246,19 @@ def _deliver_as(
         existing = _existing_at(target, blob, own := records.delivered(folder, place), known)
         if existing is _Existing.THEIRS and own and _is_empty(target):
             existing = _Existing.OURS  # as after a failed copy: nothing is lost
-        # The records lack later deliveries if they were restored from a backup.
-        if existing is _Existing.THEIRS and not records.is_of_others(folder, place):
-            existing = (
-                _Existing.OURS if _is_result(target, source, blob, earlier or ()) else existing
-            )
-        if existing is _Existing.THEIRS or (existing is _Existing.OURS and earlier is None):
+        if existing is _Existing.THEIRS and rights and not records.is_of_others(folder, place):
+            # The records lack later deliveries if they were restored from a backup.
+            is_older = not number and _is_older(version, rights.until_ms)
+            if is_older or _is_result(target, source, blob, rights.earlier):
+                existing = _Existing.OURS
+        if existing is _Existing.THEIRS or (existing is _Existing.OURS and rights is None):
             continue
         if existing is not _Existing.THIS:
             records.begin_delivery(folder, place, blob)
             part = partial_name(f"{records.owner} {blob.sha} {target.name}")
             with _copy_beside(target, part, source, blob) as copy:
                 if _version(target) != version:  # hours may have passed if the drive hung
-                    return _deliver_as(folder, path, blob, source, records, disk, earlier)
+                    return _deliver_as(folder, path, blob, source, records, disk, rights)
                 backup, written = _put_in_place(copy, target, blob, records.contents)
         try:
             require_mounted(folder, disk)
@@ -393,6 +404,12 @@ def _existing_at(
     if existing == blob:
         return _Existing.THIS
     return _Existing.OURS if existing in ours else _Existing.THEIRS
+
+
+def _is_older(version: Version | None, at_ms: int) -> bool:
+    if version is None or stat.S_ISDIR(version.mode) or not at_ms:
+        return False
+    return version.mtime_ns // 10**6 < at_ms
 
 
 def _is_empty(target: Path) -> bool:

@@ -508,6 +508,7 @@ class Delivery(TransferPart):
             delivered = output_folder.deliver_file(
                 folder, file.path, file.blob, self._blobs.path(file.blob), records, self._platform,
                 disk=disk, earlier=earlier,
+                overwrites_until_ms=own.created_ms if own and own.overwrites else 0,
             )  # fmt: skip
         own_name = delivered_path(file.path, self._platform)
         if (name := delivered.path.relative_to(folder).as_posix()) != own_name:

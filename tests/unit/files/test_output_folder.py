@@ -39,14 +39,16 @@ class OutputFolder:
         self._blobs = folder
 
     def put(
-        self, path: str, text: str, job: JobId = JOB, disk: Path | None = None
+        self, path: str, text: str, job: JobId = JOB, disk: Path | None = None, **more: int
     ) -> DeliveredFile:
         """Deliver a text."""
         blob = blob_of(text.encode())
         source = self._blobs / blob.sha
         source.write_text(text)
         records = self.homes.deliveries_of(job)
-        return deliver_file(self.folder, path, blob, str(source), records, self.platform, disk=disk)
+        return deliver_file(
+            self.folder, path, blob, str(source), records, self.platform, disk=disk, **more
+        )
 
     def files(self) -> dict[str, str]:
         """Return all files in the folder."""
@@ -266,3 +268,15 @@ def test_a_deep_frame_gets_a_name_that_windows_can_hold_and_keeps_its_number(
     assert home.put("why?/CON/1.png", "frame").path == home.folder / "why%3F/%43ON/1.png"
     for folder in ("deep/" * 60, "?" * 100 + "/"):  # no disk holds the second one when escaped
         assert home.put(f"{folder}0012.png", "frame").path.name == "0012.png"
+
+
+def test_with_overwrite_a_file_from_before_the_job_gives_up_its_name(home: OutputFolder) -> None:
+    home.folder.mkdir()
+    for name, second in (("matte.png", 100), ("later.png", 300)):
+        (home.folder / name).write_text("painted")
+        os.utime(home.folder / name, (second, second))
+        home.put(name, "new", overwrites_until_ms=200_000)
+    assert home.files() == {
+        "matte.png": "new", "matte.png.old": "painted",
+        "later.png": "painted", "later (farm).png": "new",
+    }  # fmt: skip
