@@ -133,14 +133,19 @@ def replace(
 
 def rename_if_free(source: str | Path, target: str | Path) -> bool:
     """Rename a file; return False if the name is taken."""
+
+    def require_free() -> None:
+        if os.path.lexists(target):
+            raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), str(target))
+
     try:
         if link(source, target):
             with suppress(OSError):  # then the file keeps its old name, too
                 delete_file(source)
-            return True
+        else:
+            _rename(source, target, partial(_copy_into_place, mode_flag=os.O_EXCL), require_free)
     except FileExistsError:
         return False
-    _rename(source, target, partial(_copy_into_place, mode_flag=os.O_EXCL))
     return True
 
 

@@ -127,6 +127,15 @@ def test_a_retouch_that_is_saved_while_the_frame_is_busy_is_set_aside(writer, fr
     assert beside(frame) == {"0001.png": b"second", "0001.png.old": b"painted"}
 
 
+def test_a_file_that_takes_a_free_name_is_set_aside_on_a_disk_without_links(
+    writer, frame, monkeypatch
+):
+    monkeypatch.setattr(file_operations, "link", lambda *_: False)
+    while_busy(monkeypatch, lambda: frame.write_bytes(b"paint"))
+    put(writer, frame, b"frame")
+    assert beside(frame) == {"0001.png": b"frame", "0001.png.old": b"paint"}
+
+
 def test_a_folder_in_the_place_stays_and_is_an_error(writer, frame):
     frame.mkdir()
     (frame / "notes.txt").write_bytes(b"notes")
