@@ -12,7 +12,7 @@ import os
 import re
 import secrets
 import stat
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -33,6 +33,11 @@ class Version(NamedTuple):
     inode: int
     size: int
     mtime_ns: int
+
+
+class _Backup(NamedTuple):
+    path: Path
+    version: Version
 
 
 class Changed(OSError):
@@ -91,11 +96,15 @@ class Writer:
                     return backup
             elif stat.S_ISDIR(seen.mode):
                 raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), str(target))
-            elif not (self.is_farms(target) or (backup := self._equal_backup(target))):
+            elif self.is_farms(target):
+                if self._replace(new, target, {target: seen}):
+                    return backup
+            elif equal := self._equal_backup(target):
+                if self._replace(new, target, {equal.path: equal.version, target: seen}):
+                    return equal.path
+            else:
                 with suppress(FileNotFoundError):  # another machine was faster
                     backup = self.set_aside(target)
-            elif self._replace(new, target, seen):
-                return backup
 
     def claim(self, file: Path, *, place: Path | None = None, digest: str = "") -> None:
         """Record that the farm has made a file. `place`: the path that it is about to get."""
@@ -145,8 +154,8 @@ class Writer:
         is_link = stat.S_ISLNK(seen.mode) or os.lstat(path).st_nlink > 1
         if not is_link and self.is_farms(path):
             return None
-        if not is_link and (backup := self._equal_backup(path)):
-            return backup
+        if not is_link and (equal := self._equal_backup(path)):
+            return equal.path
         copy = path.with_name(f"{secrets.token_hex(8)}.part")
         try:
             self._copy(path, copy)
@@ -161,21 +170,20 @@ class Writer:
                 file_operations.delete_file(copy)
         return backup
 
-    def _replace(self, new: Path, target: Path, seen: Version) -> bool:
-        """Replace a file; return False if it has changed since it was seen."""
+    def _replace(self, new: Path, target: Path, seen: Mapping[Path, Version]) -> bool:
+        """Replace a file; return False if one has changed on which that decision rests."""
 
-        def require_unchanged() -> None:
+        def check() -> None:
             self._on_progress()
-            if version_of(target) != seen:
-                raise Changed
+            _require_unchanged(seen)
 
         try:
-            file_operations.replace(new, target, require_unchanged)
+            file_operations.replace(new, target, check)
         except Changed:
             return False
         return True
 
-    def _equal_backup(self, path: Path) -> Path | None:
+    def _equal_backup(self, path: Path) -> _Backup | None:
         """Return a file that was set aside earlier and has the same bytes."""
         seen, digest = version_of(path), ""
         if seen is None or not stat.S_ISREG(seen.mode):
@@ -186,7 +194,7 @@ class Writer:
                 with suppress(PermissionError, FileNotFoundError):
                     digest = digest or digest_of(path, self._on_progress)
                     if digest_of(backup, self._on_progress) == digest:
-                        return backup
+                        return _Backup(backup, other)
         return None
 
     def _copy(self, source: Path, target: Path) -> None:
@@ -195,6 +203,11 @@ class Writer:
                 write.write(piece)
                 self._on_progress()
         file_operations.flush(target)
+
+
+def _require_unchanged(seen: Mapping[Path, Version]) -> None:
+    if any(version_of(path) != version for path, version in seen.items()):
+        raise Changed
 
 
 def _backup_names(path: Path, ending: str) -> Iterator[Path]:

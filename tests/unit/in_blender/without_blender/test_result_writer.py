@@ -136,6 +136,15 @@ def test_a_file_that_takes_a_free_name_is_set_aside_on_a_disk_without_links(
     assert beside(frame) == {"0001.png": b"frame", "0001.png.old": b"paint"}
 
 
+def test_a_retouch_is_set_aside_again_if_its_backup_goes_meanwhile(writer, frame, monkeypatch):
+    backup = frame.with_name("0001.png.old")
+    for path in (frame, backup):
+        path.write_bytes(b"paint")
+    while_busy(monkeypatch, backup.unlink)
+    put(writer, frame, b"frame")
+    assert beside(frame) == {"0001.png": b"frame", "0001.png.old": b"paint"}
+
+
 def test_a_folder_in_the_place_stays_and_is_an_error(writer, frame):
     frame.mkdir()
     (frame / "notes.txt").write_bytes(b"notes")
