@@ -14,6 +14,7 @@ import secrets
 import stat
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -128,16 +129,7 @@ class Writer:
 
     def set_aside(self, path: Path, ending: str = OLD) -> Path:
         """Give a file or link the first free name with an ending; return that name."""
-        seen = version_of(path)
-        backup = _reserve_backup(path, ending)
-        try:
-            file_operations.replace(path, backup, self._on_progress)
-        except BaseException:
-            with suppress(OSError):  # a drive may report an error after it has renamed the file
-                if version_of(path) == seen and not os.lstat(backup).st_size:
-                    os.unlink(backup)
-            raise
-        return backup
+        return self._move_to_backup(path, path, ending)
 
     def protect(self, path: Path) -> Path | None:
         """Prepare a file for a program that overwrites it in place; return its backup, if any.
@@ -163,12 +155,33 @@ class Writer:
                 backup = self.set_aside(path)
                 file_operations.rename_if_free(copy, path)
             else:
-                backup = _reserve_backup(path, OLD)
-                file_operations.replace(copy, backup)
+                backup = self._move_to_backup(copy, path, OLD)
         finally:
             with suppress(OSError):
                 file_operations.delete_file(copy)
         return backup
+
+    def _move_to_backup(self, file: Path, place: Path, ending: str) -> Path:
+        """Give a file the first free name for the backups of a place; return that name."""
+        seen = version_of(file)
+        while True:
+            backup = _reserve_backup(place, ending)
+            try:
+                file_operations.replace(file, backup, partial(self._require_empty, backup))
+            except Changed:
+                continue
+            except BaseException:
+                with suppress(OSError):  # a drive may report an error after it has renamed the file
+                    if version_of(file) == seen and not os.lstat(backup).st_size:
+                        os.unlink(backup)
+                raise
+            return backup
+
+    def _require_empty(self, reserved: Path) -> None:
+        """A person may save a file under a name that the writer has reserved."""
+        self._on_progress()
+        if (found := version_of(reserved)) and found.size:
+            raise Changed
 
     def _replace(self, new: Path, target: Path, seen: Mapping[Path, Version]) -> bool:
         """Replace a file; return False if one has changed on which that decision rests."""

@@ -145,6 +145,16 @@ def test_a_retouch_is_set_aside_again_if_its_backup_goes_meanwhile(writer, frame
     assert beside(frame) == {"0001.png": b"frame", "0001.png.old": b"paint"}
 
 
+@pytest.mark.parametrize("method", [Writer.set_aside, Writer.protect])
+def test_a_file_that_is_saved_under_the_backups_name_meanwhile_stays(
+    writer, frame, monkeypatch, method
+):
+    frame.write_bytes(b"paint")
+    while_busy(monkeypatch, lambda: frame.with_name("0001.png.old").write_bytes(b"own backup"))
+    assert method(writer, frame).read_bytes() == b"paint"
+    assert beside(frame)["0001.png.old"] == b"own backup"
+
+
 def test_a_folder_in_the_place_stays_and_is_an_error(writer, frame):
     frame.mkdir()
     (frame / "notes.txt").write_bytes(b"notes")
