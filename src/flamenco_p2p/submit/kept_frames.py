@@ -34,7 +34,7 @@ from flamenco_p2p.files.video_frames import suits_video
 from flamenco_p2p.in_blender.formats.image_metadata import edited_header
 from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
 from flamenco_p2p.in_blender.results.marks import has_output_mark
-from flamenco_p2p.in_blender.results.writer import Writer
+from flamenco_p2p.in_blender.results.writer import Writer, version_of
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
@@ -366,12 +366,11 @@ def _copy(file: _OldFile, target: Path) -> None:
     drives.progress(target)
     target.parent.mkdir(parents=True, exist_ok=True)
     part = partial_path(target)
-    source, writer = (
-        Path(os.fsdecode(file.source.path)),
-        Writer.for_shared(target.parent, drives.progress),
-    )
-    part.unlink(missing_ok=True)  # after a crash, it may be a link to the target
+    source = Path(os.fsdecode(file.source.path))
+    writer = Writer.for_shared(target.parent, drives.progress)
+    part.unlink(missing_ok=True)  # after a crash, it may be a link to a file in its place
+    copied = version_of(source)
     shutil.copyfile(source, part)
     disk.flush(part)
-    is_farms = file.is_restamped or writer.is_farms(source)
+    is_farms = file.is_restamped or (writer.is_farms(source) and version_of(source) == copied)
     writer.put_in_place(part, target, is_retouch=not is_farms)
