@@ -12,9 +12,10 @@ from collections import Counter, defaultdict
 from contextlib import nullcontext
 from time import process_time
 
+from tests.farm_simulation import artist_scenario, scenario
+from tests.farm_simulation.artist_scenario import FIRST_SEED
 from tests.farm_simulation.mutants import MUTANTS
 from tests.farm_simulation.run import simulate
-from tests.farm_simulation.scenario import derive
 from tests.farm_simulation.shrink import shrink
 
 COMMAND = "python -m tests.farm_simulation"
@@ -27,7 +28,7 @@ def main() -> int:
         return subprocess.call(again, env=os.environ | {"PYTHONHASHSEED": "0"})
     parser = argparse.ArgumentParser(prog=COMMAND, description=__doc__)
     parser.add_argument("--seeds", type=int, default=50, help="number of seeds")
-    parser.add_argument("--first", type=int, default=1, help="the first seed")
+    parser.add_argument("--first", type=int, default=1, help=f"law 5 begins at {FIRST_SEED}")
     parser.add_argument("--step", type=int, default=1, help="5: only seeds with kept frames")
     parser.add_argument("--counts", action="store_true", help="print what the runs have reached")
     parser.add_argument("--seed", type=int, nargs="+", help="print the transcripts of these seeds")
@@ -45,10 +46,15 @@ def main() -> int:
         return _many(arguments)
 
 
+def derive(seed):
+    return (scenario if seed < FIRST_SEED else artist_scenario).derive(seed)
+
+
 def _find(name, mutant, most):
     """Return 0 if a fault is found by its known seed, or else by one of the first ones."""
+    first = 1 if mutant.seed < FIRST_SEED else FIRST_SEED
     with mutant.planted():
-        for seed in (mutant.seed, *range(1, most + 1)):
+        for seed in (mutant.seed, *range(first, first + most)):
             if (outcome := simulate(derive(seed))).law.startswith(mutant.law):
                 _print(f"{name}: found by seed {seed}, {outcome.verdict}")
                 return 0

@@ -37,6 +37,8 @@ async def frames_to_keep(job, node, record):
 
 def finds_difference(job, task, frame, machine):
     """Return whether a worker's check of a frame fails. A repeated frame is no check."""
+    if not job.kept:
+        return False
     fix = job.plan.fix
     is_repeated = any((one.epoch or 0) > FIRST_EPOCH for one in (task, *task.batch))
-    return bool(job.kept) and frame == fix.checked and machine in fix.differs_on and not is_repeated
+    return frame == fix.checked and machine in fix.differs_on and not is_repeated

@@ -1,4 +1,4 @@
-"""The four laws. Each compares what people are shown, or what is in their folders, with the record.
+"""Laws 1 to 4. Each compares what people are shown, or what is in their folders, with the record.
 
 1. A person's latest request holds.
 2. A machine that knows that a job is canceled or deleted replaces no file with its frames.
@@ -61,7 +61,19 @@ def check_replacement(machine, record, source, target):
 
 async def check_at_rest(nodes, record):
     """Raise `Broken` unless laws 1, 3 and 4 hold."""
+    for node, job, stored in await check_jobs_at_rest(nodes, record):
+        if not stored.is_deleted:
+            shown = await _check_frames(node, job, stored, record)
+            if stored.status is not JobStatus.CANCELED:
+                _check_pictures(job, shown, record)
+            if job.kept and stored.spec.keeps:
+                await _check_kept(node, job, shown, record)
+
+
+async def check_jobs_at_rest(nodes, record):
+    """Check what needs no pictures; return each job with its node, and as that has stored it."""
     await _check_nodes(nodes, record)
+    found = []
     for job in record.jobs.values():
         node = next(one for one in nodes if one.name == job.machine)
         if (stored := await node.reads.job(job.id)) is None:
@@ -70,12 +82,8 @@ async def check_at_rest(nodes, record):
             continue
         await _check_end(node, job, stored)
         _check_state(job, stored)
-        if not stored.is_deleted:
-            shown = await _check_frames(node, job, stored, record)
-            if stored.status is not JobStatus.CANCELED:
-                _check_pictures(job, shown, record)
-            if job.kept and stored.spec.keeps:
-                await _check_kept(node, job, shown, record)
+        found.append((node, job, stored))
+    return found
 
 
 # --- law 1

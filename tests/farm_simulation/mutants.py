@@ -1,7 +1,8 @@
-"""Faults that the program has had, to be put back: they show that the laws can break."""
+"""Faults that the program has had or could have. Planted, they show that the laws can break."""
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Callable
 from contextlib import AbstractContextManager, contextmanager
 from typing import NamedTuple
@@ -9,6 +10,9 @@ from unittest.mock import AsyncMock, patch
 
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK
 from flamenco_p2p.farm.job_decisions import NoteSetRequest
+from flamenco_p2p.in_blender.results import file_operations, writer
+from flamenco_p2p.in_blender.results.ledger import SharedLedger
+from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.manager.work.lost_attempts import LostAttempts
 from flamenco_p2p.rules.frames.frame_count import FrameShares, frame_shares
 from flamenco_p2p.rules.frames.frame_state import IfTaken
@@ -16,6 +20,7 @@ from flamenco_p2p.rules.jobs import job_views
 from flamenco_p2p.rules.jobs.status import job_status
 from flamenco_p2p.store import farm_state, frame_count, rows
 from flamenco_p2p.store.apply import kept, tasks
+from flamenco_p2p.store.local import Contents
 from flamenco_p2p.store.reads import files
 from flamenco_p2p.transfers.stalls import StallDetector
 
@@ -48,6 +53,33 @@ def _without_closing_strays():
         yield
 
 
+def _replace_without_look(_writer, new, target, *_):
+    file_operations.replace(new, target)
+    return True
+
+
+def _writing_through_links():
+    real = Writer.put_in_place
+
+    def put_in_place(self, new, target, **options):
+        if not target.is_symlink():
+            return real(self, new, target, **options)
+        shutil.copyfile(new, target)
+        return None
+
+    return patch.object(Writer, "put_in_place", put_in_place)
+
+
+def _taking_the_first_name():
+    real = writer._reserve_backup
+
+    def reserve(path, ending):
+        path.with_name(f"{path.name}.{ending}").unlink(missing_ok=True)
+        return real(path, ending)
+
+    return patch.object(writer, "_reserve_backup", reserve)
+
+
 MUTANTS = {
     "a later resume of a set loses": Mutant(
         lambda: patch.dict(farm_state.HANDLERS, {NoteSetRequest: lambda *_: None}),
@@ -78,5 +110,24 @@ MUTANTS = {
     "a job renders on a machine that cannot get its files": Mutant(
         lambda: patch.object(StallDetector, "note_failure", lambda *_: None),
         "4, a job hides that a worker", 19,
+    ),
+    "the writer trusts any file": Mutant(
+        lambda: patch.object(Writer, "is_farms", lambda *_: True), "5, a painting", 1_000_000
+    ),
+    "the writer does not look again before it renames": Mutant(
+        lambda: patch.object(Writer, "_replace", _replace_without_look),
+        "5, a painting", 1_000_092,
+    ),
+    "a kept retouch counts as the farm's": Mutant(
+        lambda: patch.object(Contents, "add_retouches", lambda *_: None),
+        "5, a painting", 1_000_039,
+    ),
+    "a backup takes no free name": Mutant(_taking_the_first_name, "5, a painting", 1_000_004),
+    "a result is written through a link": Mutant(
+        _writing_through_links, "5, a painting", 1_000_001
+    ),
+    "a shared folder forgets what the farm has made": Mutant(
+        lambda: patch.object(SharedLedger, "add_made", lambda *_: None),
+        "5, a frame of the farm", 1_000_048,
     ),
 }  # fmt: skip

@@ -80,6 +80,7 @@ class Record:
         self.counts = Counter()
         self.lines = []  # with whether each is a detail
         self.failure = asyncio.get_running_loop().create_future()
+        self.has_gone_back = False  # to a version
         self.changed_s = 0.0
         self.worked_s = 0.0  # when a worker has last begun or finished a picture
 

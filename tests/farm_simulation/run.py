@@ -21,6 +21,7 @@ from tests.farm_simulation.firewalls import Firewalls
 from tests.farm_simulation.node import Machine
 from tests.farm_simulation.record import Broken, Record
 from tests.farm_simulation.scenario import FAULTS, Scenario
+from tests.farm_simulation.studio import Studio
 from tests.farm_simulation.virtual_time import CURRENT, Process, now_s, virtual_time
 
 MEMORY = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
@@ -54,6 +55,7 @@ class World:
         self.machines = [Machine(self, one) for one in scenario.machines]
         self.network = Network(self.machines, self.record, self.process, scenario.seed)
         self.firewalls = Firewalls(self.machines, self.network, self.record)
+        self.studio = Studio(self) if scenario.drive else None
 
     async def run(self):
         self.network.change(lambda: [one.start() for one in self.machines])
@@ -61,7 +63,7 @@ class World:
         await asyncio.sleep(1)
         request = None
         for step in self.scenario.steps:
-            if step.kind not in FAULTS and request is not None:
+            if step.machine and step.kind not in FAULTS and request is not None:
                 await asyncio.wait([request])
                 await asyncio.sleep(max(0, BETWEEN_REQUESTS_S - step.wait_s))
             await asyncio.sleep(step.wait_s)
@@ -70,6 +72,8 @@ class World:
             request = self._take(step) or request
         if request is not None:
             await asyncio.wait([request])
+        if self.studio:
+            self.studio.end_steps()
         self.network.change(lambda: [one.start() for one in self.machines if not one.node])
         self.network.join()
         for machine in self.firewalls.lasting():
@@ -114,6 +118,10 @@ class World:
                 self.firewalls.walls[machine] = step.value
             case "fail":
                 machine.fails_next = True
+            case _ if machine is None:
+                self.studio.take(step)
+            case _ if self.studio:
+                return self._on(machine.node, lambda at: self.studio.carry_out(step, at))
             case _:
                 return self._on(machine.node, lambda at: people.carry_out(step, at, self.record))
         return None
@@ -127,7 +135,7 @@ class World:
                 await asyncio.sleep(left_s)
                 continue
             try:
-                await laws.check_at_rest([one.node for one in self.machines], record)
+                await self._check_laws([one.node for one in self.machines])
             except Broken:
                 if quiet_s >= PATIENCE_S:
                     raise
@@ -136,6 +144,11 @@ class World:
                 record.counts["runs that needed patience"] += quiet_s > least_s
                 return
         raise Broken("4, the farm does not come to rest", f"after {LONGEST_S:g} s")
+
+    def _check_laws(self, nodes):
+        if self.studio:
+            return self.studio.check_at_rest(nodes)
+        return laws.check_at_rest(nodes, self.record)
 
     def replace(self, real, source, target, **more):
         """Stands between the program and the system's call that replaces a file."""
@@ -176,6 +189,8 @@ async def _simulate(scenario, folder):
         stack.enter_context(patch.multiple(logger, handlers=[_Errors(record)], propagate=False))
         real = os.replace  # noqa: TID251 -- to watch it
         stack.enter_context(patch.object(os, "replace", lambda *a: world.replace(real, *a)))
+        if world.studio:
+            stack.enter_context(world.studio.watching())
         await asyncio.wait(
             [world.process.spawn(world.run()), record.failure], return_when=asyncio.FIRST_COMPLETED
         )

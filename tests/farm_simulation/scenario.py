@@ -68,14 +68,25 @@ class Step(NamedTuple):
         return " ".join(str(one) for one in (self.kind, self.target, self.value, at) if one)
 
 
+class Drive(NamedTuple):
+    """Where an artist's project is. `is_coarse`: its files' times have no fractions."""
+
+    is_shared: bool
+    is_coarse: bool
+    has_hard_links: bool
+
+
 class Scenario(NamedTuple):
+    """`drive`: only in the runs of `artist_scenario`."""
+
     seed: int
     machines: tuple[Hardware, ...]
     steps: tuple[Step, ...]
+    drive: Drive | None = None
 
     def __str__(self):
         steps = (f"  after {one.wait_s:g} s: {one}" for one in self.steps)
-        return "\n".join((*(f"  {one}" for one in self.machines), *steps))
+        return "\n".join((*(f"  {one}" for one in (*self.machines, self.drive) if one), *steps))
 
 
 def jobs_of(target: str) -> list[str]:

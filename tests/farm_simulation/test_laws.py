@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.farm_simulation.artist_scenario import FIRST_SEED
 from tests.sweeps import LONG
 
 SEEDS = 250 if LONG else 25  # of each half
@@ -24,6 +25,16 @@ RARE_STATES = (
     "jobs that end with kept frames",
     "requests by a call back",
 )
+RARE_STATES_WITH_AN_ARTIST = (
+    "changes between two calls of a node",
+    "kills between two calls of a node",
+    "files that two machines save at once",
+    "fixes in a shared folder",
+    "fixes that keep a retouch",
+    "reverts that set files aside",
+    "projects that were moved or copied",
+    "runs in which nobody changes a file",
+)
 
 
 @pytest.mark.parametrize("half", [0, 1])
@@ -31,6 +42,12 @@ def test_the_laws_hold_when_machines_come_and_go(half):
     output = _simulate("--first", 1 + half * SEEDS, "--seeds", SEEDS, "--counts")
     assert f"{SEEDS} seeds, 0 failed" in output
     assert [one for one in RARE_STATES if one not in output] == []
+
+
+def test_nothing_is_lost_that_an_artist_has_made():
+    output = _simulate("--first", FIRST_SEED, "--seeds", SEEDS, "--counts")
+    assert f"{SEEDS} seeds, 0 failed" in output
+    assert [one for one in RARE_STATES_WITH_AN_ARTIST if one not in output] == []
 
 
 def test_the_folder_gets_the_picture_that_counts_after_rare_merges():
@@ -42,8 +59,9 @@ def test_each_fault_that_is_put_back_breaks_its_law():
     assert "found by seed" in _simulate("--mutants")
 
 
-def test_a_seed_gives_the_same_run_whatever_has_run_before():
-    first, other, again = re.findall(r"trace (\w+)", _simulate("--seed", 8, 9, 8))
+@pytest.mark.parametrize("seed", [8, FIRST_SEED + 3])
+def test_a_seed_gives_the_same_run_whatever_has_run_before(seed):
+    first, other, again = re.findall(r"trace (\w+)", _simulate("--seed", seed, seed + 1, seed))
     assert first == again != other
 
 

@@ -6,6 +6,7 @@ import asyncio
 import hashlib
 from contextlib import suppress
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from msgspec import json, structs
 
@@ -20,9 +21,11 @@ from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices.remarks import KEPT_DIFFERS
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
+from flamenco_p2p.system import drives
 from flamenco_p2p.wire.files.transferred_files import ResultFile
 from flamenco_p2p.wire.tasks import BatchResult, TaskUpdate
 from tests.farm_simulation.keeping import finds_difference
+from tests.farm_simulation.shared_folder import save_staged
 from tests.farm_simulation.stand_ins import store_blob
 from tests.farm_simulation.virtual_time import now_s
 
@@ -49,6 +52,7 @@ class Run:
     work: asyncio.Task | None = None
     finished: list[tuple[ResultFile, ...]] = field(default_factory=list)
     notices: dict[int, tuple[Notice, ...]] = field(default_factory=dict)  # by index of `finished`
+    outputs: tuple[str, ...] = ()  # what it has saved in a shared folder
     end: dict | None = None  # its last report, if it has finished nothing
 
 
@@ -168,7 +172,7 @@ class Worker:
         )  # fmt: skip
         self._record.counts["batches"] += bool(batch)
         fields = {"task_status": TaskStatus.COMPLETED, "files": run.finished[0], "batch": batch}
-        fields["notices"] = run.notices.get(0, ())
+        fields |= {"notices": run.notices.get(0, ()), "outputs": run.outputs}
         self._machine.outbox.append((run.task, fields))
         await self._flush_outbox()
 
@@ -182,6 +186,9 @@ class Worker:
 
     async def _work(self, run):
         task, job = run.task, self._record.job(run.task.task.job)
+        if task.checkout is None:
+            await self._work_in_shared_folder(run, job)
+            return
         try:
             inputs = await self._fetch(task)
         except FarmError as error:
@@ -212,6 +219,27 @@ class Worker:
                     run.notices[len(run.finished)] = (Notice(KEPT_DIFFERS),)
             run.finished.append(tuple(file for _, file in made))
 
+    async def _work_in_shared_folder(self, run, job):
+        """Its tasks have one file each."""
+        task = run.task
+        if task.type == "ffmpeg":
+            frame, target = None, Path(_video_path(task))
+        else:
+            (frame,) = parse_frames(task.frames)
+            target = job.folder / frame_path(job, frame)
+        await asyncio.sleep(self._hardware.frame_s)
+        if frame is None or job.plan.overwrites or not await drives.run(target, target.exists):
+            picture, content = self._record.new_picture(job, frame, None, self._node.name)
+            self._record.say(self._node.name, f"saves {picture}")
+            try:
+                await drives.run(target, save_staged, target, content, f"{job.name} {frame}")
+            except FileNotFoundError:  # the project has moved
+                job.has_failed = True
+                run.end = {"task_status": TaskStatus.FAILED, "activity": "Cannot save"}
+                return
+            run.outputs = (str(target),)
+        run.finished.append(())
+
     async def _fetch(self, task):
         """Download what `LocalTaskFiles.open` does; return the results that the task uses."""
         files, job = self._node.transfers.task_files, task.task.job
@@ -229,12 +257,11 @@ class Worker:
         return results
 
     def _make_video(self, job, task, inputs):
-        (command,) = json.decode(task.commands)
-        path = command["parameters"]["outputFile"].removeprefix("{outputs}/")
-        video, file = self._make(job, None, None, path)
+        video, file = self._make(job, None, None, _video_path(task).removeprefix("{outputs}/"))
         for path, blob in inputs.items():
             if path.endswith(".png"):
-                video.shows[path] = self._record.pictures[self._node.blobs.read(blob, 0, blob.size)]
+                content = self._node.blobs.read(blob, 0, blob.size)
+                video.shows[path] = self._record.pictures.get(content)  # None for a retouch
         return file
 
     def _make(self, job, frame, samples, path):
@@ -244,6 +271,11 @@ class Worker:
         store_blob(self._node.blobs, file.blob, content)
         self._record.say(self._node.name, f"has made {picture}")
         return picture, ResultFile(path=file.path, sha=file.sha, size=file.size)
+
+
+def _video_path(task):
+    (command,) = json.decode(task.commands)
+    return command["parameters"]["outputFile"]
 
 
 async def _with_commands(dispatch, task, worker):
