@@ -34,12 +34,11 @@ def make_folder(folder: Path, *, beside: bool = False) -> None:
     `beside`: put the mark next to the folder, because all files in it count as results. Raises
     `FileExistsError` if somebody else's things have this name, or another `OSError`.
     """
-    if not is_own(folder):
-        if os.path.lexists(folder) and not _is_empty(folder):
-            raise FileExistsError(errno.EEXIST, "flamenco-p2p has not made it", str(folder))
-        folder.mkdir(parents=True, exist_ok=True)
+    if os.path.lexists(folder) and not (is_own(folder) or _is_empty(folder)):
+        raise FileExistsError(errno.EEXIST, "flamenco-p2p has not made it", str(folder))
+    folder.mkdir(parents=True, exist_ok=True)
+    if not _read_mark(folder):
         mark_folder(folder, beside=beside)
-    folder.mkdir(exist_ok=True)
 
 
 def mark_folder(folder: Path, *, beside: bool = False) -> None:
@@ -72,19 +71,14 @@ def is_own(folder: Path) -> bool:
     if is_link(folder):
         return False
     if (lines := _read_mark(folder)) is not None:
-        return lines[:1] in ([], [folder.name])  # scripts and power failures leave it empty
+        return lines[0] == folder.name if lines else _names_in(folder) == {MARK}  # after a kill
     return os.path.lexists(mark_beside(folder)) and not os.path.isfile(folder)  # noqa: PTH113 -- never raises
 
 
 def own_folders_in(parent: Path) -> list[Path]:
     """Return the marked folders in a folder, also those of which only the mark is left."""
-    try:
-        names = {path.name for path in parent.iterdir()}
-    except OSError:
-        return []
-    marked = {
-        name[1:].removesuffix(MARK) if name.endswith(MARK) else name for name in names - {MARK}
-    }
+    names = (_names_in(parent) or set()) - {MARK}
+    marked = {name[1:].removesuffix(MARK) if name.endswith(MARK) else name for name in names}
     return [parent / name for name in sorted(marked) if name and is_own(parent / name)]
 
 
@@ -121,11 +115,25 @@ def delete_tree(
 
 def delete_files(folder: Path, files: Collection[Path]) -> None:
     """Delete files by their relative paths, and the folders that this empties. Raises `OSError`."""
-    contents = _listed_contents(folder, files)
-    _delete_each(contents.paths)
-    for each in contents.folders:
-        with suppress(OSError):  # it has other files
-            each.rmdir()
+    delete_paths(_listed_contents(folder, files))
+
+
+def delete_bytecode(folder: Path, files: Collection[Path]) -> None:
+    """Delete what Python has compiled from these files. Raises `OSError`."""
+    paths, folders = _listed_contents(folder, files)
+    compiled = [path for path in paths if path.parent.name == BYTECODE]
+    delete_paths(Contents(compiled, [one for one in folders if one.name == BYTECODE]))
+
+
+def delete_paths(contents: Contents) -> None:
+    """Delete single files, and then the folders that are empty. Raises the first `OSError`."""
+    try:
+        _delete_each(path for path in contents.paths if not path.is_dir())
+    finally:
+        for folder in contents.folders:
+            with suppress(OSError):  # it has other files
+                if not is_link(folder):
+                    folder.rmdir()
 
 
 def contents_of(folder: Path) -> Contents:
@@ -145,11 +153,15 @@ def _read_mark(folder: Path) -> list[str] | None:
         return None
 
 
-def _is_empty(folder: Path) -> bool:
+def _names_in(folder: Path) -> set[str] | None:
     try:
-        return not is_link(folder) and not any(folder.iterdir())
+        return {path.name for path in folder.iterdir()}
     except OSError:
-        return False
+        return None
+
+
+def _is_empty(folder: Path) -> bool:
+    return not is_link(folder) and _names_in(folder) == set()
 
 
 def _is_wholly_own(folder: Path) -> bool:
@@ -209,7 +221,7 @@ def _delete_each(paths: Iterable[Path]) -> None:
     for path in paths:
         try:
             if path.is_dir() and not is_link(path):
-                shutil.rmtree(path, onerror=retry)
+                shutil.rmtree(path, onerror=retry)  # noqa: TID251 -- the one place
             else:
                 path.unlink(missing_ok=True)
         except OSError as error:
