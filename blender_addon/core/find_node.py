@@ -14,7 +14,13 @@ from pathlib import Path
 from typing import Any
 
 from flamenco_p2p.system.blender_variables import save_start_script
-from flamenco_p2p.system.node_search import NODE_FILE, read_address, read_token, usual_folders
+from flamenco_p2p.system.node_search import (
+    NODE_FILE,
+    data_folder_in,
+    read_address,
+    read_token,
+    usual_folders,
+)
 
 PROGRAM = "flamenco-p2p"
 ORIGIN = Path(__file__).with_name("origin.json")  # in the add-on that a node has handed out
@@ -72,10 +78,10 @@ def recorded_program(environ: Mapping[str, str]) -> tuple[str, ...]:
 def data_folders(environ: Mapping[str, str] = os.environ) -> Iterator[Path]:
     """Yield the possible data folders of this machine's node, the likeliest first."""
     if named := environ.get(DATA_DIR):
-        yield Path(named)
+        yield data_folder_in(Path(named))
         return
     if installed_by := origin().get("data_dir"):
-        yield Path(installed_by)
+        yield data_folder_in(Path(installed_by))
     yield from usual_folders(environ)
 
 

@@ -28,9 +28,17 @@ from flamenco_p2p.farm.errors import Conflict, InternalError, Refused
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
 from flamenco_p2p.rules.files import network_filesystems
 from flamenco_p2p.rules.files.network_filesystems import Mount, network_filesystem
+from flamenco_p2p.rules.files.own_names import is_former_tree
 from flamenco_p2p.system import disk, node_search
-from flamenco_p2p.system.node_search import ADDRESS_FILE, OWN_FOLDER, TOKEN_FILE, machine_id
+from flamenco_p2p.system.node_search import (
+    ADDRESS_FILE,
+    DATA_MARK,
+    OWN_FOLDER,
+    TOKEN_FILE,
+    machine_id,
+)
 from flamenco_p2p.system.node_search import NODE_FILE as NODE_FILE
+from flamenco_p2p.system.own_folders import is_link, mark_folder
 from flamenco_p2p.system.tools import runs_on, user_id
 
 PROGRAM_FILE = "program"
@@ -97,6 +105,8 @@ class DataFolder:
             )
         path.mkdir(parents=True, exist_ok=True)
         _refuse_foreign_owner(path)
+        if not node_search.is_former_data_folder(path):  # there, an older node may be running
+            mark_data_folder(path)
         self.path, self._place = path, _real(path)
         self._has_stable_inodes = network_filesystems.has_stable_inodes(self._place, mounts)
         self._lock = (path / LOCK_FILE).open("a+b")
@@ -117,6 +127,7 @@ class DataFolder:
             )
         try:
             self._check_format()
+            mark_data_folder(path)
         except BaseException:
             disk.unlock(self._lock)
             raise
@@ -230,6 +241,18 @@ class DataFolder:
             with suppress(OSError):  # `stop` may be reading it, which Windows minds
                 disk.delete_file(self.path / name)
         disk.unlock(self._lock)
+
+
+def mark_data_folder(folder: Path) -> None:
+    """Record that a folder is a node's; first mark the trees that an earlier version has made."""
+    if (folder / DATA_MARK).exists():
+        return
+    with suppress(OSError):  # the node also starts on a full disk, and tries again next time
+        if node_search.is_former_data_folder(folder):
+            for tree in (*folder.glob("work/*/*"), *folder.glob("programs/*")):
+                if is_former_tree(tree.relative_to(folder).as_posix()) and not is_link(tree):
+                    mark_folder(tree, beside=tree.parent.name == "outputs")
+        (folder / DATA_MARK).touch()
 
 
 def read_node_id(folder: Path) -> str:

@@ -15,6 +15,7 @@ import pytest
 import zstandard
 
 from flamenco_p2p import __version__
+from flamenco_p2p.system.node_search import DATA_MARK
 from tests.integration.terminal import LIMIT_S, ORRERY, Farm, read_until
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
@@ -88,6 +89,7 @@ def test_a_node_reports_wrong_settings_and_starts(stopped: Farm) -> None:
 
 def test_without_a_node_commands_say_how_to_start_one(stopped: Farm) -> None:
     stopped.data_dir.mkdir()
+    (stopped.data_dir / DATA_MARK).touch()
     (stopped.data_dir / "address").write_text("http://127.0.0.1:1\n")
     for arguments in (("jobs",), ("status",), ECHO, ("cancel", "last"), ("log", "last")):
         output = stopped.run(*arguments, expect=2).stderr

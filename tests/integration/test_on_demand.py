@@ -18,6 +18,7 @@ import yaml
 from aiohttp import web
 
 from flamenco_p2p.features.provider.temporary_node import wait_for_warning
+from flamenco_p2p.system.node_search import DATA_MARK
 from tests.forked_nodes import start_process
 from tests.integration.api.requests import eventually
 from tests.integration.running import ROOT
@@ -189,7 +190,8 @@ def test_a_useless_or_harmful_start_is_refused(
 ) -> None:
     terminal = Terminal(tmp_path)
     terminal.data_dir.mkdir()
-    (terminal.data_dir / "farm.db").touch()
+    for name in (DATA_MARK, "farm.db"):
+        (terminal.data_dir / name).touch()
     assert why in terminal.run("--host", "127.0.0.1", "--no-discovery", *options, expect=2).stderr
 
 

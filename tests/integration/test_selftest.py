@@ -15,6 +15,7 @@ from flamenco_p2p.cli import selftest
 from flamenco_p2p.cli.selftest_report import STEPS
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.doctor import DoctorFacts
+from flamenco_p2p.system.node_search import DATA_MARK
 from flamenco_p2p.worker.programs import Programs
 from tests.integration.terminal import Farm
 
@@ -73,6 +74,7 @@ def test_the_report_of_a_problem_says_why_the_own_node_does_not_run(
 
     monkeypatch.setattr(selftest, "find_programs", nothing)
     (stopped.data_dir / "logs").mkdir(parents=True)
+    (stopped.data_dir / DATA_MARK).touch()
     (stopped.data_dir / "flamenco-p2p.toml").write_text("discovery = false")
     (stopped.data_dir / "logs" / "node.log").write_bytes(b"ERROR cannot bind 10.1.2.3 \xff\n")
     stopped.run("selftest", "--with-node", "--report", "report.txt", expect=1)

@@ -31,6 +31,7 @@ from flamenco_p2p.cli.submission import Terminal
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import PREFIX
+from flamenco_p2p.data_folder import mark_data_folder
 from flamenco_p2p.distribution.installation import program_command
 from flamenco_p2p.farm.errors import FarmError, InternalError, Refused
 from flamenco_p2p.farm.text import is_or_has
@@ -38,7 +39,7 @@ from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.job_builder import JobRequest, Scene
 from flamenco_p2p.library.submission import Submitted
 from flamenco_p2p.rules.frames.frame_ranges import count_frames
-from flamenco_p2p.system.node_search import ADDRESS_FILE, read_address
+from flamenco_p2p.system.node_search import ADDRESS_FILE, data_folder_in, read_address
 from flamenco_p2p.wire.farm_info import Cluster
 from flamenco_p2p.worker.process import folder_of_this_process
 from flamenco_p2p.worker.programs import (
@@ -205,7 +206,7 @@ class DemoNode:
         cls, name: str, folder: Path, *options: str, settings: Mapping[str, str] = {}
     ) -> Self:
         """Start or restart a node. `settings`: further environment variables."""
-        data_dir = folder / name
+        data_dir = await asyncio.to_thread(data_folder_in, folder / name)
         environ = {key: text for key, text in os.environ.items() if not key.startswith(PREFIX)}
         with await asyncio.to_thread(_open_output, data_dir) as output:
             process = await asyncio.create_subprocess_exec(
@@ -263,6 +264,7 @@ class DemoNode:
 def _open_output(data_dir: Path) -> BinaryIO:
     """Prepare the data folder for a start: a killed node leaves its address there. Blocks."""
     data_dir.mkdir(exist_ok=True)
+    mark_data_folder(data_dir)
     (data_dir / ADDRESS_FILE).unlink(missing_ok=True)
     return (data_dir / _OUTPUT).open("ab")
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
 
-from flamenco_p2p.system.node_search import read_address, read_token, usual_folders
+from flamenco_p2p.system.node_search import data_folder_in, read_address, read_token, usual_folders
 
 _LIMIT_S: Final = 1.0
 _RENDERS_NOTHING_HERE: Final = frozenset(
@@ -32,7 +32,7 @@ def announce_early(arguments: Sequence[str], data_dir: Path | None) -> None:
     if _RENDERS_NOTHING_HERE.isdisjoint(word.partition("=")[0] for word in arguments):
         for word in arguments:
             if word.lower().endswith(".blend") and "=" not in word:
-                folders = [data_dir] if data_dir else usual_folders(os.environ)
+                folders = [data_folder_in(data_dir)] if data_dir else usual_folders(os.environ)
                 if running := next(filter(read_address, folders), None):
                     _announce(running, Path(word))
                 return

@@ -11,6 +11,7 @@ import click
 
 from flamenco_p2p.data_folder import default_folder
 from flamenco_p2p.library.target import TargetNode, local_node_token
+from flamenco_p2p.system.node_search import data_folder_in
 
 __all__ = ["TargetNode", "local_node_token"]  # commands import them with the options
 
@@ -21,7 +22,7 @@ Command = TypeVar("Command", bound=Callable[..., Any])
 
 def _store_option(context: click.Context, parameter: click.Parameter, value: Any) -> None:
     if value is not None:
-        stored = value.absolute() if isinstance(value, Path) else value
+        stored = data_folder_in(value.absolute()) if isinstance(value, Path) else value
         context.meta[f"{_CONTEXT_KEY_PREFIX}{parameter.name}"] = stored
 
 

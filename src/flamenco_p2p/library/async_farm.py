@@ -22,6 +22,7 @@ from flamenco_p2p.library.lookup import find_job_or_deleted
 from flamenco_p2p.library.members import Event, Members, all_events
 from flamenco_p2p.library.script_submission import Choices, SubmitOptions
 from flamenco_p2p.library.target import TargetNode
+from flamenco_p2p.system.node_search import data_folder_in
 
 T = TypeVar("T")
 
@@ -54,7 +55,9 @@ class AsyncFarm:
             address = os.environ.get("FLAMENCO_P2P_MANAGER")
         named = data_dir or os.environ.get("FLAMENCO_P2P_DATA_DIR")
         folder = (
-            Path(arguments.path_text("data_dir", named)).absolute() if named else default_folder()
+            data_folder_in(Path(arguments.path_text("data_dir", named)).absolute())
+            if named
+            else default_folder()
         )
         is_one = isinstance(address, str) or not isinstance(address, Iterable)
         addresses: Iterable[Any] = ([address] if is_one else address) if address else ()

@@ -23,7 +23,51 @@ LEFT_FARMS_FILE = "left-farms"
 UNPACKED_FOLDER = Path("program", "current")
 """In the `user_folder`: the zip that the add-on has brought along, and its content."""
 FOR_ADDON = "_FLAMENCO_P2P_FOR_ADDON"  # a variable: the add-on runs this command
+DATA_MARK = ".flamenco-p2p-node"
+"""It makes a folder a node's data folder."""
+SUBFOLDER = "flamenco-p2p-data"
 _NAME_DIGITS = 12
+_FORMER_MARKS = {  # a folder of a version without the mark has one of these files and contents
+    NODE_FILE: b'"private_key"',
+    f"{NODE_FILE}.old": b'"private_key"',
+    "program": b'"flamenco_p2p.cli"',
+    "raft.db": b"SQLite format 3",
+}
+_BEFORE_THE_FIRST_START = frozenset(
+    (
+        *("flamenco-p2p.toml", "job-types", "hooks"),  # people prepare these for a node
+        *("addons-to-copy.json", "start-scripts", "logs/last-failure.txt"),  # commands write these
+        *("lost+found", ".DS_Store", "desktop.ini", "Thumbs.db"),  # systems make these
+    )
+)
+
+
+def data_folder_in(named: Path) -> Path:
+    """Return the data folder for a path that a person has named.
+
+    A folder that has other things does not become the node's: the node uses a subfolder of it.
+    """
+    try:
+        if (named / DATA_MARK).exists():
+            return named
+        names = {path.name for path in named.iterdir()}
+    except OSError:  # it is new, or the node will say what is wrong with it
+        return named
+    if "logs" in names:
+        names = names - {"logs"} | {f"logs/{path.name}" for path in named.glob("logs/*")}
+    is_free = DATA_MARK in names or names <= _BEFORE_THE_FIRST_START
+    if is_free or is_former_data_folder(named) or named in usual_folders(os.environ):
+        return named
+    return data_folder_in(named / SUBFOLDER)
+
+
+def is_former_data_folder(folder: Path) -> bool:
+    """Return whether a node has used a folder, also one of a version that left no mark."""
+    for name, content in _FORMER_MARKS.items():
+        with suppress(OSError), (folder / name).open("rb") as file:
+            if content in file.read(4096):
+                return True
+    return read_address(folder) is not None and read_token(folder) is not None
 
 
 def read_address(folder: Path) -> str | None:

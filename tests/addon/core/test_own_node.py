@@ -20,7 +20,7 @@ from blender_addon.core.own_node import NO_DOWNLOAD, read_setup, start_node
 from flamenco_p2p.distribution.addon_notes import note_origin, noted_paths, program_from_addon
 from flamenco_p2p.farm.versions import version_key
 from flamenco_p2p.system.blender_variables import remembered_blenders
-from flamenco_p2p.system.node_search import LEFT_FARMS_FILE, user_folder
+from flamenco_p2p.system.node_search import DATA_MARK, LEFT_FARMS_FILE, user_folder
 from flamenco_p2p.worker.programs import blender_candidates
 
 pytestmark = pytest.mark.linux
@@ -120,6 +120,7 @@ def test_no_update_is_offered_to_a_node_that_a_neighbour_has_updated(home, monke
     click()
     carry("0.4.0")
     (home / "data/updates").mkdir(parents=True)
+    (home / "data" / DATA_MARK).touch()
     for version, is_outdated in (("0.3.5", True), ("0.5.0", False)):
         state = {"current": {"version": version, "committed_s": 1}}
         (home / "data/updates/state.json").write_text(json.dumps(state))
@@ -173,7 +174,8 @@ def test_a_node_is_told_to_join_until_it_has_left_its_farm(home, monkeypatch) ->
     monkeypatch.setenv("FLAMENCO_P2P_DATA_DIR", str(home))
     carry("0.3.0")
     click(farm="http://10.0.0.7:8080/as/secret")
-    (home / "node.json").touch()
+    for name in (DATA_MARK, "node.json"):
+        (home / name).touch()
     click(farm="http://10.0.0.7:8080")
     (home / LEFT_FARMS_FILE).touch()
     click(farm="http://10.0.0.7:8080")

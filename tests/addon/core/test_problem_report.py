@@ -17,7 +17,7 @@ from blender_addon.core.errors import FarmError
 from blender_addon.core.own_node import start_node
 from blender_addon.core.problem_report import make_report
 from blender_addon.core.watch import View
-from flamenco_p2p.system.node_search import NODE_FILE
+from flamenco_p2p.system.node_search import DATA_MARK, NODE_FILE
 
 SELFTEST = """
 import pathlib, sys
@@ -36,6 +36,7 @@ def environ(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
     monkeypatch.setattr(errors, "tracebacks", deque())
     (tmp_path / "data" / "logs").mkdir(parents=True)
     (tmp_path / "data" / NODE_FILE).write_text("{}")
+    (tmp_path / "data" / DATA_MARK).touch()
     (tmp_path / "data" / "logs" / "node.log").write_text("BOX-2 calls from 10.0.0.7")
     return {"FLAMENCO_P2P_DATA_DIR": str(tmp_path / "data"), "PATH": ""}
 

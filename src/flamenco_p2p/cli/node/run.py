@@ -26,6 +26,7 @@ from flamenco_p2p.cli.output import print_line, print_lines, print_note
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
 from flamenco_p2p.config import (
     ALL_INTERFACES,
+    FILE_NAME,
     Config,
     load_config,
     secrets_withheld,
@@ -50,11 +51,12 @@ from flamenco_p2p.features.software import supervisor
 from flamenco_p2p.features.software.updates import delete_unused_builds, read_state
 from flamenco_p2p.library.target import NodeNotResponding
 from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
+from flamenco_p2p.rules.files.own_names import DATA_FOLDER
 from flamenco_p2p.rules.units import describe_duration, parse_duration
 from flamenco_p2p.system import disk, networks, resources
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.errors import is_disk_full
-from flamenco_p2p.system.node_search import OWN_FOLDER, read_address
+from flamenco_p2p.system.node_search import OWN_FOLDER, SUBFOLDER, data_folder_in, read_address
 from flamenco_p2p.system.tools import continue_without_window
 
 if TYPE_CHECKING:
@@ -66,6 +68,7 @@ MAX_FAILED_STARTS = 3
 EXIT_NO_FARM = 69  # `EX_UNAVAILABLE`: a temporary node could not work for the farm
 STABLE_AFTER_S = 10 * 60.0
 _FARM_WAIT_S = 15.0
+_TEMPORARY_MARK = "temporary"
 _OTHER_START_S = 60.0
 _ANSWER_S = 12.0  # a node that starts may hold a request for ten seconds
 
@@ -247,6 +250,8 @@ def _run_with_restarts(start: _Start, *, open_page: bool, is_supervised: bool) -
 def open_data_folder(data_dir: Path) -> Iterator[DataFolder]:
     """Lock the data folder, and create its settings file if missing. Raises `Refused`."""
     try:
+        _check_new_subfolder(data_dir)
+        _refuse_folders_with_names_of_files(data_dir)
         DiskReserve(data_dir).make_room_for_start()
         adopt_data_folder(data_dir)
         folder = DataFolder(data_dir)
@@ -262,6 +267,33 @@ def open_data_folder(data_dir: Path) -> Iterator[DataFolder]:
         raise
     finally:
         folder.release()
+
+
+def _check_new_subfolder(data_dir: Path) -> None:
+    """Say that the node avoids the named folder. Raises `Refused` rather than ignore settings."""
+    named = data_dir.parent
+    if data_dir.name != SUBFOLDER or (data_dir / FILE_NAME).exists():
+        return
+    if data_folder_in(named) != data_dir:  # a person has chosen this name
+        return
+    if (named / FILE_NAME).is_file():
+        raise Refused(
+            f"The folder {named} has other files besides the node's settings.",
+            remedy=f"Create the folder {data_dir}, and move {FILE_NAME} into it.",
+        )
+    print_note(f"Note: the node keeps its data apart from other files, in {data_dir}.")
+    if (named / "job-types").is_dir():
+        print_note("Note: move the folder job-types there, if the node should offer its job types.")
+
+
+def _refuse_folders_with_names_of_files(data_dir: Path) -> None:
+    """The node would take such a folder for one of its marks, or fail to replace it."""
+    for path in data_dir.glob("*"):
+        if path.name != _TEMPORARY_MARK and DATA_FOLDER.has_file(path.name) and path.is_dir():
+            raise Refused(
+                f"The node needs the name of the folder {path} for a file of its own.",
+                remedy="Rename that folder, or move it out of the data folder.",
+            )
 
 
 def adopt_data_folder(folder: Path) -> None:
@@ -289,14 +321,16 @@ def _is_in_use(folder: Path) -> bool:
 
 def check_temporary(config: Config, flags: Mapping[str, Any], data_dir: Path) -> None:
     """Refuse a temporary node that could not work, or would harm a farm; else mark its folder."""
-    mark = data_dir / "temporary"
+    mark = data_dir / _TEMPORARY_MARK
+    is_marked = mark.is_file() and not mark.stat().st_size  # else it is a person's
     if not config.temporary:
         if flags.get("leave_after") or flags.get("warning_url"):
             raise Refused(
                 "--leave-after and --warning-url are for temporary nodes.",
                 remedy="Add --temporary.",
             )
-        mark.unlink(missing_ok=True)
+        if is_marked:
+            mark.unlink()
         return
     if not config.worker:
         raise Refused(
@@ -308,7 +342,7 @@ def check_temporary(config: Config, flags: Mapping[str, Any], data_dir: Path) ->
             "A temporary node needs a farm to join.",
             remedy="Name one of its machines with --join HOST, and leave out --solo.",
         )
-    if (data_dir / "farm.db").exists() and not mark.exists():
+    if (data_dir / "farm.db").exists() and not is_marked:
         raise Refused(  # the farm may count on its vote and its copies
             f"The data folder {data_dir} belongs to a permanent node.",
             remedy="Give the temporary one a folder of its own with --data-dir.",

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from flamenco_p2p.cli.hints import data_dir_in, started_as
 from flamenco_p2p.cli.interrupts import STOP_SIGNALS
 from flamenco_p2p.data_folder import default_folder
+from flamenco_p2p.system.node_search import data_folder_in
 
 
 def run_current_version(arguments: Sequence[str]) -> None:
@@ -20,7 +21,8 @@ def run_current_version(arguments: Sequence[str]) -> None:
     """
     if "uninstall" in arguments:  # it deletes that version
         return
-    data_dir = data_dir_in(arguments) or default_folder()
+    named = data_dir_in(arguments)
+    data_dir = default_folder() if named is None else data_folder_in(named)
     if not (data_dir / "updates").is_dir():
         return
     from flamenco_p2p.features.software import updates  # few machines need it
