@@ -1,6 +1,7 @@
 ; Installs the folder PROGRAM for one user. Only the firewall rule needs an administrator.
 Target amd64-unicode
 !include "FileFunc.nsh"
+!include "LogicLib.nsh"
 !include "MUI2.nsh"
 !include "WordFunc.nsh"
 
@@ -27,7 +28,9 @@ VIAddVersionKey "LegalCopyright" "GPL-3.0-or-later"
 !insertmacro MUI_LANGUAGE "English"
 
 ; The program installs itself from this folder.
-!define UNPACKED "$INSTDIR.unpacked"
+Var Unpacked
+; The file by which the program knows its folders; see system/own_folders.py.
+!define MARK ".made-by-flamenco-p2p"
 !define UNINSTALL "Software\Microsoft\Windows\CurrentVersion\Uninstall\flamenco-p2p"
 ; This folder is on every user's PATH.
 !define COMMAND "$LOCALAPPDATA\Microsoft\WindowsApps\flamenco-p2p.cmd"
@@ -47,14 +50,91 @@ VIAddVersionKey "LegalCopyright" "GPL-3.0-or-later"
     "flamenco-p2p is running. Press Quit on its page, or close its window. Then click Retry." /SD IDCANCEL IDRETRY again
   Abort "flamenco-p2p is running."
   gone:
-  RMDir /r "$INSTDIR\python"
 !macroend
 
+; Deletes a scratch folder of an installer, and no other folder of its name.
+!macro DeleteMarked FOLDER
+  ${If} ${FileExists} "${FOLDER}\${MARK}"
+    RMDir /r "${FOLDER}"
+  ${EndIf}
+!macroend
+
+; Sets $R2 to 1 if the folder $R1 in $INSTDIR is a link or lies behind one, else to 0.
+Function un.IsBehindLink
+  StrCpy $R2 0
+  StrCpy $R3 $R1
+  ${DoWhile} $R3 != ""
+    System::Call 'kernel32::GetFileAttributesW(w "$INSTDIR\$R3") i .R4'
+    ${If} $R4 <> -1
+      IntOp $R4 $R4 & 0x400 ; FILE_ATTRIBUTE_REPARSE_POINT
+      ${IfThen} $R4 <> 0 ${|} StrCpy $R2 1 ${|}
+    ${EndIf}
+    ${GetParent} $R3 $R3
+  ${Loop}
+FunctionEnd
+
+; Deletes the bytecode in the folder $R1 of $INSTDIR, and the folders that are empty then.
+Function un.TidyFolder
+  ${IfThen} $R2 = 1 ${|} Return ${|}
+  StrCpy $R5 $R1
+  StrCpy $R1 "$R1\__pycache__"
+  Call un.IsBehindLink
+  ${If} $R2 = 0
+    Delete "$INSTDIR\$R1\*.pyc*"
+    RMDir "$INSTDIR\$R1"
+  ${EndIf}
+  ${DoWhile} $R5 != ""
+    RMDir "$INSTDIR\$R5"
+    ${GetParent} $R5 $R5
+  ${Loop}
+FunctionEnd
+
+; Deletes the files that the installer has listed. The folder may have people's files, too.
+Function un.DeleteListedFiles
+  ClearErrors
+  FileOpen $R9 "$INSTDIR\${MARK}" r
+  ${IfThen} ${Errors} ${|} Return ${|}
+  FileRead $R9 $R0 ; the folder's name
+  StrCpy $R1 ""
+  StrCpy $R2 0
+  SetDetailsPrint none
+  ${Do}
+    FileRead $R9 $R0
+    ${IfThen} $R0 == "" ${|} ${ExitDo} ${|}
+    StrCpy $R0 $R0 -1 ; without the line's end
+    ${WordReplace} $R0 "/" "\" "+" $R0
+    ${GetParent} $R0 $R8
+    ${If} $R8 != $R1
+      Call un.TidyFolder
+      StrCpy $R1 $R8
+      Call un.IsBehindLink
+    ${EndIf}
+    ${If} $R2 = 0
+    ${AndIf} $R0 != "${MARK}"
+      Delete "$INSTDIR\$R0"
+    ${EndIf}
+  ${Loop}
+  Call un.TidyFolder
+  SetDetailsPrint both
+  FileClose $R9
+  Delete "$INSTDIR\${MARK}"
+FunctionEnd
+
 Section
-  RMDir /r "${UNPACKED}"
-  SetOutPath "${UNPACKED}"
+  StrCpy $Unpacked "$INSTDIR.unpacked"
+  ${Do}
+    !insertmacro DeleteMarked "$Unpacked"
+    ${IfNot} ${FileExists} "$Unpacked"
+      ${ExitDo}
+    ${EndIf}
+    StrCpy $Unpacked "$Unpacked-new"
+  ${Loop}
+  SetOutPath "$Unpacked"
+  FileOpen $0 "$Unpacked\${MARK}" w
+  FileClose $0
   File /r "${PROGRAM}/*.*"
-  CopyFiles /SILENT "$EXEPATH" "${UNPACKED}\${NAME}" ; offered to other machines at /get
+  WriteUninstaller "$Unpacked\uninstall.exe"
+  CopyFiles /SILENT "$EXEPATH" "$Unpacked\${NAME}" ; offered to other machines at /get
   SetOutPath "$TEMP" ; a working folder cannot be deleted
   StrCpy $2 ""
   ClearErrors
@@ -64,8 +144,8 @@ Section
   StrCpy $2 "--allow-older"
   install:
   DetailPrint "Installing. This can take a minute."
-  nsExec::ExecToStack '"${UNPACKED}\python\python.exe" -P -m flamenco_p2p.cli install-unpacked $2 \
-    "${UNPACKED}" "$INSTDIR"'
+  nsExec::ExecToStack '"$Unpacked\python\python.exe" -P -m flamenco_p2p.cli install-unpacked $2 \
+    "$Unpacked" "$INSTDIR"'
   Pop $0 ; the exit status
   Pop $1 ; the message
   StrCmp $0 "0" installed
@@ -80,12 +160,11 @@ Section
   failed:
   MessageBox MB_RETRYCANCEL|MB_ICONEXCLAMATION "$1" /SD IDCANCEL IDRETRY install
   cancel:
-  RMDir /r "${UNPACKED}"
+  !insertmacro DeleteMarked "$Unpacked"
   Abort "$1"
   installed:
-  RMDir /r "${UNPACKED}"
+  !insertmacro DeleteMarked "$Unpacked"
   SetOutPath "$INSTDIR" ; the shortcut's working folder
-  WriteUninstaller "$INSTDIR\uninstall.exe"
   CreateShortCut "$SMPROGRAMS\Render Farm.lnk" "$INSTDIR\Render Farm.exe" "" "$INSTDIR\icon.ico"
   CreateDirectory "$LOCALAPPDATA\Microsoft\WindowsApps"
   FileOpen $0 "${COMMAND}" w
@@ -122,8 +201,9 @@ Section "Uninstall"
   Delete "$SMSTARTUP\flamenco-p2p.cmd"
   Delete "${COMMAND}"
   Delete "$SMPROGRAMS\Render Farm.lnk"
-  RMDir /r "$INSTDIR"
-  RMDir /r "$INSTDIR.new" ; an interrupted installation leaves these two
-  RMDir /r "${UNPACKED}"
+  Call un.DeleteListedFiles
+  RMDir "$INSTDIR"
+  !insertmacro DeleteMarked "$INSTDIR.new" ; an interrupted installation leaves these two
+  !insertmacro DeleteMarked "$INSTDIR.unpacked"
   done:
 SectionEnd

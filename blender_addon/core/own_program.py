@@ -23,10 +23,10 @@ from pathlib import Path
 from flamenco_p2p.distribution.addon_notes import (
     note_addon_folder,
     note_origin,
-    notes_folder,
     program_from_addon,
     programs_folder,
 )
+from flamenco_p2p.distribution.installed_files import delete_versions
 from flamenco_p2p.distribution.program_folder import (
     DOWNLOADS,
     INSTALL_COMMAND,
@@ -37,8 +37,11 @@ from flamenco_p2p.distribution.program_folder import (
     start_command,
 )
 from flamenco_p2p.farm.versions import Rank, version_key
+from flamenco_p2p.rules.files.own_names import USER_FOLDER
+from flamenco_p2p.system import own_files
 from flamenco_p2p.system.blender_variables import as_without_blender
 from flamenco_p2p.system.node_search import FOR_ADDON, UNPACKED_FOLDER, user_folder
+from flamenco_p2p.system.own_folders import delete_tree, make_folder
 from flamenco_p2p.vendor.packaging.version import Version
 
 from . import processes
@@ -153,7 +156,7 @@ def _install_zip(download: Path, environ: Mapping[str, str]) -> None:
     place.parent.mkdir(parents=True, exist_ok=True)
     # On Windows, `mkdtemp` admits only the owner: the administrators, if Blender runs as one.
     work = place.with_name(f"unpacking-{uuid.uuid4().hex[:8]}")
-    work.mkdir()
+    make_folder(work)
     try:
         (new := work / "new").mkdir()
         with zipfile.ZipFile(shutil.copy(download, new)) as archive:
@@ -165,11 +168,11 @@ def _install_zip(download: Path, environ: Mapping[str, str]) -> None:
             raise zipfile.BadZipFile("it has no program")
         _run(command, INSTALL_COMMAND, str(new), str(place), environ=environ)
     finally:
-        shutil.rmtree(work, ignore_errors=True)
+        delete_tree(work, ignore_errors=True)
     for other in place.parent.glob("unpacking-*"):  # another Blender may still install from it
         with suppress(OSError):
             if time.time() - other.stat().st_mtime > ABANDONED_AFTER_S:
-                shutil.rmtree(other)
+                delete_tree(other)
 
 
 def _is_whole(copy: Unpacked) -> bool:
@@ -200,11 +203,9 @@ def remove(environ: Mapping[str, str], *, lose_results: bool) -> None:
             raise NotRemoved("The node was not removed.", str(error)) from error
     folder = programs_folder(environ)
     for _ in range(BUSY_TRIES):  # a program cannot delete itself on Windows
-        shutil.rmtree(folder, ignore_errors=True)
-        if not folder.exists():
-            shutil.rmtree(notes_folder(environ), ignore_errors=True)
-            with suppress(OSError):  # the user's own files stay
-                folder.parent.rmdir()
+        with suppress(OSError):
+            delete_versions(folder)
+            own_files.delete(folder.parent, USER_FOLDER)
             return
         time.sleep(BUSY_PAUSE_S)
     raise FarmError("The node is gone, but its program is in use.", f"Delete {folder} later.")

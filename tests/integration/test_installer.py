@@ -13,9 +13,10 @@ import pytest
 
 from flamenco_p2p.distribution import installer, packing
 from flamenco_p2p.distribution.installation import Installation
+from flamenco_p2p.distribution.installed_files import delete_versions
 from flamenco_p2p.distribution.installer import NewerInstalled, install
-from flamenco_p2p.distribution.packing import read_folder
 from flamenco_p2p.farm.errors import Conflict
+from flamenco_p2p.system.own_folders import MARK
 from tests.software import interrupted_installer
 
 pytestmark = pytest.mark.linux
@@ -33,12 +34,19 @@ def unpack(folder: Path, version: str) -> Path:
         f"flamenco_p2p/only_in_{version}.py": version,
         f"flamenco-p2p-{version}-linux-x86_64": "",
     }
+    files[f"flamenco_p2p-{version}.dist-info/RECORD"] = "\n".join(
+        (*files, f"flamenco_p2p-{version}.dist-info/RECORD")
+    )
     for name, text in files.items():
         path = folder / version / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
         path.chmod(0o755)
     return folder / version
+
+
+def read_folder(folder: Path) -> packing.Files:
+    return packing.read_folder(folder, without=[MARK])
 
 
 def output_of(program: Path) -> str:
@@ -155,3 +163,67 @@ def test_command_and_menu_lead_to_a_new_download_before_it_has_run_a_node(tmp_pa
     assert output_of(start.parents[1]) == output_of(tmp_path / "2.0")
     assert str(start) in old.menu_entry.read_text()
     assert "restart" in done.stderr
+
+
+def write_by_hand(folder: Path, *names: str) -> dict[str, bytes]:
+    for name in names:
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text("made by hand")
+    return dict.fromkeys(names, b"made by hand")
+
+
+@pytest.mark.parametrize("has_list", [True, False])
+def test_peoples_files_in_the_programs_folders_outlast_update_and_removal(
+    has_list: bool, tmp_path: Path, place: Path
+) -> None:
+    theirs = write_by_hand(place, "bin/before.sh")
+    install(unpack(tmp_path, "1.0"), place)
+    if not has_list:  # as released installers leave it
+        (place / MARK).unlink()
+    theirs |= write_by_hand(place, "bin/after.sh", "bin/tools/a.py", "flamenco_p2p/mine.py")
+    theirs |= write_by_hand(place, "flamenco-p2p-0.1-my-notes.txt")
+    install(new := unpack(tmp_path, "2.0"), place)
+    assert read_folder(place) == read_folder(new) | theirs
+    delete_versions(place.parent)
+    assert packing.read_folder(place) == theirs
+
+
+@pytest.mark.parametrize(
+    "name", ["current/bin", "current/bin/flamenco-p2p", "current/bin/flamenco-p2p/a",
+             "current.new/files/a", "current.new/lock", "current.new"],
+)  # fmt: skip
+def test_an_installation_is_refused_if_it_needs_the_name_of_a_persons_file(
+    name: str, tmp_path: Path, place: Path
+) -> None:
+    theirs = write_by_hand(place.parent, name)
+    with pytest.raises(Conflict, match="Move that away"):
+        install(unpack(tmp_path, "1.0"), place)
+    assert packing.read_folder(place.parent) == theirs
+
+
+def test_nothing_is_installed_through_a_link(tmp_path: Path, place: Path) -> None:
+    install(unpack(tmp_path, "1.0"), place)
+    (place / "flamenco_p2p").rename(moved := tmp_path / "moved")
+    (place / "flamenco_p2p").symlink_to(moved)
+    before = read_folder(moved)
+    with pytest.raises(Conflict, match="Move that away"):
+        install(unpack(tmp_path, "2.0"), place)
+    assert read_folder(moved) == before
+
+
+def test_a_released_version_for_linux_is_deleted_by_its_download_and_its_neighbours_stay(
+    tmp_path: Path,
+) -> None:
+    versions = tmp_path / "data/flamenco-p2p/program"
+    old = unpack(versions, "1.0").rename(versions / "1.0-0123456789ab")
+    (old / "bin/python").write_text("in no package's record")
+    download = packing.one_file(read_folder(old), "linux-x86_64", "1.0")
+    (old / "flamenco-p2p-1.0-linux-x86_64").write_bytes(download)
+    theirs = write_by_hand(versions, "my-scenes/shot.blend", "notes.txt", f"{old.name}/bin/my.sh")
+    install(new := unpack(tmp_path, "2.0"), versions / "2.0-0123456789ab")
+
+    installation = Installation(versions / "2.0-0123456789ab", tmp_path)
+    installation.update()
+    assert read_folder(versions) == theirs | packing.below("2.0-0123456789ab", read_folder(new))
+    installation.remove()
+    assert packing.read_folder(versions) == theirs

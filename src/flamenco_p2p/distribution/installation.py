@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import shutil
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -16,6 +15,7 @@ import psutil
 from msgspec import Struct
 
 from flamenco_p2p.bundled_files import bundled_file, standalone_folder
+from flamenco_p2p.distribution.installed_files import delete_versions, versions_in
 from flamenco_p2p.distribution.program_folder import (
     DOWNLOADS,
     LINUX_START,
@@ -27,6 +27,7 @@ from flamenco_p2p.distribution.program_folder import (
 from flamenco_p2p.rules.files.network_filesystems import network_filesystem
 from flamenco_p2p.system.disk import mounts, real_path, replace
 from flamenco_p2p.system.node_search import UNPACKED_FOLDER
+from flamenco_p2p.system.own_folders import delete_files, delete_tree
 from flamenco_p2p.system.tools import runs_on
 
 NAME: Final = "flamenco-p2p"
@@ -72,8 +73,8 @@ class Installation(Struct, frozen=True):
         self._point_to(newest)
         for unused in self._unused_versions(newest):
             with suppress(OSError):  # without this file, a half-deleted folder is no program
-                (unused / LINUX_START).unlink()
-            shutil.rmtree(unused, ignore_errors=True)
+                delete_files(unused, [Path(LINUX_START)])
+            delete_tree(unused, ignore_errors=True)
 
     def supersede(self) -> None:
         """Let the command and the menu entry of an earlier version start this one."""
@@ -102,8 +103,8 @@ class Installation(Struct, frozen=True):
     def remove(self) -> None:
         """Remove the installation. Raises `OSError`."""
         for path in self.installed_paths():
-            if path.is_dir():
-                shutil.rmtree(path)
+            if path == self.versions:
+                delete_versions(path)
             else:
                 path.unlink()
         with suppress(OSError):  # fails if it still contains a node's data
@@ -116,7 +117,7 @@ class Installation(Struct, frozen=True):
         if network_filesystem(str(self.versions), mounts()) is not None:
             return  # another machine may be running one of them
         running = {Path(one.info["exe"] or "/") for one in psutil.process_iter(["exe"])}
-        folders = [*self.versions.iterdir()]
+        folders = versions_in(self.versions)
         kept = {self.program, newest, Staging(newest).folder}
         for folder in folders:
             pid = folder.suffix[1:]
@@ -131,7 +132,7 @@ class Installation(Struct, frozen=True):
 def installation() -> Installation | None:
     """Return the running program's installation, if it is a download that unpacked itself."""
     folder = standalone_folder()
-    if not runs_on("linux") or folder is None or folder.parent.name != "program":
+    if not runs_on("linux") or folder is None or not folder.parent.match(f"{NAME}/program"):
         return None
     return Installation(folder, Path.home())
 

@@ -19,16 +19,20 @@ import psutil
 
 from flamenco_p2p import clock
 from flamenco_p2p.distribution import replacing
+from flamenco_p2p.distribution.installed_files import installed_files
 from flamenco_p2p.distribution.program_folder import Staging, rank_of, start_command
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.system import disk
 from flamenco_p2p.system.errors import file_error_text
+from flamenco_p2p.system.own_folders import BYTECODE, MARK, delete_tree, is_link, mark_folder
 from flamenco_p2p.system.tools import NO_WINDOW, output_of
 
 RUN_LIMIT_S: Final = 120.0
 END_LIMIT_S: Final = 10.0
 LOCK_LIMIT_S: Final = 600.0
 _POLL_S: Final = 0.25
+_LOCK: Final = "lock"
+_STAGED: Final = {_LOCK, "files", "part", "ready", "ready.part", "sitecustomize.py", BYTECODE}
 
 CommandFor = Callable[[Path, Sequence[str]], tuple[Sequence[str], Mapping[str, str]]]
 """Returns the command and the environment that run the program in a folder with some arguments."""
@@ -67,15 +71,22 @@ def install(
     """
     staging = Staging(place)
     try:
+        if not _is_staging_folder(staging.folder):
+            raise _not_own(staging.folder, place)
         with _only_installer(staging):
             if staging.ready.exists():  # an earlier installer was interrupted
                 _replace(place, staging)
             newest = max((place, *others), key=rank_of)
             if rank_of(unpacked) < rank_of(newest) and not allow_older:
                 raise NewerInstalled(newest)
+            names = replacing.files_in(unpacked)
             if replacing.is_copy(place, of=unpacked):
+                replacing.write_list(place, {*names, *installed_files(place)}, place, staging)
                 return
+            if (obstacle := replacing.in_the_way(place, unpacked)) is not None:
+                raise _not_own(obstacle, place)
             replacing.copy_durably(unpacked, staging.program)
+            replacing.write_list(staging.program, names, place, staging)
             _check_start(*command_for(staging.program, ["--version"]))
             if not _move_to_free_place(staging.program, place):
                 _replace(place, staging)
@@ -86,18 +97,44 @@ def install(
         ) from error
 
 
+def _not_own(obstacle: Path, place: Path) -> Conflict:
+    return Conflict(
+        f"flamenco-p2p cannot be installed in {place}, as it has not made {obstacle}, and needs "
+        "that name.",
+        remedy="Move that away, or install into another folder.",
+    )
+
+
+def _is_staging_folder(folder: Path) -> bool:
+    """Return whether a folder is free, or an installer's. Earlier ones left only their lock."""
+    try:
+        names = {path.name for path in folder.iterdir()}
+        if is_link(folder) or not names or MARK in names:
+            return not is_link(folder)
+        return _LOCK in names and names <= _STAGED and not (folder / _LOCK).stat().st_size
+    except FileNotFoundError:  # another installer may have deleted it just now
+        return True
+    except NotADirectoryError:
+        return not os.path.lexists(folder)
+
+
 @contextmanager
 def _only_installer(staging: Staging) -> Iterator[None]:
     """Keep other installers out. Delete the staging folder at the end, unless it is needed."""
-    path = staging.folder / "lock"
+    path = staging.folder / _LOCK
     lock = _wait_for_lock(path)
     try:
+        mark_folder(staging.folder)
         yield
     finally:
         with lock, suppress(OSError):
             if not staging.ready.exists():
-                for leftover in {*staging.folder.iterdir()} - {path}:
-                    replacing.delete(leftover)
+                for leftover in {*staging.folder.iterdir()} - {path, staging.folder / MARK}:
+                    if leftover.is_dir():
+                        delete_tree(leftover)
+                    else:
+                        disk.delete_file(leftover)
+                (staging.folder / MARK).unlink()
             if sys.platform == "win32":  # Windows deletes only files that nobody has open
                 lock.close()
             path.unlink()

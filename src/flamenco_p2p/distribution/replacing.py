@@ -13,26 +13,36 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
 
+from flamenco_p2p.distribution.installed_files import installed_files
 from flamenco_p2p.distribution.packing import script
 from flamenco_p2p.distribution.program_folder import DOWNLOADS, Staging, start_file
 from flamenco_p2p.system import disk
+from flamenco_p2p.system.own_folders import (
+    BYTECODE,
+    MARK,
+    delete_bytecode,
+    delete_files,
+    delete_tree,
+    is_link,
+    list_text,
+    listed_files,
+)
 
-_BYTECODE: Final = "__pycache__"
 _WINDOWS_BINARIES: Final = (".exe", ".dll", ".pyd")
 _FLUSHES_AT_ONCE: Final = 16  # a disk commits simultaneous flushes together
 
 
 def is_copy(folder: Path, *, of: Path) -> bool:
     """Return whether a folder has all files of a program, unchanged."""
-    names = _files_in(of)
+    names = files_in(of)
     return bool(names) and all(_are_equal(of / name, folder / name) for name in names)
 
 
 def copy_durably(source: Path, target: Path) -> None:
-    """Make a new copy of a program that survives a power failure."""
-    delete(target)
+    """Make a new copy of a program in a marked folder, which survives a power failure."""
+    delete_tree(target)
     target.mkdir()
-    names = _files_in(source)
+    names = files_in(source)
     for folder in {name.parent for name in names}:
         (target / folder).mkdir(parents=True, exist_ok=True)
     for name in names:
@@ -42,31 +52,61 @@ def copy_durably(source: Path, target: Path) -> None:
     _flush(target, names)
 
 
+def in_the_way(place: Path, program: Path) -> Path | None:
+    """Return a person's file or link that installing a program in `place` would replace or pass."""
+    names, own = {*files_in(program)}, installed_files(place)
+    if own and listed_files(place) is None:  # an earlier version has not listed its Python's files
+        own |= names
+    for folder in sorted({parent for name in names for parent in name.parents} - {Path()}):
+        if is_link(place / folder) or ((place / folder).is_file() and folder not in own):
+            return place / folder
+    for name in sorted(names):
+        if is_link(target := place / name):
+            return target
+        if target.is_dir():
+            if others := {name / file for file in files_in(target)} - own:
+                return place / min(others)
+        elif name not in own and target.exists() and not _are_equal(program / name, target):
+            return target
+    return None
+
+
+def write_list(folder: Path, names: Collection[Path], place: Path, staging: Staging) -> None:
+    """Record which files are the program's in a folder that is or becomes `place`."""
+    _write(folder / MARK, list_text(place.name, names), staging, mode=0o644)
+
+
 def overwrite(place: Path, staging: Staging) -> None:
     """Give `place` the files of the staged program. After an interruption, call it again."""
-    names = _files_in(staging.program)
+    names, former = files_in(staging.program), installed_files(place)
+    write_list(place, {*former, *names}, place, staging)
     entries = _forward_starts(place, staging)
+    obsolete = (former | {entry.relative_to(place) for entry in entries}) - {*names}
+    delete_files(place, _with_names_of_the_other_kind(obsolete, names))
     for name in sorted(names, key=lambda name: _turn(place / name)):
         if place / name not in entries:
             _put(name, place, staging)
         if name.match(DOWNLOADS):
-            for former in {*(place / name).parent.glob(DOWNLOADS)} - {place / name}:
-                delete(former)
-    for path in _obsolete(place, staging.program):
-        delete(path)
+            delete_files(place, [one for one in obsolete if one.match(DOWNLOADS)])
+    delete_files(place, obsolete)
+    delete_bytecode(place, names)
     _flush(place, {name.parent for name in names})
     for name in names:
         if place / name in entries:
             _put(name, place, staging)
             disk.flush(place / name.parent)
+    write_list(place, names, place, staging)
 
 
-def delete(path: Path) -> None:
-    """Delete a file or a folder, if it exists."""
-    if path.is_dir() and not path.is_symlink():
-        shutil.rmtree(path)
-    elif os.path.lexists(path):
-        disk.delete_file(path)
+def _with_names_of_the_other_kind(obsolete: set[Path], names: list[Path]) -> list[Path]:
+    """Return the former files that take the name of a new folder, or lie where a new file goes."""
+    files, folders = {*names}, {parent for name in names for parent in name.parents}
+    return [one for one in obsolete if one in folders or not files.isdisjoint(one.parents)]
+
+
+def _delete_part(part: Path) -> None:
+    if os.path.lexists(part):
+        disk.delete_file(part)
 
 
 def _forward_starts(place: Path, staging: Staging) -> list[Path]:
@@ -103,48 +143,30 @@ def _put(name: Path, place: Path, staging: Staging) -> None:
     if "flamenco_p2p" not in name.parts and _are_equal(source, target):
         return
     if not target.is_file():
-        _make_room(name, place)
-    delete(part)
+        target.parent.mkdir(parents=True, exist_ok=True)
+    _delete_part(part)
     if not disk.link(source, part):
         shutil.copy(source, part)
         disk.flush(part)
     disk.replace(part, target)
 
 
-def _make_room(name: Path, place: Path) -> None:
-    """Make a new file's folders. The former version may have used each name for the other kind."""
-    for folder in name.parents:
-        if (place / folder).is_file():
-            delete(place / folder)
-    delete(place / name)
-    (place / name).parent.mkdir(parents=True, exist_ok=True)
-
-
-def _write(target: Path, content: bytes, staging: Staging) -> None:
-    delete(part := staging.folder / "part")
+def _write(target: Path, content: bytes, staging: Staging, mode: int = 0o755) -> None:
+    _delete_part(part := staging.folder / "part")
     part.write_bytes(content)
-    part.chmod(0o755)
+    part.chmod(mode)
     disk.flush(part)
     target.parent.mkdir(parents=True, exist_ok=True)
     disk.rename_durably(part, target)
 
 
-def _obsolete(place: Path, program: Path) -> list[Path]:
-    """Return what a program's folders no longer have. Files beside them may be the user's."""
-    return [
-        path
-        for folder in program.iterdir()
-        for path in (place / folder.name).rglob("*")
-        if path.name == _BYTECODE or not (program / path.relative_to(place)).exists()
-    ]
-
-
-def _files_in(folder: Path) -> list[Path]:
+def files_in(folder: Path) -> list[Path]:
+    """Return the relative paths of an unpacked program's files."""
     files: list[Path] = []
     for parent, _, names in os.walk(folder):
-        if (below := Path(parent).relative_to(folder)).name != _BYTECODE:
+        if (below := Path(parent).relative_to(folder)).name != BYTECODE:
             files += (below / name for name in names)
-    return sorted(files)
+    return sorted({*files} - {Path(MARK)})
 
 
 def _are_equal(source: Path, target: Path) -> bool:

@@ -16,9 +16,11 @@ from typing import Final, NamedTuple
 import psutil
 
 from flamenco_p2p.bundled_files import standalone_folder
+from flamenco_p2p.distribution.installed_files import installed_files, write_list
 from flamenco_p2p.distribution.program_folder import LINUX_START, Staging
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.system.node_search import OWN_FOLDER, folder_name, machine_id
+from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.system.tools import output_of, user_id
 
 INSTALL_COMMAND: Final = "install-service"
@@ -32,7 +34,7 @@ REMOVAL_VARIABLE: Final = "_FLAMENCO_P2P_ROOT_REMOVES"
 
 _END_LIMIT_S: Final = 10.0
 _GRAPHICS_GROUPS: Final = ("video", "render")
-_CACHES: Final = (".cache", ".config", ".nv")  # of Blender and the graphics drivers
+_CACHES: Final = (".cache", ".nv")  # of Blender and the graphics drivers
 
 
 class Account(NamedTuple):
@@ -114,7 +116,7 @@ def _is_own_command() -> bool:
 def clear_home() -> None:
     """Delete the caches and empty folders in the user's home. The user does this, not root."""
     for name in _CACHES:
-        shutil.rmtree(HOME / name, ignore_errors=True)
+        delete_tree(HOME / name, ignore_errors=True, has_other_record=True)  # the user is ours
     for parent, folders, _ in os.walk(HOME, topdown=False):
         for name in folders:
             with suppress(OSError):  # it has people's files
@@ -137,6 +139,7 @@ def remove_program() -> None:
     """Raises `OSError`."""
     if _is_own_command():
         COMMAND.unlink()
+    if PROGRAM.is_dir():
+        write_list(PROGRAM, installed_files(PROGRAM))  # an earlier installer has left none
     for folder in (Staging(PROGRAM).folder, PROGRAM):
-        if folder.exists():
-            shutil.rmtree(folder)
+        delete_tree(folder)

@@ -12,6 +12,9 @@ import pytest
 
 from flamenco_p2p.distribution import installation
 from flamenco_p2p.distribution.installation import Installation
+from flamenco_p2p.distribution.installed_files import write_list
+from flamenco_p2p.distribution.replacing import files_in
+from flamenco_p2p.system.own_folders import make_folder
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="other systems have an installer")
 
@@ -23,6 +26,7 @@ def version(home: Path, name: str) -> Installation:
     (program / "bin/flamenco-p2p").write_text(f"#!/bin/sh\necho {name} $1\n")
     (program / "bin/flamenco-p2p").chmod(0o755)
     (program / f"flamenco-p2p-{name}-linux").touch()
+    write_list(program, {*files_in(program)})
     return Installation(program, home)
 
 
@@ -67,8 +71,8 @@ def test_an_entry_for_the_login_survives_an_update(
 def test_versions_in_use_or_being_unpacked_are_kept(tmp_path: Path) -> None:
     old = version(tmp_path, "0.1.1-a")
     program = shutil.copy(shutil.which("sleep"), old.program / "bin" / "python")
-    (old.versions / f"0.1.3-c.{os.getpid()}").mkdir()
-    (old.versions / "0.1.3-c.999999999").mkdir()
+    make_folder(old.versions / f"0.1.3-c.{os.getpid()}")
+    make_folder(old.versions / "0.1.3-c.999999999")
     running = subprocess.Popen([program, "60"])
     try:
         version(tmp_path, "0.1.2-b").update()

@@ -8,7 +8,9 @@
     $place = "$programs\current" # as the add-on has it
     $scratch = "$programs\unpacking-$(Get-Random)"
     Write-Host "Copying flamenco-p2p from $farm. The first copy can take a minute."
+    New-Item -ItemType Directory $scratch | Out-Null # it fails if the name is taken
     try {
+        New-Item -ItemType File "$scratch\.made-by-flamenco-p2p" -Value (Split-Path -Leaf $scratch) | Out-Null
         $new = (New-Item -ItemType Directory -Force "$scratch\new").FullName
         Invoke-WebRequest -UseBasicParsing "$farm/get/windows-x64" -OutFile "$new.zip"
         # Expand-Archive would draw its progress bar, which is slow, and can fail over SSH.

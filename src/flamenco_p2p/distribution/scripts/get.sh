@@ -5,9 +5,9 @@
 install_service() ( # 3: the node has to be root's own
     umask 022
     place=/usr/local/lib/flamenco-p2p
-    scratch=$place.download
+    mkdir -p "${place%/*}" && scratch=$(mktemp -d "$place.XXXXXX") || exit 2
     trap 'rm -rf "$scratch"' EXIT
-    rm -rf "$scratch"
+    chmod a+rx "$scratch"
     chmod a+r "$file" # the service offers its copy to other machines
     XDG_DATA_HOME=$scratch sh "$file" --version > /dev/null || exit 2
     for program in "$scratch"/flamenco-p2p/program/* "$place"; do # an older download lacks the command

@@ -3,14 +3,17 @@
 # The first start installs it for this user; `flamenco-p2p uninstall` removes it.
 data="${XDG_DATA_HOME:-$HOME/.local/share}"
 place="$data/flamenco-p2p/program/@VERSION@-@SUM@"
+mark=.made-by-flamenco-p2p
 clicked=
+fresh=
 if [ $# = 0 ] && [ ! -t 0 ] && [ ! -t 1 ] && [ -n "$DISPLAY$WAYLAND_DISPLAY" ]; then
     clicked=yes
     set -- --open
 fi
+clean() { [ ! -e "$fresh/$mark" ] || [ -z "$fresh" ] || rm -rf "$fresh"; }
 fail() {
     echo "$*" >&2
-    rm -rf "$fresh"
+    clean
     if [ -n "$clicked" ]; then
         title="The render farm cannot run"
         for program in zenity kdialog notify-send xmessage; do
@@ -29,9 +32,11 @@ fail() {
 archive() { tail -c +@START@ "$0"; }
 if [ ! -e "$place/bin/flamenco-p2p" ] || [ -e "$place.new/ready" ]; then
     fresh="$place.$$"
-    trap 'rm -rf "$fresh"' EXIT
+    trap clean EXIT
+    clean # a killed script may have had this process's number
     # The copy is offered to other machines at /get.
-    if ! { mkdir -p "$fresh" && archive | tar xzf - -C "$fresh" &&
+    if ! { mkdir -p "${place%/*}" && mkdir "$fresh" && echo "${fresh##*/}" > "$fresh/$mark" &&
+        archive | tar xzf - -C "$fresh" &&
         cp "$0" "$fresh/program/@NAME@"; } 2> /dev/null; then
         archive | gzip -t 2> /dev/null || fail "The file $0 is incomplete. Download it again."
         fail "flamenco-p2p could not unpack itself into $place: free 200 MB there." \
@@ -51,7 +56,7 @@ if [ ! -e "$place/bin/flamenco-p2p" ] || [ -e "$place.new/ready" ]; then
                 "On other systems, install its Python package."
             ;;
     esac
-    rm -rf "$fresh"
+    clean
     trap - EXIT
 fi
 exec "$place/bin/flamenco-p2p" "$@"

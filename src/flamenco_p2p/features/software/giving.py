@@ -9,9 +9,9 @@ import asyncio
 import logging
 import os
 import platform
-import shutil
 import sys
 from collections import defaultdict
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -20,8 +20,11 @@ from flamenco_p2p.distribution import fetching, own_copy, packing
 from flamenco_p2p.distribution.installation import setup_files
 from flamenco_p2p.farm.errors import NODE_LOG, Conflict, InternalError, Unknown
 from flamenco_p2p.features.software import updates
+from flamenco_p2p.rules.files.own_names import DATA_FOLDER
+from flamenco_p2p.system import own_files
 from flamenco_p2p.system.disk import rename_durably, write_atomically
 from flamenco_p2p.system.errors import file_error_text
+from flamenco_p2p.system.own_folders import MARK
 from flamenco_p2p.system.tools import runs_on
 from flamenco_p2p.worker import process
 
@@ -84,7 +87,9 @@ class Giving:
         async with self._locks[kind]:
             if await asyncio.to_thread(path.exists):
                 return
-            await asyncio.to_thread(shutil.rmtree, self._folder / kind, ignore_errors=True)
+            with suppress(OSError):  # the next download tries again
+                data_dir, place = self._folder.parent, f"{FOLDER}/{kind}"
+                await asyncio.to_thread(own_files.delete, data_dir, DATA_FOLDER, place)
             log.info("preparing %s", path)
             lines: list[str] = []
             argv = (sys.executable, "-P", "-m", __name__, str(path), system, source)
@@ -108,7 +113,7 @@ def _content(system: str, source: str) -> bytes:
         folder = own_copy.read(system)
         if (update := updates.running_update()) is not None:  # it may have brought packages
             program |= packing.read_folder(
-                update, without=("flamenco_p2p*", "__pycache__", updates.PYTHON_FILE)
+                update, without=("flamenco_p2p*", "__pycache__", updates.PYTHON_FILE, MARK)
             )
     else:
         folder = fetching.unzipped(Path(source).read_bytes())

@@ -16,12 +16,12 @@ from importlib.metadata import Distribution
 from pathlib import Path
 
 from flamenco_p2p.distribution import own_copy
-from flamenco_p2p.distribution.replacing import delete
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict, FarmError
 from flamenco_p2p.features.software import updates
 from flamenco_p2p.features.software.offers import PACKAGE_PREFIX, FolderCopies
 from flamenco_p2p.rules.requirements import Package, is_met, next_to_bring, package_name
+from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.vendor.packaging import tags
 from flamenco_p2p.vendor.packaging.requirements import Requirement
 from flamenco_p2p.vendor.packaging.specifiers import SpecifierSet
@@ -32,7 +32,7 @@ log = logging.getLogger(__name__)
 async def bring_packages(
     update: Path, neighbours: Sequence[NodeView], copies: FolderCopies, remedy: str
 ) -> None:
-    """Add the lacking packages to the folder of an update. Raises `Conflict`, `OSError`."""
+    """Add the lacking packages to an update in a marked folder. Raises `Conflict`, `OSError`."""
     scratch = update.with_name(f"{update.name}.package")
 
     async def bring(needed: Requirement) -> None:
@@ -64,7 +64,7 @@ async def bring_packages(
         log.warning("invalid metadata of a package: %s", error)
         raise Conflict("The new version's requirements cannot be read.", remedy=remedy) from error
     finally:
-        await asyncio.to_thread(shutil.rmtree, scratch, ignore_errors=True)
+        await asyncio.to_thread(delete_tree, scratch, ignore_errors=True)
 
 
 def _packages_in(folder: Path) -> dict[str, Distribution]:
@@ -88,7 +88,7 @@ def _next_lacking(update: Path) -> Requirement | None:
 
 
 def _copy_own(name: str, folder: Path) -> None:
-    delete(folder)
+    delete_tree(folder)
     for path, content in own_copy.read_package(name).items():
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
         (folder / path).write_bytes(content)

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import shutil
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -31,6 +30,8 @@ from flamenco_p2p.features.software.context import SoftwareContext
 from flamenco_p2p.features.software.offers import FolderCopies
 from flamenco_p2p.rules.settings.farm_settings import UPDATE_TO
 from flamenco_p2p.system.background import background
+from flamenco_p2p.system.disk import unused_path
+from flamenco_p2p.system.own_folders import delete_tree, make_folder
 
 log = logging.getLogger(__name__)
 
@@ -161,14 +162,16 @@ class Updater:
         await asyncio.to_thread(import_module, f"{__package__}.packages")  # the import is slow
         from flamenco_p2p.features.software.packages import bring_packages
 
-        unpacked, copies = folder.with_name(f"{folder.name}.unpacked"), FolderCopies(context)
+        scratch, copies = unused_path(folder.parent, f"{folder.name}."), FolderCopies(context)
+        unpacked = scratch / "files"
         try:
+            await asyncio.to_thread(make_folder, scratch)
             await copies.fetch(source, order.build.id, unpacked, as_links=False)
             source_first = sorted(context.neighbours(), key=lambda node: node.id != source.id)
             await bring_packages(unpacked, source_first, copies, remedy=by_hand)
             await asyncio.to_thread(_install, unpacked, folder)
         finally:
-            await asyncio.to_thread(shutil.rmtree, unpacked, ignore_errors=True)
+            await asyncio.to_thread(delete_tree, scratch, ignore_errors=True)
 
     async def _pass_canary(self, canary: updates.Canary) -> None:
         """The supervisor rolls back if `has_joined` is false once its limit has passed."""
@@ -227,9 +230,11 @@ class Updater:
 
 
 def _install(unpacked: Path, folder: Path) -> None:
+    from flamenco_p2p.distribution.installed_files import mark_former_version
     from flamenco_p2p.distribution.installer import install  # a node rarely needs it
 
-    shutil.rmtree(folder, ignore_errors=True)  # a failed attempt may have left other packages
+    mark_former_version(folder)
+    delete_tree(folder, ignore_errors=True)  # a failed attempt may have left other packages
     install(unpacked, folder, others=[updates.PACKAGE.parent], command_for=updates.command_for)
 
 

@@ -12,7 +12,6 @@ from __future__ import annotations
 import functools
 import hashlib
 import os
-import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -30,11 +29,13 @@ from flamenco_p2p.data_folder import FORMAT
 from flamenco_p2p.distribution import service
 from flamenco_p2p.distribution.archives import wheel_contents
 from flamenco_p2p.distribution.program_folder import COMMITTED_FILE, version_in
+from flamenco_p2p.distribution.program_folder import PYTHON_FILE as PYTHON_FILE
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.software import Build, UpdateFailure, UpdateOrder
 from flamenco_p2p.farm.versions import Rank, version_key
 from flamenco_p2p.features.software.rules import rank
 from flamenco_p2p.system.disk import read_json, write_atomically
+from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.system.tools import text_of
 
 if TYPE_CHECKING:
@@ -43,7 +44,6 @@ from flamenco_p2p.config import Config
 
 FOLDER: Final = "updates"
 STATE_FILE: Final = "state.json"
-PYTHON_FILE: Final = "packages-for.txt"  # it names the Python for which an update has packages
 INSTALLED_VARIABLE: Final = "_FLAMENCO_P2P_INSTALLED"
 """The package of the installed program, once it has handed over."""
 
@@ -115,13 +115,17 @@ def write_state(data_dir: Path, state: UpdateState) -> None:
 
 
 def delete_unused_builds(data_dir: Path) -> None:
+    if not (data_dir / FOLDER).is_dir():
+        return
+    from flamenco_p2p.distribution.installed_files import versions_in  # few machines need it
+
     state = read_state(data_dir)
     tried = state.canary.order.build if state.canary else None
     used = filter(None, (state.current, tried, state.way_back.build if state.way_back else None))
     kept = {PACKAGE.parent.name, *(build_folder(data_dir, one).name for one in used)}
-    for folder in (data_dir / FOLDER).glob("[0-9]*-*"):
+    for folder in versions_in(data_dir / FOLDER):
         if folder.name not in kept:
-            shutil.rmtree(folder, ignore_errors=True)
+            delete_tree(folder, ignore_errors=True)
 
 
 def build_folder(data_dir: Path, build: Build) -> Path:
