@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import gc
-import shutil
 from collections.abc import AsyncIterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -67,6 +66,7 @@ from flamenco_p2p.system.background import background
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
 from flamenco_p2p.system.firewall.watch import FirewallWatch
 from flamenco_p2p.system.networks import Networks, host_names, url_for_others
+from flamenco_p2p.system.own_folders import delete_tree, own_folders_in
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.transfer_service import TransferService, TransferSettings
 
@@ -281,7 +281,7 @@ class _Node:
                 runs_scripts=lambda: (
                     self.worker is not None and self.worker.runs_scripts(self.settings.variables)
                 ),
-                folder=await asyncio.to_thread(_emptied_folder, folder / "submitting"),
+                folder=await asyncio.to_thread(_without_leftovers, folder / "submitting"),
                 start_blender=self._start_blender,
                 waiting_blender=lambda argv: (
                     None if self.worker is None else self.worker.waiting_blender(argv)
@@ -449,9 +449,10 @@ async def _return_free_memory() -> None:
         resources.return_free_memory()
 
 
-def _emptied_folder(folder: Path) -> Path:
-    shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True)
+def _without_leftovers(folder: Path) -> Path:
+    for leftover in own_folders_in(folder):
+        delete_tree(leftover, ignore_errors=True)
+    folder.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True, exist_ok=True)
     return folder
 
 

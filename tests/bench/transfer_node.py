@@ -24,7 +24,6 @@ from aiohttp import web
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.files.blobs.workspaces import Workspaces, manifest_files
-from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.files.raw_passes import RawPassFolder
 from flamenco_p2p.rules.files.placement import ExpectedJob
 from flamenco_p2p.store.local import DigestCache
@@ -33,6 +32,7 @@ from flamenco_p2p.submit.blend.scan_messages import NeededFile
 from flamenco_p2p.submit.file_upload import FileUpload, Progress
 from flamenco_p2p.submit.upload_targets import LocalUploadTarget
 from flamenco_p2p.system.disk import flush
+from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.transfers.disk_cache import DiskCache, LocationReporter
 from flamenco_p2p.transfers.head_start import HeadStart
 from flamenco_p2p.transfers.retention import RetentionFinder
@@ -114,7 +114,7 @@ class ProjectNode(Node):
         """Delete all blobs and checkouts."""
         for folder in self.workspaces.idle_inputs():
             self.workspaces.delete_inputs(folder.name)
-        delete_folder(self.blobs.stored_folder)
+        delete_tree(Path(self.blobs.stored_folder), has_other_record=True)
 
     async def submit(self, *, with_head_start: bool) -> Blob:
         """Store the project; return its manifest."""

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
+from flamenco_p2p.system.own_folders import own_folders_in
 from tests.integration.api.requests import eventually
 from tests.integration.studio import NO_VIDEO, before_each_frame, save_scene
 from tests.integration.terminal import LIMIT_S, Farm
@@ -35,7 +36,7 @@ def test_an_interrupted_chunk_repeats_only_frames_that_would_differ(
     job = ("--frames", "1-4", "--set", "chunk_size=4", "--output", str(frames), *NO_VIDEO)
     started.run("submit", str(scene), *job)
     eventually(lambda: begun.exists() and "3" in begun.read_text(), LIMIT_S)
-    (attempt,) = (started.data_dir / "work" / "outputs").iterdir()
+    (attempt,) = own_folders_in(started.data_dir / "work" / "outputs")
     if interruption == "stop":
         started.stop()
         go.touch()

@@ -32,6 +32,7 @@ from flamenco_p2p.store.reads.farm import ReaderLock
 from flamenco_p2p.store.snapshots import DamagedDatabase, Snapshot, check_snapshot, is_in_lineage
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE, flush_open, replace
+from flamenco_p2p.system.own_files import files_in
 from flamenco_p2p.wire.cluster import peer_protocol as protocol
 
 log = logging.getLogger(__name__)
@@ -335,12 +336,10 @@ class _Download:
     def find_partial_file(self) -> None:
         """Find the partial file of an earlier try; delete all others."""
         self.folder.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True, exist_ok=True)
-        for complete_file in self.folder.glob("*.db"):
-            complete_file.unlink()  # downloaded, but never used
-        for path in self.folder.glob("*.part"):
-            if self.part is None:
+        for path in files_in(self.folder, "incoming"):
+            if path.suffix == ".part" and self.part is None:
                 self.part = _PartialFile(path)
-            else:
+            elif path.suffix in (".part", ".db"):  # the latter was downloaded, but never used
                 path.unlink()
 
     async def continue_download(self, session: aiohttp.ClientSession) -> str | None:

@@ -7,14 +7,17 @@ from __future__ import annotations
 
 import math
 import os
-import shutil
 import threading
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from flamenco_p2p.files.folders import RAW_PASSES
 from flamenco_p2p.in_blender.protocol.raw_passes import INCOMING_FOLDER, SUFFIX
+from flamenco_p2p.rules.files.own_names import DATA_FOLDER
+from flamenco_p2p.system import own_files
 from flamenco_p2p.system.disk import delete_file
+from flamenco_p2p.system.own_folders import Contents, delete_paths, is_link
 
 _LONGEST_FRAME_S: Final = 7 * 86_400
 
@@ -45,7 +48,7 @@ class RawPassFolder:
     def free(self, size: float = math.inf, *, unused_since_s: float = math.inf) -> None:
         """Delete passes until they have freed `size` bytes, the longest unused first."""
         files = []
-        for path in self.path.glob(f"*{SUFFIX}"):
+        for path in own_files.files_in(self.path, RAW_PASSES):
             with suppress(OSError):
                 status = path.stat()
                 files.append((status.st_mtime, status.st_size, path))
@@ -61,5 +64,7 @@ class RawPassFolder:
         for folder in (self.path / INCOMING_FOLDER).glob("*"):
             with suppress(OSError):
                 idle_s = 0 if any(folder.iterdir()) else _LONGEST_FRAME_S
-                if folder.stat().st_mtime < before_s - idle_s:
-                    shutil.rmtree(folder)
+                place = f"{RAW_PASSES}/{INCOMING_FOLDER}/{folder.name}"
+                is_old = folder.stat().st_mtime < before_s - idle_s
+                if is_old and DATA_FOLDER.has_folder(place) and not is_link(folder):
+                    delete_paths(Contents(own_files.files_in(folder, place), [folder]))

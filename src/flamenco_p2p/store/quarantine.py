@@ -13,6 +13,7 @@ from flamenco_p2p.system.disk import (
     rename_durably,
     sqlite_side_files,
 )
+from flamenco_p2p.system.own_files import files_in
 
 QUARANTINE_FOLDER = "attic"
 MAX_BYTES = 2 * 1024**3
@@ -74,11 +75,9 @@ def prune(folder: Path, now_s: float, free_bytes: int | None = None) -> list[Pat
 
 def _stored_databases(quarantine: Path) -> list[_StoredDatabase]:
     """Return each database there with its side files, oldest first."""
-    if not quarantine.is_dir():
-        return []
     databases = []
-    for path in quarantine.iterdir():
-        if path.is_file() and not path.name.endswith(SQLITE_SUFFIXES):
+    for path in files_in(quarantine, QUARANTINE_FOLDER):
+        if not path.name.endswith(SQLITE_SUFFIXES):
             files = (path, *sqlite_side_files(path))
             sizes = [file.stat().st_size for file in files]
             databases.append(_StoredDatabase(files, path.stat().st_mtime, sum(sizes)))

@@ -23,6 +23,7 @@ from flamenco_p2p.store.quarantine import move_to_quarantine, unused_name
 from flamenco_p2p.store.raft_log import RaftLog
 from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE, flush, rename_durably, sqlite_side_files
+from flamenco_p2p.system.own_files import files_in
 
 log = logging.getLogger(__name__)
 
@@ -206,7 +207,8 @@ def _digest(path: Path) -> str:
 
 def _files(folder: Path) -> list[Path]:
     # By time and not by index: an earlier generation may have gone further.
-    return sorted(folder.glob("*.db"), key=lambda path: path.stat().st_mtime_ns, reverse=True)
+    found = (path for path in files_in(folder, "snapshots") if path.suffix == ".db")
+    return sorted(found, key=lambda path: path.stat().st_mtime_ns, reverse=True)
 
 
 def _delete(path: Path) -> None:

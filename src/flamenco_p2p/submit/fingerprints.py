@@ -185,4 +185,4 @@ def _renice(pid: int) -> None:
 
 def _forget_oldest(sources: JobSources) -> None:
     with suppress(OSError):  # another child has just renamed a file
-        sources.forget_oldest(f"{FOLDER}/*")
+        sources.forget_oldest(FOLDER)

@@ -33,6 +33,7 @@ from flamenco_p2p.submit.file_upload import changed_ms, is_settled, present_vers
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
 from flamenco_p2p.submit.profile_files import colour_sources
 from flamenco_p2p.system.disk import read_json, write_quickly
+from flamenco_p2p.system.own_files import files_in
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.submissions import Recipe, SubmissionWanted
 
@@ -193,9 +194,10 @@ class JobSources:
         for source in self.find(jobs=[job_id]):
             self.save(structs.replace(source, reverted_ms=clock.now_ms()), hashed_bytes=0)
 
-    def forget_oldest(self, pattern: str = "*.json") -> None:
+    def forget_oldest(self, subfolder: str = "") -> None:
         """Raises `OSError`."""
-        size, paths = 0, sorted(self.folder.glob(pattern), key=os.path.getmtime, reverse=True)
+        found = files_in(self.folder / subfolder, f"{FOLDER}/{subfolder}".rstrip("/"))
+        size, paths = 0, sorted(found, key=os.path.getmtime, reverse=True)
         for count, path in enumerate(paths):
             size += path.stat().st_size
             if count >= MAX_RECORDS or size > MAX_BYTES:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import math
 import os
-import shutil
 import sys
 from collections.abc import Sequence
 from functools import partial
@@ -42,6 +41,7 @@ from flamenco_p2p.submit.profile_files import (
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import flush_open, unused_path
 from flamenco_p2p.system.errors import file_error_text, is_disk_full
+from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.wire import submissions as wire
 
 _TEST_DATA: Final = bytes(64 * 1024)
@@ -185,4 +185,4 @@ def _test_write(folder: Path, subfolder: Path) -> None:
             file.write(_TEST_DATA)
             flush_open(file.fileno())
     finally:
-        shutil.rmtree(test_folder, ignore_errors=True)
+        delete_tree(test_folder, ignore_errors=True, has_other_record=True)  # it was made above

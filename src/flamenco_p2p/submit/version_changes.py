@@ -122,5 +122,5 @@ def _name(path: bytes) -> str:
 
 def _keep(path: Path, causes: list[str]) -> None:
     with suppress(OSError):  # then it is compared again
-        path.parent.mkdir(exist_ok=True)
+        path.parent.mkdir(parents=True, exist_ok=True)
         write_quickly(path, msgspec.json.encode(causes))

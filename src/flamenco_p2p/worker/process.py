@@ -37,6 +37,7 @@ import psutil
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.system.disk import read_json, write_atomically
 from flamenco_p2p.system.errors import file_error_text, forbids_programs
+from flamenco_p2p.system.own_folders import delete_tree, mark_folder
 
 log = logging.getLogger(__name__)
 
@@ -430,7 +431,7 @@ async def scratch_variables() -> AsyncIterator[Mapping[str, str]]:
     try:
         yield dict.fromkeys(("TMPDIR", "TEMP", "TMP"), folder)
     finally:
-        await asyncio.to_thread(shutil.rmtree, folder, ignore_errors=True)
+        await asyncio.to_thread(delete_tree, Path(folder), ignore_errors=True)
 
 
 @contextmanager
@@ -442,6 +443,7 @@ def folder_of_this_process() -> Iterator[Path]:
     delete_abandoned()
     prefix = f"{_SCRATCH_PREFIX}{os.getpid()}-"
     with tempfile.TemporaryDirectory(prefix=prefix, ignore_cleanup_errors=True) as folder:
+        mark_folder(Path(folder))
         yield Path(folder)
 
 
@@ -459,14 +461,15 @@ def delete_abandoned() -> None:
     for path in Path(tempfile.gettempdir()).glob(f"{_SCRATCH_PREFIX}*"):
         owner = path.name.removeprefix(_SCRATCH_PREFIX).partition("-")[0]
         if owner.isdecimal() and _is_abandoned(path, int(owner)):
-            shutil.rmtree(path, ignore_errors=True)
-            with suppress(OSError):  # a folder is gone
+            delete_tree(path, ignore_errors=True)
+            with suppress(OSError):  # it was no file of `keep_file`
                 path.unlink()
 
 
 def _create_scratch_folder() -> str:
     folder = tempfile.mkdtemp(prefix=f"{_SCRATCH_PREFIX}{os.getpid()}-")
     Path(folder).chmod(0o1777)  # as /tmp, because tasks may run with another user's rights
+    mark_folder(Path(folder))
     return folder
 
 

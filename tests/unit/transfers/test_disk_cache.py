@@ -25,6 +25,7 @@ from flamenco_p2p.rules.files.placement import (
     DiskQuota,
     disk_quota,
 )
+from flamenco_p2p.system.own_folders import make_folder, own_folders_in
 from flamenco_p2p.transfers import disk_cache, local_task_files
 from flamenco_p2p.transfers.disk_cache import DiskFull, DiskShareFull
 from tests.unit.manager.small_farm import SmallFarm, Task
@@ -261,9 +262,10 @@ async def test_the_batch_of_a_killed_node_is_deleted_at_once(trio: list[Member])
     cache = trio[0].transfers.disk_cache
     outputs = Path(cache._workspaces._outputs)
     for name in ("attempt", "attempt-batch"):
-        await asyncio.to_thread((outputs / name).mkdir, parents=True)
+        await asyncio.to_thread(make_folder, outputs / name, beside=True)
     await asyncio.to_thread(cache._delete_leftovers, 3600)
-    assert await asyncio.to_thread(os.listdir, outputs) == ["attempt"]  # a restart continues it
+    left = await asyncio.to_thread(own_folders_in, outputs)
+    assert [folder.name for folder in left] == ["attempt"]  # a restart continues it
 
 
 async def test_a_second_copy_makes_room_for_a_task_and_is_fetched_again(
@@ -458,7 +460,7 @@ async def test_frames_for_a_video_stay_while_the_artists_node_is_away(trio: list
 def save_passes(member: Member, *sizes: int) -> list[Path]:
     """Save raw passes, of which the first ones are the longest unused."""
     (folder := member.transfers.disk_cache.raw_passes.path).mkdir(exist_ok=True)
-    paths = [folder / f"{at}.exr" for at in range(len(sizes))]
+    paths = [folder / f"{at:032}.exr" for at in range(len(sizes))]
     for at, (path, size) in enumerate(zip(paths, sizes, strict=True)):
         path.write_bytes(bytes(size))
         os.utime(path, (at, at))

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.system.own_folders import make_folder
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.process import delete_abandoned, keep_file, scratch_variables
 
@@ -58,7 +59,9 @@ async def test_a_kept_file_outlives_its_program(temporary: Path) -> None:
 async def test_folders_of_killed_workers_are_deleted_and_no_others(
     temporary: Path, ended_process: int
 ) -> None:
-    (temporary / f"flamenco-p2p-of-{ended_process}-x" / "blender").mkdir(parents=True)
+    abandoned = temporary / f"flamenco-p2p-of-{ended_process}-x"
+    await asyncio.to_thread(make_folder, abandoned)
+    (abandoned / "blender").mkdir()
     (temporary / f"flamenco-p2p-of-{ended_process}-x-0001.jpg").write_text("picture")
     (temporary / "flamenco-p2p-of-mine").mkdir()
     async with scratch_variables() as variables:

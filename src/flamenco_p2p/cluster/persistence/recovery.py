@@ -14,10 +14,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import shutil
 import sqlite3
 from collections.abc import Iterator
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Final
 
@@ -36,6 +35,8 @@ from flamenco_p2p.store.quarantine import DAYS_KEPT, QUARANTINE_FOLDER, move_to_
 from flamenco_p2p.store.raft_log import DamagedLog, LoadedLog, RaftLog
 from flamenco_p2p.store.snapshots import FARM_DB, INCOMING, DamagedDatabase, Snapshot
 from flamenco_p2p.system import disk
+from flamenco_p2p.system.own_files import files_in
+from flamenco_p2p.system.own_folders import Contents, delete_paths
 from flamenco_p2p.wire.cluster.decisions import decode_batch
 
 log = logging.getLogger(__name__)
@@ -86,7 +87,8 @@ def open_databases(folder: Path, member_id: MemberId) -> RecoveredState:
         if (folder / mark).exists():
             for name in (RAFT_DB, FARM_DB):
                 move_to_quarantine(folder / name)
-            shutil.rmtree(folder / SNAPSHOT_FOLDER, ignore_errors=True)
+            with suppress(OSError):
+                delete_paths(Contents(files_in(folder / SNAPSHOT_FOLDER, SNAPSHOT_FOLDER), []))
             (folder / mark).unlink()
     distrust_reason = _read_mark(folder / WRITE_FAILED_MARK)
     quarantined_before = _quarantined(folder)
@@ -325,8 +327,8 @@ def _adopt(received: Path, folder: Path, raft_log: RaftLog) -> None:
     if adopted not in (snapshot.path for snapshot in _valid_snapshots(folder, raft_log)):
         adopted.unlink()
         raise DamagedDatabase("the log does not continue the received snapshot")
-    for path in adopted.parent.glob("*.db"):
-        if path != adopted:
+    for path in files_in(adopted.parent, SNAPSHOT_FOLDER):
+        if path != adopted and path.suffix == ".db":
             path.unlink()
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-import shutil
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from functools import partial
@@ -32,6 +31,7 @@ from flamenco_p2p.rules.settings.farm_settings import SETTINGS, VARIABLES_PREFIX
 from flamenco_p2p.store.flamenco_database import FlamencoDatabase, created, opened_copy
 from flamenco_p2p.system.background import run_together
 from flamenco_p2p.system.disk import rename_durably, unused_path, write_atomically
+from flamenco_p2p.system.own_folders import delete_tree, make_folder
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.migration import MovedTask, from_ranges, in_order
 from flamenco_p2p.wire.workers import Worker, WorkerTag
@@ -199,14 +199,14 @@ def export(*, folder: Path) -> None:
     job_types = manager_folder.own_job_types(target)
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        (temporary := unused_path(folder, ".flamenco-p2p-")).mkdir()
+        make_folder(temporary := unused_path(folder, ".flamenco-p2p-"))
         try:
             with created(unfinished := temporary / manager_folder.DATABASE) as database:
                 written = _Export(members, database)
                 asyncio.run(written.run(configuration))
             rename_durably(unfinished, folder / manager_folder.DATABASE)
         finally:
-            shutil.rmtree(temporary, ignore_errors=True)
+            delete_tree(temporary, ignore_errors=True)
         if job_types is None:
             written.left.append("Job types: they are on the farm's machines, in `job-types`.")
         else:

@@ -30,6 +30,7 @@ from flamenco_p2p.files.copy_folder import CopyFolder, LocalProgram, this_system
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.system.background import FailureLog
 from flamenco_p2p.system.errors import forbids_programs
+from flamenco_p2p.system.own_folders import make_folder
 
 if TYPE_CHECKING:
     from flamenco_p2p.worker.service import WorkerService
@@ -276,6 +277,7 @@ class Copies:
             )
         log.info("copying %s from %s", title, source.name)
         show(0)
+        await asyncio.to_thread(make_folder, copy.folder.parent)
         listing = await FolderCopies(context).fetch(
             source, copy.program.id, copy.folder, as_links=True, on_progress=show
         )

@@ -11,7 +11,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
-import shutil
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -24,6 +23,7 @@ from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, format_id
 from flamenco_p2p.files.artifacts import store
 from flamenco_p2p.files.artifacts.store import ArtifactFolder, PartWriter, last_bytes, size_of
 from flamenco_p2p.system.disk import replace
+from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.wire.files.artifacts import SaidInLogs, StoredPart, TaskSaid, log_part
 
 log = logging.getLogger(__name__)
@@ -188,7 +188,7 @@ class TaskLogs(PartWriter):
 
 def _delete(folder: Path) -> None:
     try:
-        shutil.rmtree(folder)
+        delete_tree(folder, has_other_record=True)  # the farm's tables name the job
         folder.parent.rmdir()
     except FileNotFoundError:
         return

@@ -31,10 +31,10 @@ from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.files.blobs.staging import has_integrity_mark, sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import needs_write_access
-from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.rules.files import file_names
 from flamenco_p2p.rules.files.file_names import is_safe_checkout_path, validate_file_path
 from flamenco_p2p.system.disk import copy, delete_file, link, real_path, replace
+from flamenco_p2p.system.own_folders import delete_tree
 
 TRIES: Final = 10
 ABANDONED_AFTER_S: Final = 24 * 3600.0
@@ -91,7 +91,7 @@ class Checkouts:
         try:
             plain = tuple(self._create_links(place, files))
         except BaseException:
-            delete_folder(f"{self._folder}/{place}")
+            delete_tree(Path(self._folder, place), ignore_errors=True, has_other_record=True)
             self._delete_record(place)
             self._remove_empty_parents(place)
             raise

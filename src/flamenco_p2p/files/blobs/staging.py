@@ -25,9 +25,11 @@ from typing import BinaryIO, Final
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError, InternalError
 from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.rules.files.own_names import DATA_FOLDER, FILE_STORE
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import O_BINARY, PIECE_BYTES, delete_file, flush, replace, write_all
 from flamenco_p2p.system.errors import is_disk_full
+from flamenco_p2p.system.own_files import files_in
 from flamenco_p2p.wire.files.peers import count_parts, part_bytes, part_range
 
 MIN_FREE_BYTES: Final = 512 * 1024 * 1024
@@ -113,7 +115,8 @@ class StagingArea:
                 path = f"{folder}/{name}"
                 with suppress(OSError), self.lock:
                     is_of_earlier_run = f"-{self.owner}-" in name and not self._open
-                    if is_of_earlier_run or now_s - os.stat(path).st_mtime > LEFTOVER_AGE_S:
+                    is_old = is_of_earlier_run or now_s - os.stat(path).st_mtime > LEFTOVER_AGE_S
+                    if is_old and DATA_FOLDER.has_file(f"{FILE_STORE}/uploading/{name}"):
                         delete_file(path)
             self.remove_empty_folders(folder)
 
@@ -286,7 +289,7 @@ def _set_time(path: str, fraction_ns: int) -> None:
 
 def delete_old_partials(root: Path, before_s: float) -> None:
     """Delete partial blobs that were last changed before an instant (seconds since 1970)."""
-    for path in root.glob("partly/*"):
+    for path in files_in(root / "partly", f"{FILE_STORE}/partly"):
         with suppress(OSError):
             if path.stat().st_mtime < before_s:
                 delete_file(str(path))

@@ -35,12 +35,18 @@ from flamenco_p2p.files.blobs.staging import (
     sha256_of,
 )
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.in_blender.formats.windows_names import without_stand_ins
 from flamenco_p2p.in_blender.results.writer import is_backup
 from flamenco_p2p.rules.files.awaited_results import LIST_PLACE, AwaitedFiles, read_list
 from flamenco_p2p.rules.files.file_names import InvalidPath, PlatformFileNames, validate_file_path
 from flamenco_p2p.system.disk import clone, copy, delete_file, link, replace
+from flamenco_p2p.system.own_folders import (
+    delete_tree,
+    make_folder,
+    mark_beside,
+    mark_folder,
+    own_folders_in,
+)
 from flamenco_p2p.system.tools import user_id
 from flamenco_p2p.wire.files import checkout_manifest
 from flamenco_p2p.wire.files.checkout_manifest import MAX_LINE_BYTES, ManifestFile, sort_key
@@ -103,7 +109,7 @@ class Workspaces:
                 if not (alone and is_used) and self._is_pristine(name, manifest):
                     break
                 if not is_used:
-                    delete_folder(f"{self._inputs}/{name}")
+                    _delete(f"{self._inputs}/{name}")
                     if not os.path.lexists(f"{self._inputs}/{name}"):
                         self._create_inputs(name, manifest)
                         break
@@ -118,7 +124,7 @@ class Workspaces:
             name = self._used.pop(attempt, None)
             if name in self._temporary and name not in self._used.values():
                 self._temporary.remove(name)
-                delete_folder(f"{self._inputs}/{name}")
+                _delete(f"{self._inputs}/{name}")
 
     def _is_pristine(self, name: str, manifest: Blob) -> bool:
         folder = f"{self._inputs}/{name}"
@@ -141,12 +147,13 @@ class Workspaces:
 
     def _create_inputs(self, name: str, manifest: Blob) -> None:
         folder = f"{self._inputs}/{name}"
-        os.makedirs(f"{folder}/files")
+        make_folder(Path(folder))
+        os.mkdir(f"{folder}/files")
         files = self._places(self._blobs.path(manifest))
         try:
             self._linker.place_files(self._prepare_places(f"{folder}/files", files))
         except BaseException:
-            delete_folder(folder)  # free the space
+            _delete(folder)  # free the space
             raise
         Path(folder, _MANIFEST).write_text(f"{manifest.sha} {manifest.size}", "ascii")
 
@@ -172,6 +179,7 @@ class Workspaces:
         with self._lock:
             self._attempts.add(attempt)
             os.makedirs(folder, exist_ok=True)
+            mark_folder(Path(folder), beside=True)
         files = self._local_names(earlier_results).items()
         new = (file for file in files if not os.path.lexists(f"{folder}/{file[0]}"))
         self._linker.place_files(self._prepare_places(folder, new))
@@ -198,11 +206,13 @@ class Workspaces:
         """Rename a folder of results, if there is one and the new name is free."""
         with self._lock, suppress(OSError):
             os.utime(f"{self._outputs}/{old}")  # or it would be deleted as a leftover
+            mark_folder(Path(self._outputs, new), beside=True)
             replace(f"{self._outputs}/{old}", f"{self._outputs}/{new}")
+            mark_beside(Path(self._outputs, old)).unlink()
 
     def delete_outputs(self, attempt: str) -> None:
         with self._lock:  # nobody may take over half of it
-            delete_folder(f"{self._outputs}/{attempt}")
+            _delete(f"{self._outputs}/{attempt}")
             self._attempts.discard(attempt)
 
     def idle_inputs(self) -> list[IdleFolder]:
@@ -215,7 +225,7 @@ class Workspaces:
         with self._lock:
             if name in self._used.values():
                 return False
-            delete_folder(f"{self._inputs}/{name}")
+            _delete(f"{self._inputs}/{name}")
         return True
 
     def idle_attempts(self) -> list[IdleFolder]:
@@ -224,12 +234,19 @@ class Workspaces:
             return [idle for idle in _folders_in(self._outputs) if idle.name not in self._attempts]
 
 
+def _delete(folder: str) -> None:
+    delete_tree(Path(folder), ignore_errors=True)
+
+
 def _folders_in(root: str) -> list[IdleFolder]:
+    return [IdleFolder(folder.name, _changed_s(folder)) for folder in own_folders_in(Path(root))]
+
+
+def _changed_s(folder: Path) -> float:
     try:
-        with os.scandir(root) as entries:
-            return [IdleFolder(entry.name, entry.stat().st_mtime) for entry in entries]
-    except FileNotFoundError:
-        return []
+        return folder.stat().st_mtime
+    except FileNotFoundError:  # only its mark is left
+        return 0.0
 
 
 def _files_below(root: str) -> Iterable[tuple[str, str]]:

@@ -13,9 +13,9 @@ from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.files.check_copies import copies_folder
-from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.system import drives
+from flamenco_p2p.system.own_folders import delete_tree
 
 log = logging.getLogger(__name__)
 
@@ -39,6 +39,11 @@ class CheckCopies(ManagerPart):
         while self._unneeded:
             folder = self._unneeded.pop()
             try:
-                await drives.run(folder, delete_folder, str(folder))
+                await drives.run(folder, _delete, folder)
             except drives.NotAnswering as error:
                 log.info("cannot delete %s: %s", folder, error)
+
+
+def _delete(folder: Path) -> None:
+    """The job's id is the record, since older nodes make these folders without a mark."""
+    delete_tree(folder, ignore_errors=True, has_other_record=True)

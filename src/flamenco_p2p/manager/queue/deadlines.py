@@ -6,7 +6,7 @@ Such a job never waits for an answer. It renders as it is, and begins anew if pe
 from __future__ import annotations
 
 import asyncio
-import shutil
+import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -50,6 +50,7 @@ from flamenco_p2p.rules.queue.forecast import Queue, Remaining, end_with
 from flamenco_p2p.rules.queue.sample_search import Finding, Shot, Timing, middle_frame, search
 from flamenco_p2p.store.reads.deadlines import DeadlineReads
 from flamenco_p2p.system import drives
+from flamenco_p2p.system.own_folders import Contents, delete_paths, is_link
 
 _LONGEST_PAUSE_MS: Final = 60_000
 _OFFER_STANDS_MS: Final = 600_000  # people look at it meanwhile
@@ -58,6 +59,7 @@ _PAUSE_PER_JOB_MS: Final = 200  # after a change of the farm: each check plays t
 _RECENT_TASKS: Final = 300  # machines may have become slower
 _JUST_BEGUN_MS: Final = 5000
 _PROBE_PRIORITY: Final = 1000
+_PROBE_PICTURE: Final = r"-?[0-9]{5,}(_\w+)?(\.\w+)?"  # the frame, and the view of a stereo picture
 _UNSUCCESSFUL: Final = (TaskState.FAILED, TaskState.CANCELED)
 _YEAR_MS: Final = 365 * 24 * 3_600_000
 _FAR_S: Final = 100 * 365 * 24 * 3600
@@ -353,10 +355,10 @@ def _output_of(commands: bytes) -> str:
 
 
 def _delete_probes(folder: Path) -> None:
-    """Delete `test/180-samples`, and `test` unless test frames are in it. Blocks."""
-    shutil.rmtree(folder, ignore_errors=True)
-    with suppress(OSError):
-        folder.parent.rmdir()
+    """Delete the probes in `test/180-samples`, and both folders if they are empty. Blocks."""
+    pictures = [path for path in folder.glob("*") if re.fullmatch(_PROBE_PICTURE, path.name)]
+    if not is_link(folder):
+        delete_paths(Contents(pictures, [folder, folder.parent]))
 
 
 def _pause_ms(outlook: DeadlineOutlook, now_ms: int, longest_ms: int) -> int:

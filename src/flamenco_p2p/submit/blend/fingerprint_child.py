@@ -55,7 +55,7 @@ def _sha(path: Path) -> str:
 
 
 def _save(path: Path, content: bytes) -> None:
-    path.parent.mkdir(exist_ok=True)
+    path.parent.mkdir(parents=True, exist_ok=True)
     part = path.with_name(f"{path.name}.{os.getpid()}")  # another child may make the same
     part.write_bytes(content)
     replace(part, path)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import shutil
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
@@ -18,6 +17,8 @@ from flamenco_p2p.farm.errors import InternalError, Refused
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
 from flamenco_p2p.submit.blend import scan_messages as messages
 from flamenco_p2p.system import drives
+from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
+from flamenco_p2p.system.own_folders import delete_tree, make_folder
 
 MAX_LINE: Final = 64 * 1024 * 1024  # for a .blend with many edits
 _decoder: Final = msgspec.json.Decoder[messages.ScanMessage](messages.ScanMessage)
@@ -51,9 +52,15 @@ async def scan_blend(
     )
     unpacked = folder / f"{uuid4()}.unpacked"
     try:
+        await asyncio.to_thread(_make_scratch_folder, unpacked)
         return await _run_child(request, blendfile, unpacked)
     finally:
-        await asyncio.to_thread(shutil.rmtree, unpacked, ignore_errors=True)
+        await asyncio.to_thread(delete_tree, unpacked, ignore_errors=True)
+
+
+def _make_scratch_folder(folder: Path) -> None:
+    folder.parent.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True, exist_ok=True)
+    make_folder(folder)
 
 
 async def _run_child(

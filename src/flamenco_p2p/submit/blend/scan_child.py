@@ -208,7 +208,7 @@ def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C the node ends, and kills this process
     gc.set_threshold(50_000, 2)  # the objects of a .blend are garbage only once it is closed
     logging.disable()  # the library logs what is reported as a problem
-    Path(os.environ["TMPDIR"]).mkdir()
+    Path(os.environ["TMPDIR"]).mkdir(exist_ok=True)
     request = msgspec.json.decode(sys.stdin.buffer.read(), type=messages.ScanRequest)
     for message in scan(request):
         sys.stdout.buffer.write(msgspec.json.encode(message) + b"\n")

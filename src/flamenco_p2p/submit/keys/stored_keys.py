@@ -34,4 +34,4 @@ def save_keys(sources: JobSources, job_id: str, stored: StoredKeys) -> None:
     with suppress(OSError):
         (sources.folder / _FOLDER).mkdir(parents=True, exist_ok=True)
         write_quickly(sources.folder / _FOLDER / f"{job_id}.json", msgspec.json.encode(stored))
-        sources.forget_oldest(f"{_FOLDER}/*")
+        sources.forget_oldest(_FOLDER)

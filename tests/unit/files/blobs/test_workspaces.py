@@ -18,6 +18,7 @@ from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import InputMissing, Workspaces, put_manifest
 from flamenco_p2p.rules.files.transfer_mode import for_windows
 from flamenco_p2p.system.disk import delete_file
+from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 
 
@@ -149,7 +150,7 @@ def test_an_incomplete_folder_is_replaced_after_a_crash(disk: Disk) -> None:
     manifest = disk.job(**FILES)
     laid = Path(disk.places.enter("one", manifest))
     (laid.parent / "manifest").unlink()
-    workspaces.delete_folder(str(laid / "tex tures"))
+    delete_tree(laid / "tex tures", has_other_record=True)
     assert content(disk.open().enter("one", manifest)) == FILES
 
 

@@ -239,6 +239,17 @@ async def test_probes_leave_a_shared_folder_with_their_job(evening: Evening, tmp
     assert [*own.parent.iterdir()] == [own]
 
 
+async def test_a_persons_file_beside_probes_stays(evening: Evening, tmp_path) -> None:
+    await evening.submit(3, render_output_path=f"{tmp_path}/out/######")
+    _, tried = (Path(one.path) for one in (await evening.until("offer")).compared)
+    tried.parent.mkdir(parents=True)
+    tried.touch(), (notes := tried.with_name("notes.txt")).touch()
+    await evening.farm.manager.deadlines.check(evening.now_ms)
+    await evening.finish()
+    await evening.farm.manager.deadlines.check(evening.now_ms)
+    assert [*tried.parent.iterdir()] == [notes]
+
+
 async def test_a_frame_that_has_just_begun_makes_way_for_probes(evening: Evening) -> None:
     farm, worker = evening.farm, evening.worker
     await evening.submit(3)
