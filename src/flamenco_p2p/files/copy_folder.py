@@ -22,8 +22,8 @@ from flamenco_p2p.farm.errors import Refused, TooLarge
 from flamenco_p2p.farm.software import FolderListing, PortableProgram
 from flamenco_p2p.files.blobs.staging import has_integrity_mark, sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.system import disk
+from flamenco_p2p.system.own_folders import delete_tree, is_own
 
 KEPT_UNUSED_S: Final = 30 * 86_400
 _DESCRIPTION: Final = "program.json"
@@ -101,8 +101,9 @@ class CopyFolder:
 
 def _delete(folder: Path) -> None:
     with suppress(OSError):
-        (folder / _DESCRIPTION).unlink()
-    delete_folder(str(folder))
+        if is_own(folder):
+            (folder / _DESCRIPTION).unlink()
+    delete_tree(folder, ignore_errors=True)
 
 
 class LocalProgram(NamedTuple):
@@ -186,7 +187,7 @@ def lay_out(blobs: BlobStore, listing: FolderListing, folder: Path, *, as_links:
 
     `as_links`: the files take no further space, but their times change with those of the blobs.
     """
-    delete_folder(str(folder))
+    delete_tree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     for file in listing.files:
         place = folder / file.path

@@ -19,11 +19,11 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.files.partial_files import partial_name
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import PIECE_BYTES, delete_file, real_path, rename_if_free, replace
 from flamenco_p2p.system.errors import file_error_text
+from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed, Parameters, quote
 
 
@@ -192,7 +192,7 @@ def _copy_with_times(source: str, target: str) -> str:
 
 def _remove(path: Path) -> None:
     if path.is_dir() and not path.is_symlink():
-        delete_folder(str(path))
+        delete_tree(path, ignore_errors=True, has_other_record=True)  # the job's command
     elif os.path.lexists(path):
         delete_file(path)
 
