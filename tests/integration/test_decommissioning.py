@@ -119,7 +119,7 @@ def test_uninstalling_without_a_node_removes_the_caches(
     home: Path, stopped: Farm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", "")
-    for name in ("devices/0123", "blenders/0123", "digests.db"):
+    for name in (f"devices/{0:032}", f"blenders/{0:032}", "digests.db"):
         (home / "flamenco-p2p" / name).parent.mkdir(parents=True, exist_ok=True)
         (home / "flamenco-p2p" / name).touch()
     stopped.run("uninstall", "--yes")
@@ -205,7 +205,9 @@ def test_a_node_that_cannot_start_is_uninstalled_with_lose_results(
     home: Path, stopped: Farm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", "")
-    (stopped.data_dir / "node.json").mkdir(parents=True)
+    stopped.data_dir.mkdir()
+    (stopped.data_dir / "node.json").write_text('{"private_key": ""}')
+    (stopped.data_dir / "flamenco-p2p.toml").write_text("temporary = true\nsolo = true")
     entry = home / "autostart" / "flamenco-p2p.desktop"
     entry.parent.mkdir()
     entry.touch()

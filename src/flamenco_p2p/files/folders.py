@@ -6,19 +6,19 @@ import asyncio
 import logging
 import os
 import re
-import shutil
 import stat
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
-from tempfile import TemporaryDirectory
-from typing import Any, Final
+from tempfile import mkdtemp
+from typing import Final
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
 from flamenco_p2p.system.node_search import ADDRESS_FILE
+from flamenco_p2p.system.own_folders import delete_tree, mark_folder
 
 log = logging.getLogger(__name__)
 
@@ -33,33 +33,26 @@ _PRIVATE_FOLDERS: Final = (*_LASTING_FOLDERS, "attic", "incoming", "snapshots", 
 
 @asynccontextmanager
 async def temporary_folder(parent: Path | None = None) -> AsyncIterator[Path]:
-    """`TemporaryDirectory` that does not block the event loop."""
+    """Yield a new, empty folder, and delete it at the end, without blocking the event loop.
 
-    def create() -> TemporaryDirectory[str]:
-        return TemporaryDirectory(prefix="flamenco-p2p-", dir=parent, ignore_cleanup_errors=True)
+    `parent`: a folder of the node. A mark there lets it delete the folder after a kill.
+    """
+
+    def create() -> Path:
+        if parent is not None:
+            parent.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True, exist_ok=True)
+        folder = Path(mkdtemp(prefix="flamenco-p2p-", dir=parent))
+        if parent is not None:
+            with suppress(OSError):  # then only this process knows the folder
+                mark_folder(folder, beside=True)
+        return folder
 
     creating = asyncio.get_running_loop().run_in_executor(None, create)
     try:
-        yield Path((await asyncio.shield(creating)).name)
+        yield await asyncio.shield(creating)
     finally:  # also if the caller was cancelled before the folder existed
-        await asyncio.to_thread((await creating).cleanup)
-
-
-def delete_folder(path: str) -> None:
-    """Delete a folder if it exists, without following links. Repeat it if interrupted."""
-
-    def retry(action: Callable[..., Any], target: str, error: Any) -> None:
-        if isinstance(error[1], FileNotFoundError):
-            return
-        with suppress(OSError):
-            if not os.path.islink(target):
-                os.chmod(target, stat.S_IRWXU)  # our files are read-only; tasks may do the same
-            if target != path:
-                os.chmod(os.path.dirname(target), stat.S_IRWXU)
-            if action in (os.unlink, os.rmdir):
-                action(target)
-
-    shutil.rmtree(path, onerror=retry)
+        folder = await creating
+        await asyncio.to_thread(delete_tree, folder, ignore_errors=True, has_other_record=True)
 
 
 def open_folder(folder: Path) -> None:

@@ -39,8 +39,8 @@ def delete_after_exit(paths: Sequence[Path], *, if_empty: Sequence[Path]) -> Non
         'del "%~nx0"',
     )
     handle, name = tempfile.mkstemp(prefix="flamenco-p2p-", suffix=".cmd")
-    with os.fdopen(handle, "w", encoding="ascii", newline="\r\n") as file:
-        file.writelines(f"{line}\n" for line in lines)
+    with os.fdopen(handle, "wb") as file:  # a text file would import a codec, which may be deleted
+        file.writelines(f"{line}\r\n".encode() for line in lines)
     variables = {name: str(path.absolute()) for name, path in (doomed | emptied).items()}
     _start(Path(name), os.environ | variables)
 

@@ -7,32 +7,27 @@ from __future__ import annotations
 
 import os
 import shlex
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from pathlib import Path
-from typing import Final
 
 from flamenco_p2p.autostart import switch
 from flamenco_p2p.bundled_files import standalone_folder
-from flamenco_p2p.cli.node import own_files
-from flamenco_p2p.data_folder import LOCK_FILE, NODE_FILE, DataFolder, cache_folder, default_folder
+from flamenco_p2p.cli.node import own_data
+from flamenco_p2p.data_folder import NODE_FILE, DataFolder, cache_folder, default_folder
 from flamenco_p2p.distribution import service
 from flamenco_p2p.distribution.addon_notes import programs_folder
 from flamenco_p2p.distribution.installation import installation, runs_from
+from flamenco_p2p.distribution.installed_files import delete_versions, versions_in
 from flamenco_p2p.farm.errors import InternalError
-from flamenco_p2p.files.blobs.checkouts import Checkouts
-from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.files.folders import delete_folder
-from flamenco_p2p.system.blender_variables import START_SCRIPTS
+from flamenco_p2p.rules.files.own_names import CACHE_FOLDER, USER_FOLDER
+from flamenco_p2p.system import own_files
 from flamenco_p2p.system.late_deletion import delete_after_exit
 from flamenco_p2p.system.node_search import OWN_FOLDER, user_folder
+from flamenco_p2p.system.own_folders import Contents, contents_of, delete_tree, is_link
 from flamenco_p2p.system.tools import runs_on
-
-_CACHES: Final = ("blenders", "devices", "job-sources", "python")
 
 
 def removal_summary(data_dir: Path, blenders: Sequence[str]) -> Iterator[str]:
@@ -75,14 +70,14 @@ def finish_on_windows(folder: DataFolder | None, *, with_program: bool = True) -
     """Let other programs delete the files that Windows keeps while this program runs."""
     if not runs_on("win32"):
         return
-    found: list[tuple[Path, bool]] = []
-    if folder is not None and folder.path.is_dir():
-        found = [*own_files.walk(folder.path), (folder.path, False)]
-    in_use = [path for path, is_own in found if is_own]
+    found = [own_data.find(folder.path)] if folder is not None else []
     if with_program and (programs := _unpacked_programs()) is not None:
-        in_use.append(programs)
-    if in_use:
-        folders = [path for path, is_own in found if not is_own]
+        for version in versions_in(programs):
+            delete_tree(version, ignore_errors=True)
+            found.append(contents_of(version))
+        found.append(Contents([], [programs]))
+    if in_use := [path for contents in found for path in contents.paths]:
+        folders = [path for contents in found for path in contents.folders]
         delete_after_exit(in_use, if_empty=[*folders, user_folder(os.environ)])
     if (uninstaller := _windows_uninstaller()) is not None:
         subprocess.Popen([uninstaller, "/S"], cwd=uninstaller.anchor)  # noqa: S603 -- this program's own
@@ -91,34 +86,18 @@ def finish_on_windows(folder: DataFolder | None, *, with_program: bool = True) -
 def _remove_data(folder: DataFolder) -> Iterator[str]:
     """Delete a node's data and release its folder; yield a sentence for each folder that stays."""
     path = folder.path
-    storage = path / "shared-storage"
-    with ThreadPoolExecutor(1) as threads:
-        Checkouts(storage / "jobs", BlobStore(storage / "file-store", "", threads)).remove_all()
-    in_use = []
-    for entry, is_own in own_files.walk(path):
-        if not is_own:
-            with suppress(OSError):  # it has files of people
-                entry.rmdir()
-        elif not _delete_unless_in_use(entry):
-            in_use.append(entry)
-    folder.release()
-    _delete(path / LOCK_FILE)
-    with suppress(OSError):
-        path.rmdir()
-    files = (each for each in path.rglob("*") if not each.is_dir() or each.is_symlink())
+    # Windows keeps the update that is running.
+    with suppress(PermissionError) if runs_on("win32") else nullcontext():
+        own_data.delete(folder)
+    in_use = own_data.find(path).paths
+    files = (each for each in path.rglob("*") if not each.is_dir() or is_link(each))
     of_people = (file for file in files if not any(map(file.is_relative_to, in_use)))
     for kept in sorted({file.parent for file in of_people}):
-        yield f"This folder stays, as it has files that flamenco-p2p did not make: {kept}"
+        yield _stays(kept)
 
 
-def _delete_unless_in_use(path: Path) -> bool:
-    """Return False if Windows keeps a path, as it does with the update that is running."""
-    if not runs_on("win32"):
-        _delete(path)
-        return True
-    with suppress(PermissionError):
-        _delete(path)
-    return not path.exists()
+def _stays(folder: Path) -> str:
+    return f"This folder stays, as it has files that flamenco-p2p did not make: {folder}"
 
 
 def remove_program() -> str:
@@ -129,11 +108,13 @@ def remove_program() -> str:
     done = "flamenco-p2p is removed from this machine."
     if (download := installation()) is not None:
         download.remove()
-        return f"{done} You can also delete the downloaded file."
+        kept = f" {_stays(download.versions)}" if download.versions.exists() else ""
+        return f"{done} You can also delete the downloaded file.{kept}"
     if (programs := _unpacked_programs()) is not None:
         if runs_on("win32"):
             return f"{done} Its folder is deleted in a moment: {programs}"
-        shutil.rmtree(programs)
+        if not delete_versions(programs):
+            return f"{done} {_stays(programs)}"
         with suppress(OSError):  # the user's own files stay
             programs.parent.rmdir()
         return done
@@ -177,23 +158,8 @@ def _quoted(path: str) -> str:
 
 def remove_caches() -> None:
     """Delete the caches, but not the folders of other machines' nodes beside them."""
-    caches = cache_folder()
-    for path in [
-        *(caches / name for name in _CACHES),
-        *caches.glob("*.db*"),
-        caches / "fetched.lock",
-    ]:
-        _delete(path)
-    _delete(user_folder(os.environ) / START_SCRIPTS)
-    with suppress(OSError):
-        caches.rmdir()
+    own_files.delete(cache_folder(), CACHE_FOLDER)
+    own_files.delete(user_folder(os.environ), USER_FOLDER)
     with suppress(OSError):  # it may contain the program, or the data of other nodes
         if (shared := default_folder().parent).name == OWN_FOLDER:
             shared.rmdir()
-
-
-def _delete(path: Path) -> None:
-    if path.is_dir() and not path.is_symlink():
-        delete_folder(str(path))
-    else:
-        path.unlink(missing_ok=True)
