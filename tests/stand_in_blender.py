@@ -33,7 +33,7 @@ def has_room(folder: Path, fits: int) -> bool:
     for place in range(fits):
         try:
             lock = os.open(folder / f"place{place}", os.O_CREAT | os.O_RDWR)
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)  # noqa: TID251 -- a local disk
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             continue
         return True

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 from flamenco_p2p.farm.versions import version_key
+from flamenco_p2p.system.own_folders import delete_tree
 
 from . import VERSION
 from .errors import FarmError, RequestRefused
@@ -57,17 +58,22 @@ def update(client: FarmClient, folder: Path = FOLDER) -> None:
             "Download it from the farm's page, at /get, and drag it into Blender.",
         ) from error
     finally:
-        shutil.rmtree(new, ignore_errors=True)
+        _delete(new)
 
 
 def undo(folder: Path = FOLDER) -> None:
     """Bring back the add-on that `update` has replaced. Raises `OSError`."""
     _exchange(folder, _beside(folder, "old"), _beside(folder, "new"))
-    shutil.rmtree(_beside(folder, "new"), ignore_errors=True)
+    _delete(_beside(folder, "new"))
 
 
 def discard_old(folder: Path = FOLDER) -> None:
-    shutil.rmtree(_beside(folder, "old"), ignore_errors=True)
+    _delete(_beside(folder, "old"))
+
+
+def _delete(copy: Path) -> None:
+    """Delete a hidden copy of the add-on. Released add-ons make it, too, and leave no mark."""
+    delete_tree(copy, ignore_errors=True, has_other_record=True)
 
 
 def _beside(folder: Path, kind: str) -> Path:
@@ -85,7 +91,7 @@ def _download(client: FarmClient) -> zipfile.ZipFile:
 
 def _unpack(archive: zipfile.ZipFile, target: Path) -> None:
     """Unpack the content of the archive's only folder."""
-    shutil.rmtree(target, ignore_errors=True)
+    _delete(target)
     target.mkdir()
     for entry in archive.infolist():
         entry.filename = entry.filename.partition("/")[2]

@@ -7,7 +7,6 @@ Two render engines show the image, in Blender's render thread. A scene has one o
 its render has begun.
 """
 
-import shutil
 import tempfile
 import time
 from functools import partial
@@ -77,7 +76,10 @@ class FLAMENCO_P2P_OT_show_image(bpy.types.Operator):
 def _show(scene, client, job):
     """Yield the time until the next step, from the first picture to the last."""
     stop_following()
-    folder = Path(tempfile.mkdtemp(prefix="image-", dir=bpy.app.tempdir))
+    temporary = tempfile.TemporaryDirectory(
+        prefix="image-", dir=bpy.app.tempdir, ignore_cleanup_errors=True
+    )
+    folder = Path(temporary.name)
     work = Background("follows an image", partial(follow_image, client, job, folder), Growth())
     Growing.work, Growing.was_stopped = work, False
     yield from _render(scene, Growing)
@@ -94,7 +96,7 @@ def _show(scene, client, job):
             yield from _show_file(job)
     work.stop()
     session().watch.refresh_soon()
-    session().run_in_background("tidies up", partial(shutil.rmtree, folder, ignore_errors=True))
+    session().run_in_background("tidies up", temporary.cleanup)
 
 
 def _is_as_submitted(scene, job):

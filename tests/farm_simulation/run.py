@@ -187,7 +187,7 @@ async def _simulate(scenario, folder):
     )
     with ExitStack() as stack:
         stack.enter_context(patch.multiple(logger, handlers=[_Errors(record)], propagate=False))
-        real = os.replace  # noqa: TID251 -- to watch it
+        real = os.replace
         stack.enter_context(patch.object(os, "replace", lambda *a: world.replace(real, *a)))
         if world.studio:
             stack.enter_context(world.studio.watching())

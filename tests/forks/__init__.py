@@ -62,7 +62,7 @@ def start_server(argv: Sequence[str], variables: Mapping[str, str] | None = None
     folder, stdin = prepare_servers()
     address = folder / hashlib.sha256(ascii(argv).encode()).hexdigest()[:12]
     with address.with_suffix(".lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # noqa: TID251 -- a local folder
+        fcntl.flock(lock, fcntl.LOCK_EX)
         if not address.exists():
             server = subprocess.Popen(
                 [*argv, address], env=variables, stdin=stdin,

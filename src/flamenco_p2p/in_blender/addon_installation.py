@@ -65,5 +65,6 @@ def _remove_legacy_addon(name: str) -> bool:
             was_installed = True
             addon_utils.disable(name, default_set=True)
             if not folder.is_symlink():
-                shutil.rmtree(folder)
+                # As Blender's own operator does, which fails without a window.
+                shutil.rmtree(folder)  # noqa: TID251
     return was_installed

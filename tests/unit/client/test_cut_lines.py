@@ -23,7 +23,7 @@ async def test_a_cut_ends_what_waits_for_an_answer(kind) -> None:
     url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
     with ThreadPoolExecutor() as threads:
         async with server, PeerBlobs(NODE, threads) as peers:
-            waiting = asyncio.create_task(  # noqa: TID251 -- it is awaited below
+            waiting = asyncio.create_task(
                 peers.which(url, [BLOB]) if "request" in kind else peers.read(url, BLOB, 0, 9, len)
             )
             reader, writer = await callers.get()

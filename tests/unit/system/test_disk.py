@@ -23,7 +23,7 @@ def test_a_mac_uses_fsync_on_network_drives(
     import fcntl
 
     flushed = []
-    real = os.fsync  # noqa: TID251 -- to see that it is called
+    real = os.fsync
     monkeypatch.setattr(fcntl, "F_FULLFSYNC", 9999, raising=False)
     monkeypatch.setattr(os, "fsync", lambda file: flushed.append(real(file)))
     monkeypatch.setattr(sys, "platform", "darwin")

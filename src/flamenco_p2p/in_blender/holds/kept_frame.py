@@ -62,7 +62,10 @@ class KeptFrame:
         self.frame = frame
         self.seconds = seconds
         self._is_exact = not uses_card(scene)
-        self._folder = Path(tempfile.mkdtemp(dir=bpy.app.tempdir))
+        self._temporary = tempfile.TemporaryDirectory(
+            dir=bpy.app.tempdir, ignore_cleanup_errors=True
+        )
+        self._folder = Path(self._temporary.name)
         self._preview = self._folder / "preview.jpg"
         self._files = [
             Path(shutil.copyfile(path, self._folder / f"{index}{path.suffix}"))
@@ -73,7 +76,7 @@ class KeptFrame:
         self.size = sum(path.stat().st_size for path in self._folder.iterdir())
 
     def delete(self) -> None:
-        shutil.rmtree(self._folder, ignore_errors=True)
+        self._temporary.cleanup()
 
     def copy_to(self, scene: Any, frame: int) -> list[str]:
         """Save the files for another frame; return the lines that a render would print."""

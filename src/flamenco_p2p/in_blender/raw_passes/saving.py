@@ -26,6 +26,14 @@ _LEAST_BYTES = 16
 _MOST_BYTES = 512
 
 
+def _delete_passes(incoming: Path) -> None:
+    """Delete the folder that `prepare` has made for one frame; Blender writes no subfolders."""
+    with suppress(OSError):
+        for path in incoming.glob(f"*{SUFFIX}"):
+            path.unlink()
+        incoming.rmdir()
+
+
 class PassSaver:
     """Saves the passes of one open file: `prepare` comes before each frame, and `keep` after it."""
 
@@ -98,13 +106,13 @@ class PassSaver:
             self._can_write = False
             return ""
         finally:
-            shutil.rmtree(incoming, ignore_errors=True)
+            _delete_passes(incoming)
         request["room_bytes"] -= status.st_size
         return name
 
     def _delete_incoming(self) -> None:
         if self._incoming is not None:
-            shutil.rmtree(self._incoming, ignore_errors=True)
+            _delete_passes(self._incoming)
         self._incoming = None
 
     def _has_room(self, request: PassRequest) -> bool:

@@ -154,7 +154,7 @@ async def test_installing_a_snapshot_waits_for_readers(
                     reading.set()
                     read.wait(60)
 
-            reader = asyncio.create_task(asyncio.to_thread(read_long))  # noqa: TID251 -- awaited
+            reader = asyncio.create_task(asyncio.to_thread(read_long))
             await asyncio.to_thread(reading.wait, 60)
             await network.until(
                 lambda: (b.folder / "incoming.db").exists() or b.installed_snapshots

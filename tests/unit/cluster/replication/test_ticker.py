@@ -20,7 +20,7 @@ async def test_a_tick_comes_when_it_is_planned_and_an_earlier_plan_wins() -> Non
             ticker.stop()
 
     ticker = Ticker(tick)
-    running = asyncio.ensure_future(ticker.run())  # noqa: TID251 -- awaited below
+    running = asyncio.ensure_future(ticker.run())
     await asyncio.sleep(0)
     due_s = clock.steady_s() + 0.05
     ticker.plan(due_s)

@@ -283,7 +283,7 @@ async def test_a_silent_machine_was_not_slower_and_its_attempt_ends_at_its_loss(
     lost, other = Machine(farm, await farm.worker("carl", node=node)), Machine(farm, machines[0])
     stuck = await lost.begins()
     asking = farm.manager.dispatch.renew(lost.worker, stuck.task, 60, since_ms=0)
-    left_open = asyncio.create_task(asking)  # noqa: TID251 -- it is awaited below
+    left_open = asyncio.create_task(asking)
     while await other.renders():
         pass
     farm.nodes.append(NodeView(id=node, name="carl", contact=Contact.SILENT))
