@@ -22,11 +22,15 @@ from downloads.tools import write_zip
 from downloads.version import version
 from flamenco_p2p.distribution import packing
 from flamenco_p2p.distribution.archives import addon_name, write_addon_with_node
+from flamenco_p2p.distribution.program_folder import package_in, programs_in
+from flamenco_p2p.system.node_search import SUBFOLDER
+from flamenco_p2p.system.own_folders import MARK
 from tests import NO_POWER, blender_mirror
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S
 from tests.lanes.running import ROOT
 from tests.network.lab.namespaces import in_the_machines_network
+from tests.software.strangers import DATA_FILES, DATA_FOLDERS, Strangers
 
 BROWSER = '#!/bin/sh\necho "$1" >> "$HOME/pages"\n'
 ALONE = {"HOST": "127.0.0.1", "PORT": "0", "SOLO": "true", "DISCOVERY": "false"}
@@ -136,6 +140,44 @@ def test_a_double_click_starts_a_node_and_a_second_one_opens_its_page(
     finally:
         node.kill()
         node.wait()
+
+
+def test_peoples_files_outlast_install_start_update_leave_and_removal(
+    program: Path, tmp_path: Path
+) -> None:
+    def run(download: Path, *arguments: str) -> None:
+        done = subprocess.run(["/bin/sh", download, *arguments], env=environ, capture_output=True)
+        assert done.returncode == 0, done.stderr
+
+    strangers, disk = Strangers(), tmp_path / "disk"
+    versions = tmp_path / ".local/share/flamenco-p2p/program"
+    environ = machine(tmp_path) | {"FLAMENCO_P2P_DATA_DIR": str(disk)}
+    strangers.write(disk, DATA_FILES)
+    strangers.fill(versions, ("", "..", "../start-scripts"))
+    strangers.fill(tmp_path / ".cache/flamenco-p2p", ("", "blenders", "devices", "job-sources"))
+    try:
+        run(program, "start")
+        (old,) = programs_in(versions)
+        package = package_in(old).relative_to(old).as_posix()
+        files = packing.read_folder(old, without=("__pycache__", MARK, program.name))
+        files[f"{package}/_version.py"] = b"__version__ = '90.0.0'"
+        (newer := tmp_path / "newer").write_bytes(packing.one_file(files, "linux-any", "90.0.0", 1))
+        strangers.fill(old, ("", "bin", "lib", package))
+        strangers.fill(disk / SUBFOLDER, DATA_FOLDERS)
+        run(program, "submit", "--type", "echo-sleep-test", "--set", "message=hello", "--wait")
+        run(program, "stop")
+
+        run(newer, "start")
+        eventually(lambda: not strangers.others_in(old), LIMIT_S)
+        strangers.fill(*programs_in(versions), ("", "bin", "lib", package))
+        run(newer, "leave", "--yes", "--lose-results")
+        run(newer, "uninstall", "--yes", "--lose-results")
+    except BaseException:
+        subprocess.run(["/bin/sh", program, "stop"], env=environ)
+        raise
+    assert strangers.lost() == []
+    for folder in (disk, tmp_path / ".local", tmp_path / ".cache"):
+        assert strangers.others_in(folder) == []
 
 
 def app_on_this_python(folder: Path) -> Path:

@@ -27,6 +27,7 @@ from tests.integration.nodes import node
 from tests.integration.studio import patiently, run_command
 from tests.integration.test_one_blender import LIMIT_S, ask, until
 from tests.small_disk import small_disk
+from tests.software.strangers import DATA_FOLDERS, Strangers
 
 PROGRAM = (sys.executable, "-m", "flamenco_p2p.cli")
 
@@ -230,6 +231,7 @@ def test_a_node_updates_itself_in_its_own_process_and_goes_back_on_request(tmp_p
         joins = ("--join", url.removeprefix("http://"))
         with process(bert, *joins, FLAMENCO_P2P_UPDATES="always") as running:
             patiently(lambda: report()["offer"] == "Update 1 machine to 90.0.0")
+            (strangers := Strangers()).fill(bert, DATA_FOLDERS)
             run_command(anna, "update")
             patiently(lambda: (now := report()).get("former_version") and not now["why_no_undo"])
             assert updates.read_state(bert).canary is not None
@@ -244,3 +246,4 @@ def test_a_node_updates_itself_in_its_own_process_and_goes_back_on_request(tmp_p
             assert running.poll() is None
         assert running.returncode == 0
         assert read_address(bert) is None
+        assert strangers.lost() == []

@@ -172,11 +172,11 @@ def run(
     return text
 
 
-def on_windows(windows: Windows, *program: str) -> Machine:
+def on_windows(windows: Windows, *program: str, data: Path | None = None) -> Machine:
     windows.variables |= SETTINGS
     return Machine(
         lambda *arguments, output: windows.start(*program, *arguments, output=output),
-        windows.file(rf"{HOME}\AppData\Local\flamenco-p2p"),
+        data or windows.file(rf"{HOME}\AppData\Local\flamenco-p2p"),
     )
 
 

@@ -24,6 +24,7 @@ from tests.integration.api.requests import eventually
 from tests.network.lab.namespaces import in_the_machines_network
 from tests.software import interrupted_installer
 from tests.software.installations import install
+from tests.software.strangers import DATA_FILES, DATA_FOLDERS, Strangers
 from tests.windows.farms.machines import HOME, Machine, on_windows, processes, run
 from tests.windows.wine import LIMIT_S, PYTHON, ROOT, keep_wake_ups, new_windows, on_drive_z
 
@@ -155,6 +156,7 @@ def test_each_download_passes_the_check_before_a_release_whatever_another_python
 def test_a_program_in_the_users_folder_deletes_itself_from_its_page(windows, built) -> None:
     own = rf"{HOME}\AppData\Local\flamenco-p2p"
     shutil.unpack_archive(built[".zip"], windows.file(rf"{own}\program\current"))
+    shutil.copy(built[".zip"], windows.file(rf"{own}\program\current"))  # as released add-ons do
     pc = on_windows(windows, rf"{own}\program\current\flamenco-p2p\flamenco-p2p.exe")
     pc.start("--solo", "--no-worker")
     report = pc.remove_from_page()
@@ -260,6 +262,33 @@ def test_uninstall_leaves_nothing_of_a_running_node(pc, windows) -> None:
     eventually(lambda: not any(map(Path.exists, places)), LIMIT_S)
     key = r"HKCU\Software\Microsoft\Windows\CurrentVersion"
     assert "flamenco" not in run(windows.start, "reg", "query", key, "/s")
+
+
+def test_peoples_files_outlast_install_start_update_leave_and_removal(
+    windows, built, linux, monkeypatch
+) -> None:
+    place, disk, strangers = windows.file("C:/tools/farm"), windows.file("C:/disk"), Strangers()
+    strangers.fill(place, ("", "python", "python/Lib", "python/packages", "../farm.unpacked"))
+    strangers.write(disk, DATA_FILES)
+    strangers.write(windows.file("C:/taken"), ("python/python.exe", "uninstall.exe"))
+    run_installer(windows.start, built[".exe"], "/S", r"/D=C:\taken", expect=2)
+    run_installer(windows.start, built[".exe"], "/S", r"/D=C:\tools\farm")
+    strangers.fill(place, ("python/DLLs", "python/packages/click", "../farm.new"))
+
+    monkeypatch.setitem(windows.variables, "FLAMENCO_P2P_DATA_DIR", r"C:\disk")
+    pc = on_windows(windows, r"C:\tools\farm\flamenco-p2p.exe", data=disk)
+    pc.start("--no-worker")
+    strangers.fill(pc.data_dir, DATA_FOLDERS)
+    linux.start("--name", "box", "--no-worker", "--join", pc.url.removeprefix("http://"))
+    eventually(lambda: linux.get("/api/p2p/v1/update")["offer"], LIMIT_S)
+    linux.run("settings", "update_trial", "2s")
+    linux.run("update", "--wait")
+    assert "9.0.0" in pc.run("--version")
+    pc.run("leave", "--yes")
+    pc.run("uninstall", "--yes", "--lose-results")
+
+    eventually(lambda: not strangers.others_in(place.parent) + strangers.others_in(disk), LIMIT_S)
+    assert strangers.lost() == []
 
 
 def test_the_addon_starts_a_node_that_needs_neither_it_nor_blenders_process(
