@@ -34,7 +34,7 @@ REMOVAL_VARIABLE: Final = "_FLAMENCO_P2P_ROOT_REMOVES"
 
 _END_LIMIT_S: Final = 10.0
 _GRAPHICS_GROUPS: Final = ("video", "render")
-_CACHES: Final = (".cache", ".nv")  # of Blender and the graphics drivers
+_CACHES: Final = (".cache", ".config/pulse", ".nv")  # of Blender, its sound and graphics drivers
 
 
 class Account(NamedTuple):
