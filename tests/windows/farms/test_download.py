@@ -286,6 +286,7 @@ def test_peoples_files_outlast_install_start_update_leave_and_removal(
     assert "9.0.0" in pc.run("--version")
     pc.run("leave", "--yes")
     pc.run("uninstall", "--yes", "--lose-results")
+    pc.node.wait(LIMIT_S)
 
     eventually(lambda: not strangers.others_in(place.parent) + strangers.others_in(disk), LIMIT_S)
     assert strangers.lost() == []
