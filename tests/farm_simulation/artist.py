@@ -47,7 +47,7 @@ class Artist:
                 return self._paint(path, path.stat().st_size or SIZE)
             case "save":
                 painted = self._paint(saved := path.with_name("saving"), SIZE)
-                os.rename(saved, path)  # noqa: PTH104, TID251 -- as other programs do
+                os.rename(saved, path)  # noqa: PTH104 -- as other programs do
                 return painted
             case "symlink" | "hard link":
                 painted = self._paint(texture := self._new_texture(), SIZE)
@@ -60,7 +60,7 @@ class Artist:
         """Go on in another folder. Raises `FileNotFoundError` if there is no project yet."""
         new = self._root / f"shot {next(self._numbers)}"
         if kind == "move project":
-            os.rename(self.project, new)  # noqa: PTH104, TID251 -- as other programs do
+            os.rename(self.project, new)  # noqa: PTH104 -- as other programs do
         else:
             shutil.copytree(self.project, new, symlinks=True)
         if kind == "copy project without times":
@@ -77,11 +77,11 @@ class Artist:
                 self._new_texture().hardlink_to(path.resolve())
                 return ""
             case "rename":
-                os.rename(other, path)  # noqa: PTH104, TID251 -- as other programs do
+                os.rename(other, path)  # noqa: PTH104 -- as other programs do
                 return f"from {other.name}"
             case "rename away":
                 other = rng.choice((other, path.with_name(f"{path.name}.old")))
-                os.rename(path, other)  # noqa: PTH104, TID251 -- as other programs do
+                os.rename(path, other)  # noqa: PTH104 -- as other programs do
                 return f"to {other.name}"
             case "copy" | "copy with time":
                 self._copy(other, path, keeps_time=kind != "copy")

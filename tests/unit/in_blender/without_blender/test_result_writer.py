@@ -37,7 +37,7 @@ def beside(frame):
 
 def while_busy(monkeypatch, action):
     """Let the first renaming fail as if a viewer had the file open, and act during the pause."""
-    real = os.replace  # noqa: TID251 -- to let it fail
+    real = os.replace
 
     def refuse(*_):
         monkeypatch.setattr(os, "replace", real)
