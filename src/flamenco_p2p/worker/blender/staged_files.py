@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
@@ -58,15 +59,21 @@ class StagedFiles:
         self._arrived, self._backups = [], []
         return news
 
-    def put_rest_in_place(self) -> None:
-        """Do Blender's part if a script has removed its handlers. Blocks. Raises `OSError`."""
+    def finish(self) -> None:
+        """End a run that has succeeded; also delete what earlier attempts have left.
+
+        Files are still staged if a script has removed Blender's handlers. Blocks. Raises `OSError`.
+        """
         backups = (put_staged_in_place(one, drives.progress) for one in self._folders)
         self._arrive([str(backup) for some in backups for backup in some])
-
-    def clear_away(self, *, is_task_done: bool) -> None:
-        """Delete this attempt's staging folders; those of all attempts if it is done. Blocks."""
         for folder in drives.each(self._folders):
-            delete_staging(folder, is_task_done=is_task_done)
+            delete_staging(folder, is_task_done=True)
+        self._folders.clear()
+
+    def discard(self) -> None:
+        """Delete the staging folders of a run that has failed. Blocks."""
+        for folder in drives.each(self._folders):
+            delete_staging(folder, is_task_done=False)
 
     def _arrive(self, backups: Iterable[str]) -> None:
         self._arrived += self.waiting
@@ -76,6 +83,8 @@ class StagedFiles:
 
 def delete_staging(folder: Path, *, is_task_done: bool) -> None:
     """Delete a staging folder, whose name only this task gives to folders. Blocks."""
+    if not os.path.lexists(folder.parent):
+        return
     doomed = folder.parent if is_task_done else folder
     delete_tree(doomed, ignore_errors=True, has_other_record=True)
     with suppress(OSError):  # it is gone, or another attempt has files there

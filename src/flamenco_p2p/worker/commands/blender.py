@@ -175,7 +175,7 @@ async def _render(
     blendfile = parameters.text_or_empty("blendfile")
     args = parameters.text_list("args")
     own_args = parameters.arguments("exeArgs")
-    profile, variables = await asyncio.to_thread(artist_profile, context.folders)
+    profile, variables = await _profile_of(context.folders)
     shown_file = parameters.optional_text("shownFile")
     node_folders, rules = map(parameters.optional_text, ("nodeFolders", "outputRules"))
     if not blendfile:
@@ -186,7 +186,7 @@ async def _render(
         output = f"{context.folders.outputs}/{RANGES_FOLDER}/######"  # for an open Blender; unused
         args += ("--render-output", output, "--render-frame", str(image.frame))
 
-    patterns = await drives.wait(blendfile, frame_files.expected_frame_patterns, args, blendfile)
+    patterns = await asyncio.to_thread(frame_files.expected_frame_patterns, args, blendfile)
     request = split_frame_request([*own_args, *before], args) if blendfile else None
     outdated = await _outdated_frames(patterns, context, is_open=request is not None)
     frames = frame_files.count_frames(args)
@@ -207,7 +207,7 @@ async def _render(
     required = 0 if is_quiet or is_range else frames
     run = BlenderRun(context, variables, required, patterns, blendfile, shown_file)
     makes_results = bool(frames) or parameters.flag("ownCheckout")
-    await drives.wait(blendfile, lambda: run.prepare(makes_results=makes_results))
+    await run.prepare(makes_results=makes_results)
     is_batch = context.frame_finished is not None
     if request is None:
         if is_batch:
@@ -349,6 +349,15 @@ def _command_line(program: Sequence[str], arguments: Sequence[str]) -> list[str]
 def artist_profile(folders: TaskFolders | None) -> tuple[Sequence[str], Mapping[str, str]]:
     """Return arguments and environment variables for the artist's add-ons and colours. Blocks."""
     return ((), {}) if folders is None else profile_of_checkout(folders.checkout)
+
+
+async def _profile_of(folders: TaskFolders | None) -> tuple[Sequence[str], Mapping[str, str]]:
+    """Short frames in a shared folder would notice a thread."""
+    return (
+        artist_profile(None)
+        if folders is None
+        else await asyncio.to_thread(artist_profile, folders)
+    )
 
 
 def _without_file(program: Sequence[str], before: Sequence[str]) -> list[str]:

@@ -10,7 +10,6 @@ import signal
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
-from functools import partial
 from glob import escape
 from itertools import takewhile
 from pathlib import Path, PurePath
@@ -19,6 +18,7 @@ from typing import Final
 import msgspec
 
 from flamenco_p2p.clock import steady_s
+from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.holds import HoldFinding, HoldReport
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.notices import Notice, errors, remarks, said
@@ -109,13 +109,17 @@ class BlenderRun:
         self._may_be_check = True
         self._result_paths: ResultPaths | None = None
 
-    def prepare(self, *, makes_results: bool) -> None:
-        """`makes_results`: its files are for people, not for later tasks. Blocks."""
-        if (folders := self._context.folders) is not None:
+    async def prepare(self, *, makes_results: bool) -> None:
+        """`makes_results`: its files are for people, not for later tasks."""
+
+        def read_checkout(folders: TaskFolders) -> None:
             self._may_be_check = Path(folders.checkout, COMPARED_FOLDER).is_dir()
             self._origins = read_json(Path(folders.checkout, ORIGINS_PLACE), Origins)
             if self._origins is not None and makes_results:
                 self._result_paths = ResultPaths(folders, self._origins, self._blendfile)
+
+        if self._context.folders is not None:
+            await drives.wait(self._blendfile, read_checkout, self._context.folders)
 
     async def alone(self, argv: Sequence[str]) -> None:
         """Run a Blender that ends after its frames. Raises `CommandFailed`."""
@@ -207,15 +211,13 @@ class BlenderRun:
     @asynccontextmanager
     async def _without_staged_files(self) -> AsyncIterator[None]:
         """Leave no staging folder behind, however the run ends."""
-        self._staged, is_done = StagedFiles(self._context.staging_name), False
+        self._staged = StagedFiles(self._context.staging_name)
         try:
             yield
-            is_done = True
         finally:
             if self._staged.has_folders:
                 with suppress(drives.NotAnswering):
-                    clear = partial(self._staged.clear_away, is_task_done=is_done)
-                    await drives.run(self._blendfile, clear)
+                    await drives.run(self._blendfile, self._staged.discard)
 
     @asynccontextmanager
     async def _without_doubtful_frames(self) -> AsyncIterator[None]:
@@ -485,7 +487,7 @@ class BlenderRun:
         """Return what is wrong with the files that Blender has saved. Blocks."""
         output, folders = self._output, self._context.folders
         try:
-            self._staged.put_rest_in_place()
+            self._staged.finish()
         except OSError as error:
             return Notice(
                 errors.NOT_SAVED, {"path": error.filename2, "why": f" ({error.strerror})"}
