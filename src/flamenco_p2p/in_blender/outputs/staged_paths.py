@@ -149,7 +149,7 @@ class _Staging:
         """Put all staged files in place, and tell the node. Raises `OSError`."""
         with watched_files().unwatched():
             backups = [str(one) for at in self._folders for one in put_staged_in_place(at)]
-        end_answer(f"\n{lines.IN_PLACE}{json.dumps(backups)}")
+        end_answer(f"{lines.IN_PLACE}{json.dumps(backups)}")
 
     def _add_handler(self, event: str, method: Callable[[Any], None], *, is_first: bool) -> None:
         @forgets_frames
