@@ -6,7 +6,6 @@ Such a job never waits for an answer. It renders as it is, and begins anew if pe
 from __future__ import annotations
 
 import asyncio
-import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -31,6 +30,7 @@ from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState
 from flamenco_p2p.farm.tasks import PackedTask, TaskRole
 from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.farm.workers import Takes
+from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.manager.context import ManagerPart, find_job, find_task
 from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.queue.waiting_jobs import local_time
@@ -59,7 +59,6 @@ _PAUSE_PER_JOB_MS: Final = 200  # after a change of the farm: each check plays t
 _RECENT_TASKS: Final = 300  # machines may have become slower
 _JUST_BEGUN_MS: Final = 5000
 _PROBE_PRIORITY: Final = 1000
-_PROBE_PICTURE: Final = r"-?[0-9]{5,}(_\w+)?(\.\w+)?"  # the frame, and the view of a stereo picture
 _UNSUCCESSFUL: Final = (TaskState.FAILED, TaskState.CANCELED)
 _YEAR_MS: Final = 365 * 24 * 3_600_000
 _FAR_S: Final = 100 * 365 * 24 * 3600
@@ -355,8 +354,8 @@ def _output_of(commands: bytes) -> str:
 
 
 def _delete_probes(folder: Path) -> None:
-    """Delete the probes in `test/180-samples`, and both folders if they are empty. Blocks."""
-    pictures = [path for path in folder.glob("*") if re.fullmatch(_PROBE_PICTURE, path.name)]
+    """Delete unchanged probes in `test/180-samples`, and both folders if they are empty. Blocks."""
+    pictures = [*filter(Writer.for_shared(folder, drives.progress).is_farms, folder.glob("*"))]
     if not is_link(folder):
         delete_paths(Contents(pictures, [folder, folder.parent]))
 
