@@ -14,6 +14,7 @@ import secrets
 import stat
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -27,11 +28,12 @@ UNFINISHED: Final = "unfinished"
 _BACKUP_NAME: Final = re.compile(rf"\.({OLD}|{UNFINISHED})[0-9]*$")
 
 
-class Version(NamedTuple):
+@dataclass(frozen=True)
+class Version:
     """The state of a file, which differs after nearly any change."""
 
     mode: int
-    inode: int
+    inode: int = field(compare=False)  # some network drives make up a new one for each look
     size: int
     mtime_ns: int
 
