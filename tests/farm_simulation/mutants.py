@@ -116,13 +116,13 @@ MUTANTS = {
     ),
     "the writer does not look again before it renames": Mutant(
         lambda: patch.object(Writer, "_replace", _replace_without_look),
-        "5, a painting", 1_000_092,
+        "5, a painting", 1_000_024,
     ),
     "a kept retouch counts as the farm's": Mutant(
         lambda: patch.object(Contents, "add_retouches", lambda *_: None),
-        "5, a painting", 1_000_039,
+        "5, a painting", 1_000_063,
     ),
-    "a backup takes no free name": Mutant(_taking_the_first_name, "5, a painting", 1_000_004),
+    "a backup takes no free name": Mutant(_taking_the_first_name, "5, a painting", 1_000_001),
     "a result is written through a link": Mutant(
         _writing_through_links, "5, a painting", 1_000_001
     ),
