@@ -66,9 +66,12 @@ def read_property(owner: Any, name: str) -> Any:
 
 def watch_reading(reader: Callable[[Any, str], Any] | None = None) -> None:
     """Lead each read of the render settings through `reader`, or else as staging needs it."""
-    is_active = _staging is not None and _staging.is_rendering
-    default = read_property if is_active else None
-    _set_method(bpy.types.RenderSettings, "__getattribute__", reader or default)
+    if reader is None and _staging is not None and _staging.is_rendering:
+        reader = read_property
+    if reader is not None:
+        bpy.types.RenderSettings.__getattribute__ = reader
+    elif "__getattribute__" in vars(bpy.types.RenderSettings):
+        del bpy.types.RenderSettings.__getattribute__
 
 
 @contextmanager
