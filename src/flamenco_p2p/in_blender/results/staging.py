@@ -19,6 +19,8 @@ from typing import Final
 from .writer import Writer
 
 _IN_PATH: Final = re.compile(r"\.[0-9a-f]{12}\.part[/\\]+[0-9a-f]{4}(?:[/\\]+|$)")
+_DPX_PATH_AT: Final = 36
+_DPX_PATH_BYTES: Final = 100
 
 
 def new_staging_name(task: str) -> str:
@@ -46,6 +48,8 @@ def put_staged_in_place(
             try:
                 if target.parent != folder:
                     target.parent.mkdir(parents=True, exist_ok=True)
+                if target.suffix.lower() == ".dpx":
+                    _name_place_in_dpx(Path(parent, name), target)
                 backup = writer.put_in_place(Path(parent, name), target)
             except OSError as error:
                 error.filename2 = str(target)
@@ -56,6 +60,16 @@ def put_staged_in_place(
             os.rmdir(parent)
     with suppress(OSError):  # another attempt has files there
         os.rmdir(staging.parent)
+
+
+def _name_place_in_dpx(staged: Path, target: Path) -> None:
+    """Replace the staged path, with which Blender has filled a field of the file's header."""
+    with staged.open("r+b") as file:
+        header = file.read(_DPX_PATH_AT + _DPX_PATH_BYTES)
+        named = header[_DPX_PATH_AT:].partition(b"\0")[0].replace(b"\\", b"/")
+        if named and os.fsencode(staged.as_posix()).startswith(named):
+            file.seek(_DPX_PATH_AT)
+            file.write(os.fsencode(target)[: _DPX_PATH_BYTES - 1].ljust(_DPX_PATH_BYTES, b"\0"))
 
 
 def discard_staged(staging: Path) -> None:
