@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -16,13 +17,17 @@ from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.projects.shots import make_film, paint, save_templates
 
 
+def farm_of(node: NodeInAThread) -> AsyncFarm:
+    return node.do(asyncio.to_thread(AsyncFarm, data_dir=node._folder))
+
+
 @pytest.mark.blender
 def test_a_changed_texture_is_named_and_its_job_is_rendered_again(
     page: Page, node: NodeInAThread, tmp_path: Path
 ) -> None:
     save_templates(tmp_path)
     film = make_film(tmp_path, tmp_path / "shots", kitchen="wood")
-    farm = AsyncFarm(data_dir=node._folder)
+    farm = farm_of(node)
     job = node.do(farm.submit(film / "kitchen.blend", way="shared"))
     work(node, requests.Farm(node.url).worker("anna", "blender", "ffmpeg"), lambda _: False)
     page.goto(f"{node.url}/jobs/{job.id}")
@@ -56,7 +61,7 @@ def test_a_fix_is_rendered_in_place_of_the_job_that_waits_for_approval(
 ) -> None:
     save_templates(tmp_path)
     film = make_film(tmp_path, tmp_path / "shots", kitchen="wood")
-    farm, api = AsyncFarm(data_dir=node._folder), requests.Farm(node.url)
+    farm, api = farm_of(node), requests.Farm(node.url)
     anna = api.worker("anna", "blender", "ffmpeg")
     test = node.do(farm.submit(film / "kitchen.blend", way="shared", frames="1-9", test=True))
     while api.job(test.id)["status"] != "paused":

@@ -23,7 +23,7 @@ def view_of(farm: Farm, job: str) -> Any:
 
 
 def red_frames(video: Path) -> list[bool]:
-    (copy := video.parents[1] / f"{video.stat().st_mtime_ns}.mp4").write_bytes(video.read_bytes())
+    (copy := video.parents[1] / f"{video.stat().st_ctime_ns}.mp4").write_bytes(video.read_bytes())
     return [red > 200 > 50 > green for red, green, _ in colours(copy)]
 
 

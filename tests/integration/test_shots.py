@@ -213,14 +213,14 @@ def test_a_combination_is_rendered_again_after_another_camera_was_renamed(
     assert "There is no camera “Side”." in refusal["message"]
 
 
-def test_rendering_again_says_that_it_has_renamed_a_foreign_frame(farm: Farm, film: Film) -> None:
+def test_rendering_again_says_that_it_will_rename_a_foreign_frame(farm: Farm, film: Film) -> None:
     folder = film(a="wood")
     job = submit(farm, "--output", "scene", *NO_VIDEO)["a"]
     (folder / "frames").mkdir(exist_ok=True)
     paint(folder / "frames/0001.png", "red")
     answer = ask(farm, "POST", f"/jobs/{job['id']}/render-again").json()
     assert answer["warning"] == "1 file not written by the farm will get the ending “.old”."
-    assert (folder / "frames/0001.png.old").exists()
+    assert [one.name for one in (folder / "frames").iterdir()] == ["0001.png"]  # until its result
 
 
 def test_rendering_again_names_added_frames_that_it_leaves_out(farm: Farm, film: Film) -> None:

@@ -35,7 +35,7 @@ def test_frames_and_video_are_the_same_as_in_order(farm: Farm, tmp_path: Path) -
         farm.run("submit", "shot.blend", "--name", name, "--wait", *options)
         *frames, video = sorted(tmp_path.glob(f"render/{name}/*/*"))
         # The times of the tasks would not do, as the report of a batch may overtake another's.
-        order = [int(one.stem) for one in sorted(frames, key=lambda one: one.stat().st_mtime_ns)]
+        order = [int(one.stem) for one in sorted(frames, key=lambda one: one.stat().st_ctime_ns)]
         return order, [*(Image.open(one).tobytes() for one in frames), video.read_bytes()]
 
     save_scene(tmp_path / "shot.blend", SHOT)

@@ -40,7 +40,7 @@ class AsyncFarm:
 
     `address`: of any node, or of several; by default the node that commands use. `data_dir`: the
     data folder of this machine's node. `patience`: for how many seconds a call is repeated while no
-    node answers, once one has.
+    node answers, once one has. Creating it blocks briefly, to find the data folder.
     """
 
     def __init__(

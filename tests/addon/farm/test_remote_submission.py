@@ -59,10 +59,10 @@ def test_frames_of_a_farm_elsewhere_arrive_in_the_artists_folder(tmp_path: Path)
         assert [(one.id, one.folder) for one in watch.view.jobs] == [(job, str(output))]
         with Image.open(frame) as image:
             assert image.width < 30
-        saved_ns = frame.stat().st_mtime_ns
+        saved_ns = frame.stat().st_ctime_ns
         farm.run("frames", job, "1")
         eventually(lambda: "done" in farm.run("jobs", "--status", "done").stdout, LIMIT_S)
-        eventually(lambda: watch.refresh() and frame.stat().st_mtime_ns > saved_ns, LIMIT_S)
+        eventually(lambda: watch.refresh() and frame.stat().st_ctime_ns > saved_ns, LIMIT_S)
     finally:
         farm.stop()
 

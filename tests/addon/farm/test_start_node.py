@@ -15,6 +15,7 @@ from blender_addon.core.errors import FarmError
 from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import own_node
 from blender_addon.core.own_node import start_node
+from flamenco_p2p.system.node_search import DATA_MARK
 from tests.integration import terminal
 
 OPTIONS = ("--host", "127.0.0.1", "--port", "0", "--solo", "--no-worker")
@@ -22,6 +23,7 @@ OPTIONS = ("--host", "127.0.0.1", "--port", "0", "--solo", "--no-worker")
 
 def environment(folder: Path, *last_command: str) -> dict[str, str]:
     """Return the environment of a machine on which this command last started a node."""
+    (folder / DATA_MARK).touch()
     (folder / "program").write_text(json.dumps(last_command), encoding="utf-8")
     return terminal.environment(folder)
 

@@ -132,7 +132,7 @@ def with_blender(file: Path, frames: int, prefix: Sequence[str]) -> Measurement:
     async def measure(number: int) -> Time:
         output, began_s = file.with_name(f"alone{number}"), time.time()
         await run(*prefix, "blender", "-b", file, "-o", output / "####", "-e", frames, "-a")
-        ended_s = max(path.stat().st_mtime for path in output.iterdir())
+        ended_s = max(path.stat().st_ctime for path in output.iterdir())
         return Time.of(ended_s - began_s, output.iterdir())
 
     return measure

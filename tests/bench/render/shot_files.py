@@ -95,7 +95,7 @@ async def _calibrate(file: Path, prefix: Sequence[str]) -> Pace | None:
     try:
         async with asyncio.timeout(CALIBRATION_LIMIT_S):
             while blender.returncode is None:
-                saved_s = sorted(path.stat().st_mtime for path in output.glob("*.png"))
+                saved_s = sorted(path.stat().st_ctime for path in output.glob("*.png"))
                 if saved_s and (taken_s := saved_s[-1] - saved_s[0]) >= CALIBRATION_S:
                     return Pace(saved_s[0] - began_s, taken_s / (len(saved_s) - 1))
                 await asyncio.sleep(0.25)

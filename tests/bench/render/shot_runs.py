@@ -46,7 +46,7 @@ async def render_alone(file: Path, frames: int, prefix: Sequence[str], limit_s: 
         if not (output / f"{frames:04}.png").exists():  # a later abort spoils nothing
             raise
     saved = _results(file.parent)
-    ended_s = max(path.stat().st_mtime for path in saved.values())
+    ended_s = max(path.stat().st_ctime for path in saved.values())
     return Run(ended_s - began_s, _digests(saved))
 
 
