@@ -1,4 +1,4 @@
-"""Tests: see tests/__main__.py for the one command."""
+"""All tests, trials and benchmarks; see README.md."""
 
 import os
 

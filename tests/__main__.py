@@ -18,8 +18,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile
 
-from tests.lanes import blenders, table
-from tests.lanes.running import ROOT, in_memory, install_missing, run_checks, run_pytest
+from tests.tools.lanes import blenders, table
+from tests.tools.lanes.running import ROOT, in_memory, install_missing, run_checks, run_pytest
 
 CHECKS = (
     ("ruff", "format", "--check", "--quiet", "."),
@@ -28,14 +28,14 @@ CHECKS = (
     ("lint-imports", "--no-logo"),
 )
 LINTERS = (
-    ("python", "-m", "tests.linters"),
+    ("python", "-m", "tests.tools.linters"),
     ("pre-commit", "validate-config", ".pre-commit-config.yaml"),
 )
 OTHERS = (*(name for name in table.LANES if name != "quick"), *blenders.PARTS, "windows")
 NAMES = {name: (name,) for name in ("quick", *OTHERS)}
 NAMES |= {"blenders": blenders.PARTS, "others": OTHERS}
 # These are only reliable if nothing else runs.
-ALONE = ("tests/network/test_large.py", "tests/network/test_update_from_release.py")
+ALONE = ("tests/integration/network/test_large.py", "tests/integration/network/test_update_from_release.py")
 # More than there are cores, as many tests wait; not many more, as memory is limited.
 TOGETHER = f"--processes={min(5, (os.cpu_count() or 1) + 3)}"
 
@@ -77,7 +77,7 @@ def run_lanes(names: Sequence[str], options: Sequence[str]) -> int:
         if parts := [name for name in blenders.PARTS if name in names]:
             failed |= blenders.run(parts, [TOGETHER, *counted], variables)
         if "windows" in names:
-            failed |= bool(subprocess.call([sys.executable, "-m", "tests.windows"], cwd=ROOT))
+            failed |= bool(subprocess.call([sys.executable, "-m", "tests.integration.windows"], cwd=ROOT))
         kinds = Counter(outcomes.read_text("ascii").split())
     counts = "".join(f"{n} {kind}, " for kind, n in kinds.items())
     verdict = "; a check or test has FAILED, see above" if failed else ""
@@ -98,7 +98,7 @@ def run_side_by_side(
         if "network" in names:
             # Apart from the others: without root they start again inside namespaces. They mostly
             # wait, so three files run at a time. Their output is shown after that of the others.
-            network = ("--processes=3", "tests/network", *(f"--ignore={file}" for file in ALONE))
+            network = ("--processes=3", "tests/integration/network", *(f"--ignore={file}" for file in ALONE))
             running.append(executor.submit(run_pytest, [*options, *network], {}, output))
         if together:
             places = table.to_collect(p for name in together for p in table.LANES[name].places)

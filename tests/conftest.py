@@ -28,9 +28,9 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from flamenco_p2p.cluster.persistence import disk_reserve
-from tests import forked_children, forks
-from tests.lanes import table
-from tests.versions import embedded_version, installed_version, numbers
+from tests.support import forked_children, forks
+from tests.tools.lanes import table
+from tests.support.versions import embedded_version, installed_version, numbers
 
 IN_WINE = sys.platform == "win32" and hasattr(ctypes.windll.ntdll, "wine_get_version")
 TIME_TO_END_S = 30.0
@@ -117,7 +117,7 @@ def _watch_event_loops() -> Iterator[None]:
             for function in watch.functions.values():
                 function.can_block_in("/logging/__init__.py", "emit")
                 # As `Popen` does, a `Fork` waits for its start.
-                function.can_block_in("/tests/forks/__init__.py", ("_execute_child", "poll"))
+                function.can_block_in("/tests/support/forks/__init__.py", ("_execute_child", "poll"))
             # shutil looks up the abilities of functions in `os`; the watched ones still have them.
             for able in (os.supports_follow_symlinks, os.supports_dir_fd, os.supports_fd):
                 able.update(
@@ -255,7 +255,7 @@ def pytest_terminal_summary(
     left_out = {
         **table.lanes_outside(config.getini("testpaths")),
         "blenders": ["scenes on other versions of Blender"],
-        "windows": ["tests/windows"],
+        "windows": ["tests/integration/windows"],
     }
     terminalreporter.section("left out of this run")
     for lane, places in left_out.items():

@@ -18,8 +18,8 @@ from pathlib import Path
 
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.bench.render import WAIT_S, pictures
-from tests.integration import terminal
-from tests.projects.blenders import HERE
+from tests.integration.farm import terminal
+from tests.support.projects.blenders import HERE
 
 GOAL = 0.16
 GOAL_OF_RIGIFY = 0.2

@@ -12,9 +12,9 @@ import tempfile
 import time
 from pathlib import Path
 
-from tests.integration.studio import NO_VIDEO
-from tests.integration.terminal import Farm
-from tests.projects.shots import make_film, paint, save_templates
+from tests.integration.farm.studio import NO_VIDEO
+from tests.integration.farm.terminal import Farm
+from tests.support.projects.shots import make_film, paint, save_templates
 
 LIMIT_S = 5.0
 

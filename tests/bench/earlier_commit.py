@@ -30,8 +30,8 @@ from rich.table import Table
 
 from flamenco_p2p.system.node_search import read_address
 from tests.bench.render import QUIET_S, SCENES, run
-from tests.network.lab import namespaces
-from tests.software.installations import build_wheel, install
+from tests.integration.network.lab import namespaces
+from tests.trials.software.installations import build_wheel, install
 
 ALONE = "blender -a"
 START_WITHIN_S = 60.0

@@ -19,8 +19,8 @@ from pathlib import Path
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.bench.changed_frames import output_of, render, video
 from tests.bench.render import WAIT_S, pictures
-from tests.integration import terminal
-from tests.projects.blenders import HERE
+from tests.integration.farm import terminal
+from tests.support.projects.blenders import HERE
 
 GOAL = 0.1
 GOAL_OF_COST = 1.03

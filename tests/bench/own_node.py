@@ -12,7 +12,7 @@ from pathlib import Path
 
 import psutil
 
-from tests.forked_nodes import start_process
+from tests.support.forked_nodes import start_process
 
 ROOT = Path(__file__).parents[2]
 WORKER = "FLAMENCO_BENCH_WORKER"

@@ -19,8 +19,8 @@ from typing import Any
 
 from tests.bench.figures import Figure
 from tests.bench.own_node import ROOT
-from tests.integration.running import start_module
-from tests.network.lab.lan import Lan
+from tests.integration.farm.running import start_module
+from tests.integration.network.lab.lan import Lan
 
 HOW = (
     "one node has a file of random bytes, and the others download it together; until the last one "

@@ -20,7 +20,7 @@ from flamenco_p2p.submit.blend.fingerprint_messages import (
 )
 from flamenco_p2p.system.disk import read_json
 from tests.bench.figures import Figure, show
-from tests.projects.blenders import run_script
+from tests.support.projects.blenders import run_script
 
 
 def hashed(path: Path) -> dict[str, BlendVersion]:

@@ -1,1 +1,1 @@
-"""Tests: see tests/__main__.py for the one command."""
+"""Tests with real parts: each folder is a lane."""

@@ -1,1 +1,1 @@
-"""Tests: see tests/__main__.py for the one command."""
+"""Tests of single rules and modules. They need no Blender, and no other program."""

@@ -9,10 +9,10 @@ import pytest
 
 from downloads import conda_forge, retries
 from tests.__main__ import NAMES
-from tests.lanes import table, wheels
-from tests.lanes.running import ROOT
-from tests.versions import numbers
-from tests.windows import selection
+from tests.tools.lanes import table, wheels
+from tests.tools.lanes.running import ROOT
+from tests.support.versions import numbers
+from tests.integration.windows import selection
 
 
 def text(name):
@@ -21,7 +21,7 @@ def text(name):
 
 def test_each_file_of_tests_has_a_lane():
     files = {path.relative_to(ROOT).as_posix() for path in ROOT.glob("tests/**/test_*.py")}
-    others = {one for one in files if not one.startswith("tests/windows/")}
+    others = {one for one in files if not one.startswith("tests/integration/windows/")}
     assert not [one for one in others if table.lane_of(one) is None]
 
 
@@ -45,7 +45,7 @@ def test_the_quick_lane_of_windows_has_the_tests_that_run_under_wine_and_no_othe
     with monkeypatch.context() as patch:
         patch.setattr(sys, "platform", "win32")
         on_windows = {"__name__": table.__name__}
-        exec(text("tests/lanes/table.py"), on_windows)  # noqa: S102
+        exec(text("tests/tools/lanes/table.py"), on_windows)  # noqa: S102
     assert {on_windows["lane_of"](place) for place in selection.ALL} == {"quick"}
     assert on_windows["LANES"]["quick"].places == selection.ALL
 
@@ -62,7 +62,7 @@ def test_pytest_without_paths_says_how_to_run_the_lanes_that_it_leaves_out(paths
     said = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False).stdout
     left_out = NAMES.keys() - {"quick", "render", "others", *NAMES["blenders"]}
     assert {*re.findall(r"run `python -m tests (\w+)`", said)} == (set() if paths else left_out)
-    assert ("tests/browser: run `python -m tests page`" in said) == (not paths)
+    assert ("tests/integration/page: run `python -m tests page`" in said) == (not paths)
 
 
 def test_contributing_names_each_lane():

@@ -15,8 +15,8 @@ from downloads import linux, macos, official_blender, publish, retries, signing,
 from downloads.release_files import DOWNLOADS, digest, receipt
 from flamenco_p2p.distribution.archives import addon_name
 from flamenco_p2p.distribution.packing import download_name
-from tests import blender_mirror
-from tests.lanes.running import ROOT
+from tests.support import blender_mirror
+from tests.tools.lanes.running import ROOT
 
 pytestmark = pytest.mark.posix
 

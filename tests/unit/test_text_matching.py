@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests import text_matching
-from tests.text_matching import JSON_TEXT, SENTENCE, SQL_TEXT, TASK_NAME, findings
+from tests.tools import text_matching
+from tests.tools.text_matching import JSON_TEXT, SENTENCE, SQL_TEXT, TASK_NAME, findings
 
 OURS = {
     "farm/words.py": 'LOST = "Its machine stopped reporting"\nsay(f"{name} has no Blender.")',

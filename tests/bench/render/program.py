@@ -7,7 +7,7 @@ import shlex
 import subprocess
 from pathlib import Path
 
-from tests.lanes import blenders, real_blender
+from tests.tools.lanes import blenders, real_blender
 
 
 def put_on_path(program: Path | None, folder: Path, shaders: Path) -> Path:

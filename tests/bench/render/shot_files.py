@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from tests.bench.render.timing import run
-from tests.random_scenes.rendering import ON_PROCESSOR
+from tests.trials.random_scenes.rendering import ON_PROCESSOR
 
 SCRIPT = Path(__file__).with_name("shot_scenes.py")
 SHOTS = (

@@ -11,7 +11,7 @@ import pytest
 
 from flamenco_p2p.cli.app import dialog_command, has_only_a_desktop
 from flamenco_p2p.cli.hints import as_typed, with_command
-from tests.integration.api.requests import eventually
+from tests.integration.farm.api.requests import eventually
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.compiler.job_compiler import CompiledJob, JobCompiler, Limits
-from tests.jobtypes.in_this_process import SHIPPED, Task, decode_tasks, request
+from tests.unit.jobtypes.in_this_process import SHIPPED, Task, decode_tasks, request
 
 SMALL = Limits(time_s=1, describe_time_s=0.5, grace_s=1, memory_mib=64)
 SOUND = """

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from flamenco_p2p.compiler.script_runner import ScriptError
-from tests.jobtypes.in_this_process import JOB_ID, compile_here, run, script, value
+from tests.unit.jobtypes.in_this_process import JOB_ID, compile_here, run, script, value
 
 
 def problem(body: str, settings: dict[str, Any] | None = None) -> str:

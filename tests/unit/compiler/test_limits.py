@@ -14,7 +14,7 @@ from flamenco_p2p.compiler.job_compiler import JobCompiler, Limits, RunnerProces
 from flamenco_p2p.compiler.job_types import Script
 from flamenco_p2p.compiler.messages import Describe, JobType, ListNames, StartUp
 from flamenco_p2p.compiler.script_runner import Engine, ScriptError
-from tests.jobtypes.in_this_process import SHIPPED, request
+from tests.unit.jobtypes.in_this_process import SHIPPED, request
 from tests.unit.compiler.conftest import SOUND, names_of_tasks
 
 pytestmark = pytest.mark.usefixtures("new_children")

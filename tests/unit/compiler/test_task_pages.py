@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from flamenco_p2p.compiler.messages import Limits
 from flamenco_p2p.compiler.script_runner import pack_pages
-from tests.jobtypes.in_this_process import decode_tasks
+from tests.unit.jobtypes.in_this_process import decode_tasks
 
 LIMITS = Limits(page_tasks=7, page_bytes=200_000)
 RANGES = [(2 * i + 1, 2 * i + 1) for i in range(12_000)]

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 import pytest
 
 from flamenco_p2p.compiler.script_runner import switched_time_zone
-from tests.jobtypes.in_this_process import value
+from tests.unit.jobtypes.in_this_process import value
 
 WHEN = "new Date(Date.UTC(2006, 6, 2, 22, 30))"
 

@@ -23,7 +23,7 @@ from flamenco_p2p.files.output_folder import (
 from flamenco_p2p.in_blender.results.marks import set_output_mark
 from flamenco_p2p.rules.files.file_names import InvalidPath
 from flamenco_p2p.store.local import OutputFolders
-from tests.failing_calls import where_calls_fail
+from tests.support.failing_calls import where_calls_fail
 from tests.unit.files.blobs.test_store import blob_of
 
 JOB, OTHER_JOB = JobId(b"1" * 16), JobId(b"2" * 16)

@@ -1,1 +1,1 @@
-"""Tests of the package that runs inside Blender."""
+"""Tests of the modules of `in_blender` that also run without Blender."""

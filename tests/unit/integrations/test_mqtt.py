@@ -1,4 +1,4 @@
-"""The connection to an MQTT broker; tests/integration/test_mqtt uses a real broker."""
+"""The connection to an MQTT broker; tests/integration/farm/test_mqtt uses a real broker."""
 
 from __future__ import annotations
 

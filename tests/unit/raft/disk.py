@@ -1,4 +1,4 @@
-"""The disk of a test node, also in the explorer (tests/explorer).
+"""The disk of a test node, also in the explorer (tests/simulation/explorer).
 
 A write becomes durable only when the test or the explorer syncs it; a crash loses all others.
 """

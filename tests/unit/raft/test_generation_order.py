@@ -16,7 +16,7 @@ from flamenco_p2p.raft.generation_order import (
     segments_up_to,
 )
 from flamenco_p2p.raft.types import Generation, GenerationId, Lineage, Segment
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 
 def generation(

@@ -20,7 +20,7 @@ from flamenco_p2p.raft.types import (
     GenesisPayload,
     SnapshotMetadata,
 )
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 from tests.unit.raft.shorthand import GID, ROOT, log, mid, mids, work
 
 NAMES = ("anna", "bert", "carl", "dora")

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.messages import Body, Envelope, decode, encode
 from flamenco_p2p.raft.types import Entry, EntryKind, GenerationId, MemberId
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 from tests.unit.raft.shorthand import GID, mid
 
 BODIES = get_args(Body)

@@ -20,7 +20,7 @@ from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.jobs import rerendering
 from flamenco_p2p.store.rows import JobRow, level_of
 from flamenco_p2p.store.task_roles import page_at
-from tests.jobtypes.in_this_process import LIMITS, MODULES, request, shipped
+from tests.unit.jobtypes.in_this_process import LIMITS, MODULES, request, shipped
 from tests.unit.store.branches import Branch, replicated_rows
 from tests.unit.store.in_memory_farm import FarmOnPaper
 

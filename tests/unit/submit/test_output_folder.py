@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.submit.preflight import output_folder_problem
-from tests.small_disk import small_disk
+from tests.support.small_disk import small_disk
 
 
 @pytest.mark.parametrize("place", ["there", "there/new/deeper [1]"])

@@ -12,7 +12,7 @@ import pytest
 
 from flamenco_p2p.in_blender.results import file_operations
 from flamenco_p2p.system import disk
-from tests.failing_calls import where_calls_fail
+from tests.support.failing_calls import where_calls_fail
 
 
 @pytest.mark.linux

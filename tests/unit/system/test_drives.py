@@ -9,7 +9,7 @@ from contextlib import contextmanager
 import pytest
 
 from flamenco_p2p.system import drives
-from tests.hanging_drive import drive_threads, hanging
+from tests.support.hanging_drive import drive_threads, hanging
 from tests.unit.worker.test_process import until
 
 

@@ -2,7 +2,7 @@
 
 Decisions and tables are real and shared by all nodes; each node has its own store, folders and API.
 Nothing runs in the background: tests call each step. Farms of separate processes are in
-tests/network.
+tests/integration/network.
 """
 
 from __future__ import annotations

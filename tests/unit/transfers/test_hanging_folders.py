@@ -12,7 +12,7 @@ from flamenco_p2p.files import output_folder
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.background import background
 from flamenco_p2p.transfers import delivery
-from tests.hanging_drive import drive_threads, hanging
+from tests.support.hanging_drive import drive_threads, hanging
 from tests.unit.manager.small_farm import Task
 from tests.unit.worker.test_process import until
 

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.api.pages.documents import MANUAL, documents, find_document, pictures, read_index
-from tests.manual import generate
-from tests.manual.released import released_addresses
+from tests.tools.manual import generate
+from tests.tools.manual.released import released_addresses
 
 ROOT = Path(__file__).parents[3]
 WEB = MANUAL.parent / "web"
@@ -55,7 +55,7 @@ def test_each_version_in_the_changelog_is_short_and_begins_with_the_upgrade():
 def test_the_generated_chapters_are_current():
     for name, text in generate.chapters().items():
         is_current = read(MANUAL / "generated" / name) == text
-        assert is_current, "Run `python -m tests.manual.generate`."
+        assert is_current, "Run `python -m tests.tools.manual.generate`."
 
 
 def test_the_guide_names_buttons_that_exist():

@@ -1,7 +1,7 @@
 """The properties that the walk through a scene leaves out. All others count, also future ones.
 
 Each table has one reason. It names types, which include their subtypes, and patterns of properties.
-A wrong entry costs wrong frames, so try it with `python -m tests.frame_keys`.
+A wrong entry costs wrong frames, so try it with `python -m tests.trials.frame_keys`.
 """
 
 # Only Blender's window shows or uses these.

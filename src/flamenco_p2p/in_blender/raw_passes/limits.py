@@ -11,7 +11,7 @@ from ..protocol.keys import NoKeys
 from ..scene import compositor
 
 _TRIED_BLENDERS = ((4, 5), (5, 3))
-"""The first and the last series. Try a new one with `python -m tests.looks`."""
+"""The first and the last series. Try a new one with `python -m tests.trials.looks`."""
 
 
 def why_no_passes(scene: Any) -> str:

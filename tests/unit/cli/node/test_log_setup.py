@@ -10,7 +10,7 @@ import pytest
 from aiohttp.http_exceptions import BadHttpMessage
 
 from flamenco_p2p.cli.node.log_setup import MAX_FILE_BYTES, MAX_LOG_FILES, node_log
-from tests.small_disk import small_disk
+from tests.support.small_disk import small_disk
 
 OURS = logging.getLogger("flamenco_p2p.manager.housekeeping")
 TASKS = logging.getLogger("flamenco_p2p.worker.tasks.task_runner")

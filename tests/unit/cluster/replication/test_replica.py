@@ -33,7 +33,7 @@ from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import Entry, GenerationId, SnapshotMetadata
 from flamenco_p2p.store.farm_state import FarmState
 from flamenco_p2p.store.raft_log import RaftLog
-from tests.small_disk import SmallDisk, small_disk
+from tests.support.small_disk import SmallDisk, small_disk
 from tests.unit.cluster.replicas import Member, Network, alone, begin_job, job_id, up
 
 

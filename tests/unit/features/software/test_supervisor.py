@@ -15,7 +15,7 @@ from flamenco_p2p.farm.software import Build, UpdateOrder
 from flamenco_p2p.features.software import updates
 from flamenco_p2p.features.software.supervisor import MAX_STARTS, Supervisor
 from flamenco_p2p.features.software.updates import Canary, UpdateState
-from tests.integration.api.requests import eventually
+from tests.integration.farm.api.requests import eventually
 
 FORMER, NEW = Build(id="a" * 16, version="90.0"), Build(id="b" * 16, version="91.0")
 ORDER = UpdateOrder(build=NEW, source="", attempt=1, trial_s=600)

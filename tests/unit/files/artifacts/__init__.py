@@ -1,1 +1,0 @@
-"""Tests: see tests/__main__.py for the one command."""

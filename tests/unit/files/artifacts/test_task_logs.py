@@ -17,7 +17,7 @@ from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, new_job_id
 from flamenco_p2p.files.artifacts.store import ArtifactFolder
 from flamenco_p2p.files.artifacts.task_logs import TAIL_BYTES, TaskLogs
 from flamenco_p2p.wire.files.artifacts import ArtifactPart, manager_period_name
-from tests.small_disk import small_disk
+from tests.support.small_disk import small_disk
 
 JOB = JobId(new_job_id(1_700_000_000_000, bytes(10)))
 TASK, OTHER = TaskKey(JOB, 1), TaskKey(JOB, 2)

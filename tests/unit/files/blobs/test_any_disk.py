@@ -21,7 +21,7 @@ from flamenco_p2p.files.output_folder import deliver_file
 from flamenco_p2p.in_blender.results import file_operations
 from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
-from tests.failing_calls import ACTS, where_calls_fail
+from tests.support.failing_calls import ACTS, where_calls_fail
 
 pytestmark = pytest.mark.linux
 

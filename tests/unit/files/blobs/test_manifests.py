@@ -29,7 +29,7 @@ from flamenco_p2p.wire.files.checkout_manifest import (
     encode_manifest,
     sort_key,
 )
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 SHA = hashlib.sha256(b"").hexdigest()
 

@@ -30,7 +30,7 @@ from flamenco_p2p.store.reads.lists import Lists, TaskQuery
 from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.wire.cluster.decisions import decode_batch
 from flamenco_p2p.wire.tasks import TaskUpdate
-from tests.jobtypes.in_this_process import SHIPPED
+from tests.unit.jobtypes.in_this_process import SHIPPED
 from tests.unit.manager.small_farm import SmallFarm, all_at_once
 
 SCRIPT = """

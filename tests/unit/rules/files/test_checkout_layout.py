@@ -21,7 +21,7 @@ from flamenco_p2p.rules.files.file_names import (
     tile_name_pattern,
 )
 from flamenco_p2p.wire.files.checkout_manifest import sort_key
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 
 def places(*paths: str) -> list[str]:

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from flamenco_p2p.rules.files.file_names import MAX_PATH_LENGTH, PlatformFileNames
 from flamenco_p2p.wire.files.checkout_manifest import sort_key
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 
 def names(platform: str, *paths: str) -> list[str]:

@@ -21,7 +21,7 @@ from flamenco_p2p.rules.frames.overrides import (
 )
 from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
 from flamenco_p2p.worker.commands.blender import only_sets_up
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 
 @pytest.mark.parametrize(

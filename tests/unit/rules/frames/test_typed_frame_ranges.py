@@ -14,7 +14,7 @@ from blender_addon.core import frames as addon
 from flamenco_p2p.compiler.script_runner import _runtime_sources
 from flamenco_p2p.rules.frames import frame_ranges as farm
 from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 MEANINGS = {
     "1-10x3": [1, 4, 7, 10],

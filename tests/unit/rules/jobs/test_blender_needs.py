@@ -17,7 +17,7 @@ from flamenco_p2p.rules.jobs.blender_needs import (
 )
 from flamenco_p2p.store.released import format_needs, join_needs, parse_needs
 from flamenco_p2p.store.schema import SERIES
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 NOTHING = DeviceNeed()
 blenders = st.builds(BlenderNeed, major=st.integers(0), minor=st.integers(0)) | st.none()

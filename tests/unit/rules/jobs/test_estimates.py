@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from flamenco_p2p.farm.jobs import Tally
 from flamenco_p2p.rules.jobs.estimates import Pace, TaskDuration, is_reliable, pace_of
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 SOME = st.lists(
     st.builds(TaskDuration, st.floats(0, 1e6), st.integers(1, 1000)), min_size=1, max_size=40

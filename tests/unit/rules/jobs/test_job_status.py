@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from flamenco_p2p.farm.jobs import Tally
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE, job_status, too_many_failed
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 ACTIVE, PAUSED, CANCELED = DesiredState.ACTIVE, DesiredState.PAUSED, DesiredState.CANCELED
 

@@ -24,7 +24,7 @@ from flamenco_p2p.rules.jobs.one_blender import (
 )
 from flamenco_p2p.store.released import format_needs, join_needs, parse_needs
 from flamenco_p2p.store.schema import SERIES
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 from tests.unit.rules.jobs.test_scheduling import job as usual_job
 from tests.unit.rules.jobs.test_scheduling import worker as usual_worker
 

@@ -9,7 +9,7 @@ from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.rules.queue.deadlines import FrameTask, next_outlook, with_machine_times
 from flamenco_p2p.rules.queue.sample_search import Shot, Timing, search
-from tests.queue.nights import NIGHT_S, Night, nights_with_a_choice
+from tests.simulation.queue.nights import NIGHT_S, Night, nights_with_a_choice
 
 
 def test_the_offer_ends_in_time_and_uses_most_of_it_in_nine_nights_of_ten() -> None:

@@ -12,8 +12,8 @@ from flamenco_p2p.rules.queue.shares import (
     recount,
     weights,
 )
-from tests.queue.figures import measure
-from tests.queue.studio import DAY_S, HOUR_S, Studio
+from tests.simulation.queue.figures import measure
+from tests.simulation.queue.studio import DAY_S, HOUR_S, Studio
 
 ENDLESS = 10**9
 

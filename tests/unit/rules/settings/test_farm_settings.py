@@ -23,7 +23,7 @@ from flamenco_p2p.rules.settings.farm_settings import (
 from flamenco_p2p.rules.settings.validation import SettingKind, shared_storage_problem
 from flamenco_p2p.rules.settings.variables import DEFAULT_VARIABLES, parse_variable, render_variable
 from flamenco_p2p.rules.units import MAX_DURATION_MS, format_duration, parse_duration
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 DEFAULTS = FarmSettings()
 TEXTS = st.text(st.characters(min_codepoint=32, exclude_categories=["Cs"]), max_size=50)

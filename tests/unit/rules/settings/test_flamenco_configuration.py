@@ -17,7 +17,7 @@ from flamenco_p2p.rules.settings.flamenco_configuration import (
     settings_from_setup_assistant,
 )
 from flamenco_p2p.rules.settings.validation import InvalidSetting
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 MACHINE = {"listen": ":8080"}
 SECRET = FarmSettings(mqtt_username="anna", mqtt_password="Passwort!")  # noqa: S106 -- of a test

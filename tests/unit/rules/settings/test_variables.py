@@ -17,7 +17,7 @@ from flamenco_p2p.rules.settings.variables import (
     VisibleVariable,
     platform_path,
 )
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 PLATFORMS = ("linux", "windows", "darwin")
 

@@ -16,7 +16,7 @@ from flamenco_p2p.rules.workers.worker_status import (
     request_after_sign_off,
     status_at_sign_on,
 )
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 REQUESTS = st.none() | st.builds(StatusRequest, status=st.sampled_from(W), is_lazy=st.booleans())
 

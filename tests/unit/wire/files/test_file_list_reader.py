@@ -18,7 +18,7 @@ from flamenco_p2p.wire.files.uploads import (
     ShamanRequirementsRequest,
 )
 from flamenco_p2p.wire.json import BadBody
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 SHA = "0123456789abcdef" * 4
 

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from flamenco_p2p.wire.files.peers import count_parts, has_part, pack_parts, part_range
-from tests.sweeps import FEWER_EXAMPLES
+from tests.support.sweeps import FEWER_EXAMPLES
 
 GIB = 1024**3
 

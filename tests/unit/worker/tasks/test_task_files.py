@@ -36,7 +36,7 @@ from flamenco_p2p.worker.tasks.reports import Outbox
 from flamenco_p2p.worker.tasks.slot import Slot
 from flamenco_p2p.worker.tasks.task_files import PreviewUploader, with_artists_paths
 from flamenco_p2p.worker.tasks.task_run import TaskRun
-from tests.hanging_drive import hanging
+from tests.support.hanging_drive import hanging
 from tests.unit.worker.fake_manager import FakeManager, serve_fake_manager
 from tests.unit.worker.test_process import until
 

@@ -1,7 +1,7 @@
 """The types that are known not to read the time, for the keys of frames and for comparing files.
 
 The lists cover Blender 3.4 to 5.3. A type that is missing here only costs renders; a wrong entry
-costs wrong frames, so try it in `tests/holds` first.
+costs wrong frames, so try it in `tests/trials/holds` first.
 """
 
 from .common_nodes import FUNCTION_NODES, OTHER_NODES

@@ -1,0 +1,1 @@
+"""The add-on in Blender, and with a real farm."""

@@ -1,0 +1,1 @@
+"""Nodes as processes, with their commands and their API."""

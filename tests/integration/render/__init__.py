@@ -1,0 +1,1 @@
+"""The worker and the submitting code with real Blenders and FFmpeg."""

@@ -1,0 +1,98 @@
+"""`python -m tests.integration.windows`: test the program on Windows, by Wine. Installs what that needs.
+
+`--unit` only runs `python -m tests` on Windows' Python, as the workflow does; with arguments, only
+pytest. Other arguments are passed to the pytest on Linux that starts Windows nodes.
+"""
+
+from __future__ import annotations
+
+import os
+import platform
+import shutil
+import signal
+import sys
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from io import BytesIO
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import IO
+
+from downloads.program import build_wheel
+from tests.tools.lanes.running import install_missing, run_checks, run_pytest
+from tests.integration.network.lab.namespaces import leave_the_machines_network
+from tests.integration.windows import checks, wine
+
+PACKAGES = {
+    "wine": "wine",
+    "wineserver": "wine64",
+    "makensis": "nsis",
+    "ip": "iproute2",
+    "ld": "binutils",
+    "osslsigncode": "osslsigncode",
+}
+FROM_LINUX = ("tests/integration/windows/farms", "tests/integration/windows/test_dependencies.py")
+CHECKS = [("mypy", "--no-error-summary", "--platform=darwin", "--cache-dir=.mypy_cache/darwin")]
+NO_WINE = (
+    "The Windows lane has not run. It needs Linux on an Intel or AMD processor, and the packages "
+    f"{', '.join(PACKAGES.values())}."
+)
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run the tests; return 0 if all succeed. A machine without Wine fails only with CI=true."""
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that Wine is ended
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    if not has_wine():
+        print(NO_WINE)  # noqa: T201 -- this is a command
+        return int(os.environ.get("CI") == "true")
+    os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))  # as in `tests.__main__`
+    wine.use_fixed_addresses()
+    wine.prepare()
+    if arguments[:1] == ["--unit"]:
+        module = "pytest" if arguments[1:] else "tests"
+        return run_on_windows([module, *arguments[1:]], sys.stdout.buffer)
+    with TemporaryDirectory() as folder, ThreadPoolExecutor() as executor:
+        variables = {"TESTS_WHEEL": str(build_wheel(Path(folder)))}
+        if arguments:
+            return run_pytest(["--processes=2", *arguments], variables)
+        for_macos = executor.submit(run_checks, CHECKS, "nice", "-n", "19")
+        unit = executor.submit(run_on_windows, ["tests", "-q"], output := BytesIO())
+        farms = run_pytest(["--processes=2", *FROM_LINUX], variables)
+    sys.stdout.buffer.write(output.getvalue())
+    return int(any((farms, unit.result(), for_macos.result())))
+
+
+def has_wine() -> bool:
+    """Install the programs that the lane needs; return whether they are there."""
+    if (sys.platform, platform.machine()) != ("linux", "x86_64"):
+        return False
+    install_missing(PACKAGES)
+    return all(map(shutil.which, PACKAGES))
+
+
+def run_on_windows(command: Sequence[str], output: IO[bytes]) -> int:
+    """Run the module `tests` or `pytest` on Windows' Python; return 0 if all tests succeed."""
+    leave_the_machines_network()
+    variables = {
+        "PYTHONPATH": wine.on_drive_z(wine.ROOT / "src"),
+        "PYTEST_ADDOPTS": "-p no:cacheprovider --timeout=120",
+        "MYPY_CACHE_DIR": r".mypy_cache\wine",
+        "RUFF_NO_CACHE": "true",
+        # Compiled tests contain their paths, so Linux cannot use them.
+        "PYTHONPYCACHEPREFIX": wine.on_drive_z(wine.TOOLS / "compiled"),
+    }
+    if command[0] == "pytest":
+        variables["PYTHONIOENCODING"] = "utf-8"  # as `tests` sets it
+    with TemporaryDirectory() as folder, wine.new_windows(Path(folder) / "windows") as windows:
+        checks.install(windows)
+        program = windows.start(
+            wine.PYTHON, "-m", *command, output=output, cwd=wine.ROOT, variables=variables
+        )
+        program.wait()
+    program.copying.join()
+    return program.returncode
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

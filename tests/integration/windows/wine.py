@@ -1,0 +1,187 @@
+"""A Windows machine made of Wine, with Python 3.11, the program's libraries and Blender."""
+
+from __future__ import annotations
+
+import ctypes
+import hashlib
+import os
+import re
+import shutil
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+from typing import IO
+
+from downloads import conda_forge, tools, windows
+
+ROOT = Path(__file__).parents[3]
+TOOLS = Path(sys.prefix) / "windows"
+"""What `prepare` installs. Tests only read it."""
+USER = "Jörg 渲染"
+PYTHON = r"C:\Python311\python.exe"
+LIMIT_S = 240.0
+
+_VARIABLES = {
+    "WINEARCH": "win64", "WINEDEBUG": "-all", "LC_ALL": "C.UTF-8", "USER": USER,
+    # Microsoft's own C runtime, which lies beside Python, as Wine's forgives more.
+    "WINEDLLOVERRIDES": "mscoree,mshtml,winemenubuilder.exe,winedbg.exe=d;ucrtbase=n,b",
+}  # fmt: skip
+_ADDR_NO_RANDOMIZE = 0x40000
+_NOISE = re.compile(rb"wine: Read access denied for device .*\n")
+_WAKE = b"""
+import select
+def _wake(csock):
+    while True:
+        try:
+            return csock.send(bytes(1))
+        except BlockingIOError:
+            if not select.select((), (csock,), (), 5)[1]:  # it is really full
+                raise
+"""
+_INHERITED = (
+    "PATH",
+    "CI",
+    "TMPDIR",
+    "XDG_RUNTIME_DIR",
+    "RENDER_FARM_POWER_BUS",
+    "DBUS_SYSTEM_BUS_ADDRESS",
+)
+
+
+def use_fixed_addresses() -> None:
+    """Start programs without random addresses from now on, where that is allowed.
+
+    Debian's Wine ends without a word if its heap happens to cover a page that Windows reserves.
+    """
+    ctypes.CDLL(None).personality(_ADDR_NO_RANDOMIZE)
+
+
+def prepare() -> None:
+    """Install Python with its packages, and a new Windows, unless they are up to date."""
+    sources = (ROOT / "pyproject.toml").read_bytes().partition(b"[project.scripts]")[0]
+    mark = TOOLS / hashlib.sha256(sources).hexdigest()[:12]
+    if not mark.exists():
+        shutil.rmtree(TOOLS, ignore_errors=True)
+        TOOLS.mkdir()
+        with ThreadPoolExecutor() as threads:
+            for step in [threads.submit(_install_python), threads.submit(_install_windows)]:
+                step.result()
+        mark.touch()
+
+
+def _install_python() -> None:
+    conda_forge.install_windows_python("3.11", TOOLS / "python")
+    keep_wake_ups(TOOLS / "python")
+    tools.run(
+        "uv", "pip", "install", "--quiet", "--target", str(TOOLS / "python/Lib/site-packages"),
+        "--python-platform", windows.PLATFORM, "--python-version", "3.11",
+        "--requirement", str(ROOT / "pyproject.toml"), "--extra=embedded", "--extra=test", "pip",
+    )  # fmt: skip
+    _avoid_placeholders(TOOLS / "python/Lib/site-packages/bpy/__init__.pyd")
+
+
+def keep_wake_ups(python: Path) -> None:
+    """Let this Python try again when it cannot send the byte that wakes an event loop.
+
+    Wine 8 may call an empty socket full when two threads send at once. asyncio then drops the byte,
+    and the loop sleeps until its next timer, which it may not have.
+    """
+    file = python / "Lib/asyncio/proactor_events.py"
+    before, after = file.read_bytes().split(rb"csock.send(b'\0')")
+    file.unlink()  # it may be a link into a cache
+    file.write_bytes(before + b"_wake(csock)" + after + _WAKE)
+
+
+def _avoid_placeholders(blender: Path) -> None:
+    """Let Blender map files as on older Windows, where it does not find `MapViewOfFile3`.
+
+    Wine 8 has only a part of that function, so Blender could read no pictures.
+    """
+    program = blender.read_bytes()
+    blender.unlink()  # it may be a link into uv's cache
+    blender.write_bytes(program.replace(b"MapViewOfFile3\0", b"MapViewOfFile_\0"))
+
+
+def _install_windows() -> None:
+    template = Windows(TOOLS / "prefix")
+    template.control("wine", "wineboot", "--init")
+    template.control("wine", "winecfg", "-v", "win10")
+    template.control("wineserver", "--wait")
+
+
+@contextmanager
+def new_windows(folder: Path) -> Iterator[Windows]:
+    """Start a Windows that nobody has used; end all of its programs afterwards."""
+    system = TOOLS / "prefix" / "drive_c" / "windows"
+    shutil.copytree(
+        TOOLS / "prefix", folder, symlinks=True,
+        ignore=shutil.ignore_patterns(system.name, "wineserver"),
+    )  # fmt: skip
+    (folder / "drive_c" / system.name).symlink_to(system)
+    (folder / "drive_c" / "Python311").symlink_to(TOOLS / "python")
+    machine = Windows(folder)
+    machine.control("wineserver", "--persistent")
+    try:
+        machine.control("wine", "wineboot")  # else the services keep a program's pipe open
+        yield machine
+    finally:
+        machine.control("wineserver", "--kill")
+
+
+class Windows:
+    """A prefix of Wine. `variables`: the environment of its programs."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.variables = {name: os.environ[name] for name in _INHERITED if name in os.environ}
+        self.variables |= _VARIABLES | {"WINEPREFIX": str(folder), "HOME": str(folder.parent)}
+
+    def control(self, *argv: str) -> None:
+        """Run one of Wine's own programs."""
+        nothing = subprocess.DEVNULL
+        subprocess.run(
+            argv, env=self.variables, stdin=nothing, stdout=nothing, stderr=nothing,
+            check=True, timeout=LIMIT_S,
+        )  # fmt: skip
+
+    def file(self, path: str) -> Path:
+        """Return where Linux finds a file of a drive or a share."""
+        path = path.replace("\\", "/")
+        below = f"unc{path[1:]}" if path.startswith("//") else path[0].lower() + path[1:]
+        return self.folder / "dosdevices" / below
+
+    def start(
+        self, *argv: object, output: IO[bytes], cwd: Path | None = None,
+        variables: Mapping[str, str] | None = None,
+    ) -> Program:  # fmt: skip
+        """Start a program of Windows."""
+        return Program(
+            ["wine", *map(str, argv)], output,
+            cwd=cwd or self.file("C:"), env={**self.variables, **(variables or {})},
+        )  # fmt: skip
+
+
+class Program(subprocess.Popen):
+    """Copies its output from a pipe: under Wine, Python does not start with files as streams."""
+
+    def __init__(self, argv: list[str], output: IO[bytes], **options) -> None:
+        pipe = subprocess.PIPE
+        super().__init__(argv, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, **options)
+        self.stdin.close()
+        self.copying = threading.Thread(target=self._copy, args=(output,), daemon=True)
+        self.copying.start()
+
+    def _copy(self, output: IO[bytes]) -> None:
+        with self.stdout:
+            while data := self.stdout.read1():
+                output.write(_NOISE.sub(b"", data))
+                output.flush()
+
+
+def on_drive_z(path: Path) -> str:
+    """Return where Windows finds a file of Linux."""
+    return "Z:" + str(path.resolve()).replace("/", "\\")

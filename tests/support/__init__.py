@@ -1,0 +1,1 @@
+"""Stand-ins, scenes and quick starts that several kinds of tests use."""

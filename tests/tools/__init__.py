@@ -1,0 +1,1 @@
+"""Programs around the tests: lanes, linters, and the generated parts of the manual."""

@@ -1,0 +1,1 @@
+"""Long runs against real Blenders and farms; the lanes run samples of them."""
