@@ -12,14 +12,20 @@ import shutil
 import subprocess
 import sys
 import time
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
-from tempfile import TemporaryDirectory, TemporaryFile
+from tempfile import TemporaryFile
 
 from tests.tools.lanes import blenders, table
-from tests.tools.lanes.running import ROOT, in_memory, install_missing, run_checks, run_pytest
+from tests.tools.lanes.results import collecting_results, summary
+from tests.tools.lanes.running import (
+    ROOT,
+    in_memory,
+    in_parallel,
+    install_missing,
+    run_checks,
+    run_pytest,
+)
 
 CHECKS = (
     ("ruff", "format", "--check", "--quiet", "."),
@@ -31,13 +37,9 @@ LINTERS = (
     ("python", "-m", "tests.tools.linters"),
     ("pre-commit", "validate-config", ".pre-commit-config.yaml"),
 )
-OTHERS = (*(name for name in table.LANES if name != "quick"), *blenders.PARTS, "windows")
+OTHERS = (*(name for name in table.PACKAGES if name != "quick"), *blenders.PARTS, "windows")
 NAMES = {name: (name,) for name in ("quick", *OTHERS)}
 NAMES |= {"blenders": blenders.PARTS, "others": OTHERS}
-# These are only reliable if nothing else runs.
-ALONE = ("tests/integration/network/test_large.py", "tests/integration/network/test_update_from_release.py")
-# More than there are cores, as many tests wait; not many more, as memory is limited.
-TOGETHER = f"--processes={min(5, (os.cpu_count() or 1) + 3)}"
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -69,19 +71,17 @@ def run_with_coverage(arguments: Sequence[str]) -> int:
 def run_lanes(names: Sequence[str], options: Sequence[str]) -> int:
     """Run lanes, also after one has failed, and sum them up; return 0 if all succeed."""
     began_s, failed = time.monotonic(), False
-    with TemporaryDirectory() as folder, in_memory() as variables:
-        (outcomes := Path(folder, "outcomes")).touch()
-        counted = [*options, f"--outcomes={outcomes}"]
-        if own := [name for name in table.LANES if name in names]:
-            failed |= run_side_by_side(own, counted, variables)
+    with collecting_results() as results, in_memory() as variables:
+        if own := [name for name in table.PACKAGES if name in names]:
+            failed |= run_side_by_side(own, options, variables)
         if parts := [name for name in blenders.PARTS if name in names]:
-            failed |= blenders.run(parts, [TOGETHER, *counted], variables)
+            failed |= blenders.run(parts, [*in_parallel(), *options], variables)
         if "windows" in names:
-            failed |= bool(subprocess.call([sys.executable, "-m", "tests.integration.windows"], cwd=ROOT))
-        kinds = Counter(outcomes.read_text("ascii").split())
-    counts = "".join(f"{n} {kind}, " for kind, n in kinds.items())
+            windows = [sys.executable, "-m", "tests.integration.windows"]
+            failed |= bool(subprocess.call(windows, cwd=ROOT))
+    counts = summary(results)
     verdict = "; a check or test has FAILED, see above" if failed else ""
-    print(f"{', '.join(names)}: {counts}{time.monotonic() - began_s:.0f} s{verdict}")  # noqa: T201 -- this is a command
+    print(f"{', '.join(names)}: {counts}, {time.monotonic() - began_s:.0f} s{verdict}")  # noqa: T201 -- this is a command
     return int(failed)
 
 
@@ -89,26 +89,25 @@ def run_side_by_side(
     names: Sequence[str], options: Sequence[str], variables: Mapping[str, str]
 ) -> bool:
     """Run lanes of this environment with their checks; return whether something has failed."""
-    install_missing({k: v for name in names for k, v in table.LANES[name].packages.items()})
+    install_missing({k: v for name in names for k, v in table.PACKAGES[name].items()})
     checks = (CHECKS if "quick" in names else ()) + (LINTERS if "page" in names else ())
     together = [name for name in names if name != "network"]
-    failed = "network" in names and run_pytest([*options, *ALONE], {})
+    failed = False
     with TemporaryFile() as output, ThreadPoolExecutor() as executor:
         running = [executor.submit(run_checks, checks)]
         if "network" in names:
             # Apart from the others: without root they start again inside namespaces. They mostly
             # wait, so three files run at a time. Their output is shown after that of the others.
-            network = ("--processes=3", "tests/integration/network", *(f"--ignore={file}" for file in ALONE))
-            running.append(executor.submit(run_pytest, [*options, *network], {}, output))
+            network = (*in_parallel(3), "tests/integration/network")
+            running.append(executor.submit(run_pytest, [*network, *options], {}, output))
         if together:
-            places = table.to_collect(p for name in together for p in table.LANES[name].places)
-            selection = [*(f"--lane={name}" for name in together), *places]
-            failed |= run_pytest([TOGETHER, *options, *selection], variables)
+            selection = ("-m", " or ".join(together))
+            failed |= bool(run_pytest([*in_parallel(), *selection, *options], variables))
         failed |= any([one.result() for one in running])  # noqa: C419 -- wait for all
         output.seek(0)
         shutil.copyfileobj(output, sys.stdout.buffer)
         sys.stdout.flush()
-    return bool(failed)
+    return failed
 
 
 if __name__ == "__main__":

@@ -26,10 +26,11 @@ import psutil
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
+from xdist import is_xdist_worker
 
 from flamenco_p2p.cluster.persistence import disk_reserve
+from tests.integration.network.lab.namespaces import leave_the_machines_network
 from tests.support import forked_children, forks
-from tests.tools.lanes import table
 from tests.support.versions import embedded_version, installed_version, numbers
 
 IN_WINE = sys.platform == "win32" and hasattr(ctypes.windll.ntdll, "wine_get_version")
@@ -69,8 +70,24 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("filterwarnings", f"ignore:{unclosed}:ResourceWarning")
 
 
+def pytest_xdist_setupnodes() -> None:
+    """Let all workers share the servers of forks."""
+    if sys.platform == "linux":
+        forks.prepare_servers()
+
+
+def pytest_sessionstart(session: pytest.Session) -> None:
+    """Give a worker of pytest-xdist its own ports.
+
+    A node keeps calling the port of one that has stopped. If a node of another test gets that
+    port, the unused farm joins the other one, as it should.
+    """
+    if is_xdist_worker(session) and not os.environ.get("FLAMENCO_TEST_URL"):
+        leave_the_machines_network()
+
+
 def pytest_collection() -> None:
-    """Run a first property while objects are few: Hypothesis would search all, in each fork."""
+    """Run a first property while objects are few: Hypothesis would search all of them."""
     given(st.none())(lambda _: None)()
 
 
@@ -117,7 +134,9 @@ def _watch_event_loops() -> Iterator[None]:
             for function in watch.functions.values():
                 function.can_block_in("/logging/__init__.py", "emit")
                 # As `Popen` does, a `Fork` waits for its start.
-                function.can_block_in("/tests/support/forks/__init__.py", ("_execute_child", "poll"))
+                function.can_block_in(
+                    "/tests/support/forks/__init__.py", ("_execute_child", "poll")
+                )
             # shutil looks up the abilities of functions in `os`; the watched ones still have them.
             for able in (os.supports_follow_symlinks, os.supports_dir_fd, os.supports_fd):
                 able.update(
@@ -244,23 +263,6 @@ def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.Tes
         report.outcome = "failed"
         report.longrepr = f"skipped, which CI=true forbids: {report.longrepr}"
     return report
-
-
-def pytest_terminal_summary(
-    terminalreporter: pytest.TerminalReporter, config: pytest.Config
-) -> None:
-    """Say which tests a run without paths has left out, and how to run them."""
-    if config.args_source is not pytest.Config.ArgsSource.TESTPATHS:
-        return
-    left_out = {
-        **table.lanes_outside(config.getini("testpaths")),
-        "blenders": ["scenes on other versions of Blender"],
-        "windows": ["tests/integration/windows"],
-    }
-    terminalreporter.section("left out of this run")
-    for lane, places in left_out.items():
-        terminalreporter.line(f"{', '.join(places)}: run `python -m tests {lane}`")
-    terminalreporter.line("CONTRIBUTING.md also lists the long tests and benchmarks.")
 
 
 @pytest.fixture

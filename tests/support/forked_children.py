@@ -1,7 +1,7 @@
 """The children of the compiler and of a scan as forks, in this process and in forked nodes.
 
-`tests.support.forks` names the differences. Tests of the children's starts and limits use the fixture
-`new_children`.
+`tests.support.forks` names the differences. Tests of the children's starts and limits use the
+fixture `new_children`.
 """
 
 from __future__ import annotations

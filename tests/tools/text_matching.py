@@ -1,4 +1,4 @@
-"""`python -m tests.tools.text_matching`: list the code that works out facts from the farm's own text.
+"""List the code that works out facts from the farm's own text.
 
 It finds where Python, JavaScript or SQL match a task's name, a sentence of ours, or JSON as text.
 It reads tokens, not syntax trees: that serves all three languages, and is three times as fast.

@@ -28,6 +28,8 @@ from flamenco_p2p.rules.files.network_filesystems import Mount
 from flamenco_p2p.system.node_search import read_address, read_token
 from flamenco_p2p.worker.loop import Credentials, load_credentials, save_credentials
 
+pytestmark = pytest.mark.on_windows
+
 CARDS = ("d8:bb:c1:00:00:01",)
 
 

@@ -9,10 +9,10 @@ import pytest
 
 from downloads import conda_forge, retries
 from tests.__main__ import NAMES
+from tests.integration.windows import selection
+from tests.support.versions import numbers
 from tests.tools.lanes import table, wheels
 from tests.tools.lanes.running import ROOT
-from tests.support.versions import numbers
-from tests.integration.windows import selection
 
 
 def text(name):

@@ -15,6 +15,8 @@ from flamenco_p2p.distribution.installation import program_command
 from flamenco_p2p.worker import capacity
 from flamenco_p2p.worker.blender.devices import ask_for_devices
 from flamenco_p2p.worker.programs import find_blenders
+from tests.integration.farm.studio import patiently
+from tests.integration.farm.terminal import Farm, smaller_scene
 from tests.support import forked_children
 from tests.support.forked_blender import (
     stand_in_for_installed,
@@ -24,8 +26,6 @@ from tests.support.forked_blender import (
 )
 from tests.support.forked_nodes import MODULES, STARTER, starter
 from tests.support.forks import Fork
-from tests.integration.farm.studio import patiently
-from tests.integration.farm.terminal import Farm, smaller_scene
 from tests.support.projects.blenders import BOTH, NEW, make
 
 
@@ -60,7 +60,7 @@ def node_starter() -> Iterator[str | None]:
 
 @pytest.fixture(scope="module")
 def forked_blender(installed_stand_in: Path | None) -> Iterator[None]:
-    """Let the installed Blender start at once in a module; `tests.support.forked_blender` has the limits.
+    """Let the installed Blender start at once in a module; see `support.forked_blender`.
 
     Name it in `pytestmark`, so that it comes before the module's nodes.
     """

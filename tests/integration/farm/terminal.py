@@ -22,10 +22,10 @@ from click.testing import CliRunner, Result
 
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.cli.program import program
-from tests.support.forked_nodes import start_process
 from tests.integration.farm.api import requests
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.running import ROOT
+from tests.support.forked_nodes import start_process
 
 LIMIT_S = 240  # enough for a busy machine
 ORRERY = bundled_folder("examples") / "orrery.blend"

@@ -19,7 +19,7 @@ from blender_asset_tracer.blendfile import BlendFile
 from flamenco_p2p.submit.blend.file_references import READERS
 from tests.support.projects.blenders import BOTH, make
 
-pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy")
+pytestmark = [pytest.mark.each_wheel, pytest.mark.usefixtures("forked_blender", "forked_bpy")]
 
 LEAST_PATH = 768  # characters: the smallest field that holds the folder of a path
 ABOUT_FILES = re.compile("path|dir|file", re.IGNORECASE)

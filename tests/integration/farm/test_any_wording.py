@@ -3,7 +3,13 @@
 import pytest
 
 from flamenco_p2p.farm.notices import Notice, errors, words
-from tests.integration.farm.studio import NO_VIDEO, before_each_frame, patiently, save_scenes, studio_in
+from tests.integration.farm.studio import (
+    NO_VIDEO,
+    before_each_frame,
+    patiently,
+    save_scenes,
+    studio_in,
+)
 from tests.unit.notices import speak_nonsense
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]

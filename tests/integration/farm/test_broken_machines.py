@@ -11,9 +11,15 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from tests.support.forked_nodes import start_process
-from tests.integration.farm.studio import P2P, before_each_frame, final_status, patiently, save_scene
+from tests.integration.farm.studio import (
+    P2P,
+    before_each_frame,
+    final_status,
+    patiently,
+    save_scene,
+)
 from tests.integration.farm.terminal import LIMIT_S, Farm, command, environment
+from tests.support.forked_nodes import start_process
 from tests.support.on_disk import files_below
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_nodes")]

@@ -7,7 +7,13 @@ from pathlib import Path
 import pytest
 
 from tests.integration.farm.studio import Studio, patiently
-from tests.integration.farm.test_kept_frames import codes, first_version, request_for, submit, when_done
+from tests.integration.farm.test_kept_frames import (
+    codes,
+    first_version,
+    request_for,
+    submit,
+    when_done,
+)
 from tests.integration.farm.test_kept_frames import farm as farm
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]

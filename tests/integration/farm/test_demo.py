@@ -12,7 +12,7 @@ from flamenco_p2p.cli import demo
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.integration.farm.terminal import Farm, smaller_scene
 
-pytestmark = pytest.mark.usefixtures("forked_bpy", "forked_nodes")
+pytestmark = [pytest.mark.in_quick, pytest.mark.usefixtures("forked_bpy", "forked_nodes")]
 
 EMBEDDED = (sys.executable, str(EMBEDDED_SCRIPT))
 

@@ -26,11 +26,11 @@ from flamenco_p2p.distribution.program_folder import package_in, programs_in
 from flamenco_p2p.system.node_search import SUBFOLDER
 from flamenco_p2p.system.own_folders import MARK
 from tests import NO_POWER
-from tests.support import blender_mirror
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.terminal import LIMIT_S
-from tests.tools.lanes.running import ROOT
 from tests.integration.network.lab.namespaces import in_the_machines_network
+from tests.support import blender_mirror
+from tests.tools.lanes.running import ROOT
 from tests.trials.software.strangers import DATA_FILES, DATA_FOLDERS, Strangers
 
 BROWSER = '#!/bin/sh\necho "$1" >> "$HOME/pages"\n'

@@ -8,8 +8,8 @@ import pytest
 
 from blender_addon.core.find_node import DATA_DIR, own_node
 from blender_addon.core.watch import Watch
-from tests.support.hanging_drive import hanging
 from tests.integration.farm.studio import final_status, patiently, save_scenes
+from tests.support.hanging_drive import hanging
 
 pytestmark = [
     pytest.mark.linux,

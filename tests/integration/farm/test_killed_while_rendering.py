@@ -12,10 +12,10 @@ import psutil
 import pytest
 from PIL import Image
 
-from tests.support.forked_blender import using_installed
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.studio import before_each_frame, save_scene
 from tests.integration.farm.terminal import LIMIT_S, Farm
+from tests.support.forked_blender import using_installed
 from tests.support.on_disk import files_below
 
 pytestmark = pytest.mark.usefixtures("forked_nodes")

@@ -21,10 +21,16 @@ from Xlib.ext import xtest
 
 from flamenco_p2p.worker import process
 from tests.bench.many_workers import farm_of
-from tests.support.forked_blender import using_installed
 from tests.integration.farm.api.requests import Farm, eventually
 from tests.integration.farm.desktops import write_authority, x_server
-from tests.integration.farm.studio import NO_VIDEO, before_each_frame, patiently, save_scene, studio_in
+from tests.integration.farm.studio import (
+    NO_VIDEO,
+    before_each_frame,
+    patiently,
+    save_scene,
+    studio_in,
+)
+from tests.support.forked_blender import using_installed
 
 pytestmark = pytest.mark.usefixtures("forked_nodes")
 

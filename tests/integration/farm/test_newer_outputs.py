@@ -4,9 +4,9 @@ import shutil
 
 import pytest
 
+from tests.integration.render.worker.held_scenes import FREE_KEYS
 from tests.support.projects.blenders import HERE, NEW, run_script
 from tests.trials.random_scenes.rendering import files_below
-from tests.integration.render.worker.held_scenes import FREE_KEYS
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
 

@@ -23,11 +23,11 @@ from flamenco_p2p.worker import state_machine
 from flamenco_p2p.worker.commands import blender
 from flamenco_p2p.worker.frames_at_once import FramesAtOnce
 from flamenco_p2p.worker.tasks import purposes, task_run, task_runner
-from tests.support import stand_in_blender
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm, eventually
 from tests.integration.farm.studio import patiently
 from tests.integration.farm.terminal import LIMIT_S, ORRERY
+from tests.support import stand_in_blender
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
 

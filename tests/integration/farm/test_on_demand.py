@@ -19,13 +19,13 @@ from aiohttp import web
 
 from flamenco_p2p.features.provider.temporary_node import wait_for_warning
 from flamenco_p2p.system.node_search import DATA_MARK
-from tests.support.forked_nodes import start_process
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.running import ROOT
 from tests.integration.farm.studio import Studio, patiently, save_scene, studio_in
 from tests.integration.farm.terminal import LIMIT_S, command, environment
 from tests.integration.farm.terminal import Farm as Terminal
 from tests.integration.farm.test_hooks import Receiver, submit
+from tests.support.forked_nodes import start_process
 from tests.support.on_disk import files_below
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_nodes")

@@ -18,8 +18,8 @@ from PIL import Image
 
 from tests.bench.callers import Submitter
 from tests.bench.many_workers import farm_of
-from tests.support.forked_nodes import start_process
 from tests.integration.farm.terminal import LIMIT_S, Farm, command
+from tests.support.forked_nodes import start_process
 from tests.support.on_disk import files_below
 from tests.support.projects.blenders import BOTH, run_script
 
@@ -76,6 +76,7 @@ def images(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Path]:
     return of
 
 
+@pytest.mark.each_wheel
 @pytest.mark.parametrize("blender", BOTH)
 def test_ranges_that_overlap_or_lack_end_as_blenders_own_files(blender: str, images) -> None:
     folder = images(blender)

@@ -13,9 +13,9 @@ import pytest
 from flamenco_p2p.rules.frames import batches
 from flamenco_p2p.rules.jobs import speed_ups
 from flamenco_p2p.system.resources import IdleCores
-from tests.integration.page.test_same_everywhere import in_terminal
 from tests.integration.farm.api.requests import Farm
 from tests.integration.farm.studio import patiently, run_command, studio_in
+from tests.integration.page.test_same_everywhere import in_terminal
 from tests.support.on_disk import files_below
 from tests.support.projects.blenders import BOTH, make
 

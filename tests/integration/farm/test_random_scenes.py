@@ -10,7 +10,10 @@ import pytest
 from tests.integration.farm.running import run_module
 from tests.support.versions import embedded_version
 
-pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
+pytestmark = [
+    pytest.mark.each_wheel,
+    pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes"),
+]
 
 SEEDS = {"3.4": (1, 3), "5": (2, 13, 47, 74, 40 if embedded_version() < (5, 3) else 12)}
 """Scene 13 is linked from another file. Blender 5.3 crashes by itself in scene 40."""

@@ -17,7 +17,9 @@ def test_every_acknowledged_change_survives_forty_kills() -> None:
 
 
 def test_state_lost_in_a_power_cut_is_restored_from_the_log() -> None:
-    output = run_module("tests.trials.restarts", "--count", "12", "--seed", "2", "--power-cuts", "1")
+    output = run_module(
+        "tests.trials.restarts", "--count", "12", "--seed", "2", "--power-cuts", "1"
+    )
     assert "12 of all with a power cut" in output
 
 

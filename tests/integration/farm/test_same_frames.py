@@ -11,6 +11,8 @@ from flamenco_p2p.submit.blend.dependencies import DependencyTracer
 from flamenco_p2p.submit.context import wait_for_whole_jobs
 from tests.support.projects.blenders import BOTH, make
 
+pytestmark = pytest.mark.each_wheel
+
 SAME = {"same strip", "same later", "same trimmed", "same node", "same texture"}
 OTHERS = {
     *("shifted", "shuffled", "reversed", "strobe", "held", "remapped", "speed", "offset", "short"),

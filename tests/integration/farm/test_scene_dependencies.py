@@ -21,6 +21,8 @@ from flamenco_p2p.wire.submissions import Problem
 from tests.support.projects.blenders import OLD
 from tests.support.projects.older import without_collections
 
+pytestmark = pytest.mark.each_wheel
+
 
 def alembic(projects: Path) -> set[str]:
     """Return the Alembic caches; Debian's Blender cannot create them."""

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from tests.support.forked_blender import python_with_bpy
 from tests.integration.farm.studio import NO_VIDEO, ONE_TRY, P2P, SCENE
 from tests.integration.farm.terminal import LIMIT_S, Farm
+from tests.support.forked_blender import python_with_bpy
 from tests.support.projects.blenders import BOTH, NEW
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
@@ -295,6 +295,7 @@ open(sys.argv[-1], "w").write(" ".join(sorted(map(os.path.basename, found))))
     assert remarks(farm) == []
 
 
+@pytest.mark.each_wheel
 @pytest.mark.parametrize(
     ("path", "way"), [*((one, "peer") for one in PATHS_OF_NODES), ("format", "shared")]
 )
@@ -309,6 +310,7 @@ def test_nodes_of_a_baked_file_import_what_they_did_before(farm: Farm, path, way
     assert remarks(farm) == []
 
 
+@pytest.mark.each_wheel
 @pytest.mark.parametrize(("kind", "exists"), [("OBJ", True), ("PLY", True), ("OBJ", False)])
 def test_a_file_that_nodes_do_not_find_is_named(farm: Farm, kind: str, exists: bool) -> None:
     mesh = put(farm.folder / f"film/scans/a.{kind.lower()}")

@@ -16,7 +16,10 @@ from tests.integration.farm.terminal import Farm
 from tests.support.on_disk import files_below
 from tests.support.projects.blenders import BOTH, make, run_script
 
-pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
+pytestmark = [
+    pytest.mark.each_wheel,
+    pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes"),
+]
 
 RENDERED = {
     "caches": "flag.blend",

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any
 
 from flamenco_p2p.system.node_search import read_address
-from tests.support.forked_nodes import start_process
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.terminal import LIMIT_S, command, environment
+from tests.support.forked_nodes import start_process
 
 NAMES = ("anna", "ben", "cleo")
 

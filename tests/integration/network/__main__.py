@@ -20,7 +20,9 @@ def print_now(text: str) -> None:
 
 def main() -> int:
     """Measure and print; return 0 if the farm survived every kill."""
-    parser = argparse.ArgumentParser(prog="python -m tests.integration.network", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.integration.network", description=__doc__
+    )
     parser.add_argument("--kills", type=int, default=50, help="number of kills for each farm size")
     parser.add_argument("--nodes", type=int, help="number of nodes; default: 3, then 2")
     parser.add_argument("--seed", type=int, default=SystemRandom().randrange(10**6))
@@ -29,7 +31,7 @@ def main() -> int:
     )
     given = parser.parse_args()
     if given.long:
-        tests = ["pytest", "tests/integration/network", "-m", "network", "--durations=20"]
+        tests = ["pytest", "tests/integration/network", "-m", "long or network", "--durations=20"]
         return subprocess.run([sys.executable, "-m", *tests], cwd=ROOT, check=False).returncode
     if not can_make_networks():
         again = privileged(sys.executable, "-m", "tests.integration.network", *sys.argv[1:])

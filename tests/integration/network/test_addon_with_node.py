@@ -30,7 +30,9 @@ def with_blender(machine: Machine, home: Path, *hidden: Path) -> tuple[BareMachi
     """Return a machine with the scripts of an artist, and its Blender, which is not on its PATH."""
     bare, blender = BareMachine(machine, home, hidden), Path(shutil.which("blender"))
     machine.hidden = [one for one in machine.hidden if not blender.is_relative_to(one)]
-    shutil.copytree(ROOT / "tests/integration/addon/blender", home.with_name("steps"), dirs_exist_ok=True)
+    shutil.copytree(
+        ROOT / "tests/integration/addon/blender", home.with_name("steps"), dirs_exist_ok=True
+    )
     return bare, str(blender)
 
 

@@ -200,7 +200,7 @@ def test_a_stream_arrives_complete_despite_delay_and_loss() -> None:
 
 
 def test_namespaces_of_a_killed_run_are_removed_by_the_next() -> None:
-    code = "from tests.integration.network.lab.lan import Lan; import os; Lan(2); os.kill(os.getpid(), 9)"
+    code = f"from {Lan.__module__} import Lan; import os; Lan(2); os.kill(os.getpid(), 9)"
     killed = subprocess.Popen([sys.executable, "-c", code], cwd=namespaces.ROOT)
     killed.wait()
     left = sorted(namespaces.NAMED.glob(f"fp2p{killed.pid}-*"))

@@ -21,8 +21,8 @@ from typing import Any, Final
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile, encode_manifest
-from tests.support.forked_nodes import start_process
 from tests.integration.farm.running import ROOT
+from tests.support.forked_nodes import start_process
 from tests.support.waiting import gave_up
 
 HOSTILE: Final = "<img src=x onerror=alert(1)> {{7*7}}"

@@ -1,4 +1,4 @@
-"""`python -m tests.integration.page.pictures FOLDER`: take screenshots of all views for people to look at.
+"""Take screenshots of all views for people to look at.
 
 There is one of each view in both themes, from a phone to a large screen; `index.html` shows all.
 """
@@ -66,7 +66,9 @@ def take_pictures(browser: Browser, farm: Farm, folder: Path, views: dict[str, s
 
 def main() -> None:
     """Start the farm and take the screenshots."""
-    parser = argparse.ArgumentParser(prog="python -m tests.integration.page.pictures", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.integration.page.pictures", description=__doc__
+    )
     parser.add_argument("folder", type=Path)
     folder: Path = parser.parse_args().folder
     folder.mkdir(parents=True, exist_ok=True)

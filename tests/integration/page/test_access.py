@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import BrowserContext, expect
 
-from tests.integration.page.accessibility import serious_violations
-from tests.integration.page.conftest import OpenTab
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.locked.farms import ELSEWHERE
+from tests.integration.page.accessibility import serious_violations
+from tests.integration.page.conftest import OpenTab
 
 REFUSED = "Failed to load resource"
 

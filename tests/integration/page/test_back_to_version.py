@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import BrowserContext, Page, expect
 
+from tests.integration.farm.studio import NO_VIDEO, run_command, save_scenes
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.conftest import OpenTab
 from tests.integration.page.farm import Farm, in_thread
 from tests.integration.page.tabs import expect_answer, open_menu, press_in_menu
-from tests.integration.farm.studio import NO_VIDEO, run_command, save_scenes
 
 
 @pytest.mark.blender

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
+from tests.integration.farm.studio import NO_VIDEO, run_command, save_scene
 from tests.integration.page.farm import Farm, eventually, in_thread
 from tests.integration.page.tabs import follow_link
-from tests.integration.farm.studio import NO_VIDEO, run_command, save_scene
 
 P2P = "/api/p2p/v1"
 

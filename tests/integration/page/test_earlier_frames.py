@@ -7,8 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from playwright.sync_api import expect
 
-from tests.integration.page.test_same_everywhere import in_terminal
 from tests.integration.farm.studio import NO_VIDEO, save_scenes, studio_in
+from tests.integration.page.test_same_everywhere import in_terminal
 
 REMEMBERING = """
 import bpy, os, time

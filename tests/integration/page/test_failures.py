@@ -8,11 +8,11 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from flamenco_p2p import clock
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
+from tests.integration.farm.api.requests import Farm, Worker
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.tabs import follow_link, press_in_menu, resize
 from tests.integration.page.test_same_everywhere import in_terminal
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
-from tests.integration.farm.api.requests import Farm, Worker
 
 CARD = "Failed: The graphics card or its driver failed while Blender was rendering. Exit code 1."
 IS_CUT = "one => one.scrollHeight > one.clientHeight + 1 || one.scrollWidth > one.clientWidth"

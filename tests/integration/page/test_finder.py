@@ -8,10 +8,10 @@ from playwright.sync_api import Page, expect
 
 from flamenco_p2p.api.pages.help_words import stem
 from flamenco_p2p.rules.settings.farm_settings import SETTINGS
-from tests.integration.page.accessibility import serious_violations
-from tests.integration.page.test_failures import render
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm
+from tests.integration.page.accessibility import serious_violations
+from tests.integration.page.test_failures import render
 
 
 def find(page: Page, text: str) -> None:

@@ -8,13 +8,13 @@ import pytest
 from playwright.sync_api import expect
 
 from flamenco_p2p.api.files import transfer_status
+from tests.integration.farm.api.files.test_thumbnails import hands_in, still
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
+from tests.integration.farm.api.requests import Farm
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.farm import eventually
 from tests.integration.page.tabs import follow_link, open_details, open_menu
 from tests.integration.page.test_sets import renders, submit_set
-from tests.integration.farm.api.files.test_thumbnails import hands_in, still
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
-from tests.integration.farm.api.requests import Farm
 
 COUNT = r"""() => {
   const isSeen = (box) => box.width > 1 && box.height > 1 && box.bottom > 0 && box.right > 0

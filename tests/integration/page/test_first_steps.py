@@ -13,11 +13,11 @@ from flamenco_p2p.api.pages import farm_page
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.system import networks
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
+from tests.integration.farm.api.requests import Farm, eventually
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.tabs import unfold_filters
 from tests.integration.page.test_failures import render, work
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
-from tests.integration.farm.api.requests import Farm, eventually
 
 
 @pytest.fixture(autouse=True)

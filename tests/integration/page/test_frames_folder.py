@@ -13,14 +13,14 @@ from blender_addon.core.watch import Watch
 from flamenco_p2p.api.files import transfer_status
 from flamenco_p2p.farm.ids import format_id, parse_id
 from flamenco_p2p.transfers import delivery
+from tests.integration.farm.api.files.test_outputs import P2P, PICTURE, give, named
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
+from tests.integration.farm.api.requests import Farm
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.farm import eventually, in_thread
 from tests.integration.page.tabs import press_in_menu
 from tests.integration.page.test_failures import render, work
 from tests.integration.page.test_same_everywhere import in_terminal
-from tests.integration.farm.api.files.test_outputs import P2P, PICTURE, give, named
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
-from tests.integration.farm.api.requests import Farm
 
 
 def test_a_job_shows_the_folder_of_its_frames_and_opens_it(

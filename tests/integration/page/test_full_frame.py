@@ -19,13 +19,13 @@ from playwright.sync_api import expect
 from flamenco_p2p.api.files import pictures
 from flamenco_p2p.worker.blender.pictures import Conversion, convert
 from flamenco_p2p.worker.programs import Programs, find_blenders
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
+from tests.integration.farm.locked.farms import ELSEWHERE
+from tests.integration.farm.studio import Studio, save_scene
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.farm import JOB_TYPES, eventually, in_thread
 from tests.integration.page.tabs import follow_link
 from tests.integration.page.test_access import REFUSED
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
-from tests.integration.farm.locked.farms import ELSEWHERE
-from tests.integration.farm.studio import Studio, save_scene
 
 pytestmark = pytest.mark.blender
 

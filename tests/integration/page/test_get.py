@@ -7,9 +7,9 @@ import re
 import pytest
 from playwright.sync_api import BrowserContext, Page, expect
 
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.conftest import OpenTab
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 
 
 def test_the_line_is_copied_without_the_clipboard_of_https(page: Page, node: NodeInAThread) -> None:

@@ -7,11 +7,11 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from playwright.sync_api import expect
 
+from tests.integration.farm.studio import before_each_frame, save_scene, studio_in
+from tests.integration.farm.terminal import ORRERY
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.farm import eventually
 from tests.integration.page.tabs import open_details
-from tests.integration.farm.studio import before_each_frame, save_scene, studio_in
-from tests.integration.farm.terminal import ORRERY
 
 FORMAT_DURATION = """async (seconds) => {
   const { href } = document.querySelector('link[href$="/lib/format.js"]');

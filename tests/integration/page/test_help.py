@@ -6,8 +6,8 @@ import re
 
 from playwright.sync_api import Page, expect
 
-from tests.integration.page.accessibility import serious_violations
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
+from tests.integration.page.accessibility import serious_violations
 
 
 def test_the_help_is_searched_while_typing(page: Page, node: NodeInAThread) -> None:

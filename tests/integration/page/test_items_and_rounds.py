@@ -7,10 +7,10 @@ from contextlib import closing
 import pytest
 from playwright.sync_api import expect
 
+from tests.integration.farm.studio import Studio, save_scene
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.farm import eventually, in_thread
 from tests.integration.page.test_same_everywhere import in_terminal
-from tests.integration.farm.studio import Studio, save_scene
 
 pytestmark = pytest.mark.blender
 

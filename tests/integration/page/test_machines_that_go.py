@@ -25,13 +25,13 @@ from blender_addon.core.watch import Watch
 from flamenco_p2p.cli.jobs.progress import Display, JobProgress
 from flamenco_p2p.cli.jobs.watch import _Watcher
 from flamenco_p2p.library.target import TargetNode
-from tests.integration.page.conftest import OpenTab
-from tests.integration.page.farm import eventually, in_thread
-from tests.integration.page.test_same_everywhere import in_terminal
 from tests.integration.farm.desktops import write_authority, x_server
 from tests.integration.network.lab.machine import PORT
 from tests.integration.network.lab.namespaces import can_make_networks
 from tests.integration.network.lab.studio import Studio
+from tests.integration.page.conftest import OpenTab
+from tests.integration.page.farm import eventually, in_thread
+from tests.integration.page.test_same_everywhere import in_terminal
 
 WORKERS = "/api/v3/worker-mgt/workers"
 TIMEOUT_S = 40

@@ -12,9 +12,9 @@ from flamenco_p2p.farm.cluster import ForeignNetwork
 from flamenco_p2p.farm.lock import Caller
 from flamenco_p2p.rules.firewalls.state import Firewall
 from flamenco_p2p.system.firewall import opening, reading, watch
-from tests.integration.page.accessibility import serious_violations
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm
+from tests.integration.page.accessibility import serious_violations
 
 
 def test_a_foreign_network_is_trusted_after_a_warning(

@@ -17,6 +17,8 @@ from flamenco_p2p.farm.events import AttemptsMerged
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.manager.state_sync import ChangeSet
 from flamenco_p2p.wire.tasks import TaskCell
+from tests.integration.farm.api import requests
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.page.conftest import OpenTab
 from tests.integration.page.farm import LIMIT_S, Farm, eventually, in_thread
 from tests.integration.page.tabs import (
@@ -32,8 +34,6 @@ from tests.integration.page.tabs import (
 from tests.integration.page.test_failures import render, work
 from tests.integration.page.test_same_everywhere import in_terminal
 from tests.integration.page.test_staying_true import run_on_page_state
-from tests.integration.farm.api import requests
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 
 
 class JobUrls(NamedTuple):
@@ -199,6 +199,7 @@ def test_a_thumbnail_shows_all_of_a_square_frame(
     assert picture.evaluate("one => one.offsetHeight - one.parentElement.offsetHeight") == 0
 
 
+@pytest.mark.in_quick
 def test_the_player_is_controlled_with_keys(page: Page, jobs: JobUrls) -> None:
     page.goto(f"{jobs.whole}?frame=2")
     picture = page.get_by_role("figure")

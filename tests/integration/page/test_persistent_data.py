@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.integration.page.accessibility import serious_violations
-from tests.integration.page.tabs import open_menu, press_in_menu
 from tests.integration.farm.studio import studio_in
 from tests.integration.farm.test_persistent_data import submit
+from tests.integration.page.accessibility import serious_violations
+from tests.integration.page.tabs import open_menu, press_in_menu
 from tests.support.projects.blenders import make
 
 

@@ -9,11 +9,11 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from flamenco_p2p import AsyncFarm, clock
+from tests.integration.farm.api import requests
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.tabs import open_menu, press_in_menu
 from tests.integration.page.test_failures import work
-from tests.integration.farm.api import requests
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.support.projects.shots import make_film, paint, save_templates
 
 

@@ -9,11 +9,11 @@ import pytest
 from playwright.sync_api import BrowserContext, Locator, Page, expect
 
 from flamenco_p2p.manager import state_sync
+from tests.integration.farm.api import requests
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.page.conftest import OpenTab
 from tests.integration.page.farm import Farm, eventually
 from tests.integration.page.tabs import HeldRequest, Interceptor, open_menu, press_in_menu
-from tests.integration.farm.api import requests
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 
 NEWEST = 80  # jobs that the event stream sends: several screens of them
 

@@ -22,11 +22,11 @@ from blender_addon.core.watch import Watch
 from flamenco_p2p import clock
 from flamenco_p2p.cli.program import import_command
 from flamenco_p2p.manager import live_state
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
+from tests.integration.farm.api.requests import Farm, Worker, eventually
 from tests.integration.page.conftest import OpenTab
 from tests.integration.page.farm import in_thread
 from tests.integration.page.tabs import resize
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
-from tests.integration.farm.api.requests import Farm, Worker, eventually
 
 ME = "ana@studio"
 SOON_MS = 4_000

@@ -9,6 +9,9 @@ import uuid
 from playwright.sync_api import Page, expect
 
 from flamenco_p2p.manager import state_sync
+from tests.integration.farm.api.files.test_thumbnails import frames, hands_in, still
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
+from tests.integration.farm.api.requests import Farm, Worker
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.tabs import (
     follow_link,
@@ -18,9 +21,6 @@ from tests.integration.page.tabs import (
     skip_farm_time,
     unfold_filters,
 )
-from tests.integration.farm.api.files.test_thumbnails import frames, hands_in, still
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
-from tests.integration.farm.api.requests import Farm, Worker
 
 MARKUP = "<img src=/x>"
 

@@ -10,11 +10,11 @@ from blender_addon.core.find_node import Node
 from blender_addon.core.formatting import ended_text, job_notes
 from blender_addon.core.watch import Watch
 from flamenco_p2p.transfers import delivery, stalls
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
+from tests.integration.farm.api.requests import Farm
 from tests.integration.page.farm import eventually, in_thread
 from tests.integration.page.test_frames_folder import deliver_frame
 from tests.integration.page.test_same_everywhere import in_terminal
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
-from tests.integration.farm.api.requests import Farm
 from tests.unit.transfers.test_stalls import refusing
 
 WHY = "1 file not delivered yet: anna cannot reach the results on ben."

@@ -12,6 +12,7 @@ import pytest
 from playwright.sync_api import BrowserContext, Page, expect
 
 from flamenco_p2p import clock
+from tests.integration.farm.api.requests import Farm as PretendedFarm
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.conftest import OpenTab
 from tests.integration.page.farm import Farm, eventually
@@ -24,7 +25,6 @@ from tests.integration.page.tabs import (
     unfold_filters,
 )
 from tests.integration.page.test_page import message, rows
-from tests.integration.farm.api.requests import Farm as PretendedFarm
 
 BROWSER_CONNECTIONS = 6  # to one node
 JOURNAL_PAGE = 100  # lines that are loaded at once

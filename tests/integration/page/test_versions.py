@@ -8,12 +8,12 @@ from playwright.sync_api import Page, expect
 
 from blender_addon.core.answers import read_job
 from blender_addon.core.remedies import earlier_versions
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
+from tests.integration.farm.api.requests import Farm
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.tabs import press_in_menu, unfold_filters
 from tests.integration.page.test_failures import render, work
 from tests.integration.page.test_same_everywhere import in_terminal
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
-from tests.integration.farm.api.requests import Farm
 
 IS_CUT = """menu => {
   const whole = menu.parentNode.appendChild(menu.cloneNode());

@@ -21,13 +21,13 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.software import Build
 from flamenco_p2p.features.software import updates
 from flamenco_p2p.store.tables import newest_level
+from tests.integration.farm.api.files.test_outputs import P2P, PICTURE
+from tests.integration.farm.api.node_in_a_thread import NodeInAThread
+from tests.integration.farm.api.requests import Farm
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.farm import eventually, in_thread
 from tests.integration.page.tabs import open_menu, press_in_menu
 from tests.integration.page.test_frames_folder import deliver_frame
-from tests.integration.farm.api.files.test_outputs import P2P, PICTURE
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
-from tests.integration.farm.api.requests import Farm
 
 REFUSED = "Failed to load resource"
 WITHOUT_BLENDER = """

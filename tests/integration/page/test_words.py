@@ -9,12 +9,12 @@ from playwright.sync_api import Page, expect
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import format_id
-from tests.integration.page.tabs import Interceptor, expect_answer, follow_link, open_details
-from tests.integration.page.test_failures import render, work
-from tests.integration.page.test_same_everywhere import in_terminal
 from tests.integration.farm.api.files.test_outputs import PICTURE, give
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm, eventually
+from tests.integration.page.tabs import Interceptor, expect_answer, follow_link, open_details
+from tests.integration.page.test_failures import render, work
+from tests.integration.page.test_same_everywhere import in_terminal
 
 JARGON = re.compile(r"\b(tasks?|workers?|generations?|terms?)\b", re.IGNORECASE)
 TEXT = """main => {

@@ -51,7 +51,7 @@ def embedded_blender() -> BlenderProgram:
 
 @pytest.fixture(scope="session")
 def forked_installed(installed_blender: BlenderProgram) -> Iterator[BlenderProgram]:
-    """Return the installed Blender as one that starts at once; see `tests.support.forked_blender`."""
+    """Return the installed Blender as one that starts at once; see `support.forked_blender`."""
     with ExitStack() as stack:
         argv = stack.enter_context(forking(installed_blender.argv))
         yield structs.replace(installed_blender, argv=argv)

@@ -1,4 +1,4 @@
-"""`python -m tests.integration.windows`: test the program on Windows, by Wine. Installs what that needs.
+"""Test the program on Windows, by Wine. Installs what that needs.
 
 `--unit` only runs `python -m tests` on Windows' Python, as the workflow does; with arguments, only
 pytest. Other arguments are passed to the pytest on Linux that starts Windows nodes.
@@ -19,9 +19,9 @@ from tempfile import TemporaryDirectory
 from typing import IO
 
 from downloads.program import build_wheel
-from tests.tools.lanes.running import install_missing, run_checks, run_pytest
 from tests.integration.network.lab.namespaces import leave_the_machines_network
 from tests.integration.windows import checks, wine
+from tests.tools.lanes.running import in_parallel, install_missing, run_checks, run_pytest
 
 PACKAGES = {
     "wine": "wine",
@@ -31,7 +31,6 @@ PACKAGES = {
     "ld": "binutils",
     "osslsigncode": "osslsigncode",
 }
-FROM_LINUX = ("tests/integration/windows/farms", "tests/integration/windows/test_dependencies.py")
 CHECKS = [("mypy", "--no-error-summary", "--platform=darwin", "--cache-dir=.mypy_cache/darwin")]
 NO_WINE = (
     "The Windows lane has not run. It needs Linux on an Intel or AMD processor, and the packages "
@@ -55,10 +54,10 @@ def main(arguments: Sequence[str]) -> int:
     with TemporaryDirectory() as folder, ThreadPoolExecutor() as executor:
         variables = {"TESTS_WHEEL": str(build_wheel(Path(folder)))}
         if arguments:
-            return run_pytest(["--processes=2", *arguments], variables)
+            return run_pytest([*in_parallel(2), *arguments], variables)
         for_macos = executor.submit(run_checks, CHECKS, "nice", "-n", "19")
         unit = executor.submit(run_on_windows, ["tests", "-q"], output := BytesIO())
-        farms = run_pytest(["--processes=2", *FROM_LINUX], variables)
+        farms = run_pytest([*in_parallel(2), "-m", "windows"], variables)
     sys.stdout.buffer.write(output.getvalue())
     return int(any((farms, unit.result(), for_macos.result())))
 

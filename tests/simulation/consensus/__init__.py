@@ -7,7 +7,7 @@ clients that record what was acknowledged. The core under test is the real one
 A run depends only on its seed, so it can be repeated (`--seed N --verbose`), reduced (`--shrink`)
 and compared by its trace.
 
-`python -m tests.simulation.consensus --seeds N` runs many seeds. `checks.while_running` has the rules that
-must hold at every moment, `checks.after_faults` those that must hold once the faults have ended.
-Planted bugs (`mutants`) show that the checks work.
+`python -m tests.simulation.consensus --seeds N` runs many seeds. `checks.while_running` has the
+rules that must hold at every moment, `checks.after_faults` those that must hold once the faults
+have ended. Planted bugs (`mutants`) show that the checks work.
 """

@@ -36,7 +36,9 @@ def main() -> int:
 
 
 def _arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m tests.simulation.consensus", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.simulation.consensus", description=__doc__
+    )
     parser.add_argument("--seeds", type=int, default=20, help="number of seeds")
     parser.add_argument("--first", type=int, default=1, help="the first seed")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="processes")
@@ -87,8 +89,8 @@ def _print_outcome(outcome: Outcome) -> None:
     )
     if outcome.broken:
         _print(
-            f"repeat: python -m tests.simulation.consensus --profile {options.profile} --seed {options.seed} "
-            "[--verbose] [--shrink]\n"
+            f"repeat: python -m tests.simulation.consensus --profile {options.profile} "
+            f"--seed {options.seed} [--verbose] [--shrink]\n"
         )
 
 

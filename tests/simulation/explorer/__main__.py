@@ -13,7 +13,9 @@ from tests.simulation.explorer.search import explore
 
 def main() -> int:
     """Return 0 if every rule held or, with --mutants, if every mistake was found."""
-    parser = argparse.ArgumentParser(prog="python -m tests.simulation.explorer", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.simulation.explorer", description=__doc__
+    )
     parser.add_argument("--depth", type=int, default=99, help="most moves from the initial state")
     parser.add_argument("--seconds", type=float, default=20.0, help="time for each scene")
     parser.add_argument("--scene", choices=sorted(SCENES), help="explore only this scene")

@@ -1,4 +1,4 @@
-"""Shows what finds the classic mistakes of tests/simulation/core_mutants: the explorer, or a unit test.
+"""Shows what finds the classic mistakes of `core_mutants`: the explorer, or a unit test.
 
 One of the two must find each mistake. Random walks find those in merging and in the driver
 (tests/simulation/consensus/mutants/random_walks).

@@ -3,7 +3,8 @@
 The true times have another form than those of `sample_search`: preparation and denoising run on
 the processor, samples on the card, and pixels converge sooner in some frames than in others.
 Machines take whole frames, and must open a file first.
-`python -m tests.simulation.queue.nights COUNT FIRST_SEED`: judge a change by seeds that it was not tuned on.
+`python -m tests.simulation.queue.nights COUNT FIRST_SEED`: judge a change by seeds that it was not
+tuned on.
 """
 
 from __future__ import annotations

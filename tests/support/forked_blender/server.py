@@ -29,7 +29,7 @@ IS_INSTALLED = "--" in sys.argv
 def serve():
     """Return only in a fork, with its arguments."""
     # Scripts must not find more than usual in `sys.path`.
-    spec = spec_from_file_location("serving", Path(__file__).parents[2] / "support/forks" / "serving.py")
+    spec = spec_from_file_location("serving", Path(__file__).parents[1] / "forks" / "serving.py")
     spec.loader.exec_module(serving := module_from_spec(spec))
     read_colour_tables()
     fill_tables_of_cycles()

@@ -1,9 +1,9 @@
 """Programs as forks of a server that has started already; only on Linux.
 
-This is what `tests.support.forked_blender`, `tests.support.forked_nodes` and `tests.support.forked_children` share. A fork
-has its own process id, streams, folder, network and environment, and gets signals as usual. It
-differs from a new process in that it is no child of its caller, `ps` shows the server's command
-line, and it ignores Python's own variables.
+This is what `tests.support.forked_blender`, `tests.support.forked_nodes` and
+`tests.support.forked_children` share. A fork has its own process id, streams, folder, network and
+environment, and gets signals as usual. It differs from a new process in that it is no child of its
+caller, `ps` shows the server's command line, and it ignores Python's own variables.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import Any, Final
 
 ROOT: Final = Path(__file__).parents[3]
+_FOLDER: Final = "TESTS_FORK_SERVERS"
 
 servers: Final[dict[int, subprocess.Popen[bytes]]] = {}
 """These children outlive the test that started them."""
@@ -31,11 +32,17 @@ servers: Final[dict[int, subprocess.Popen[bytes]]] = {}
 
 @cache
 def prepare_servers() -> tuple[Path, int]:
-    """Return the servers' folder, and their stdin. Both last until this process ends.
+    """Return the servers' folder, and their stdin. Both last until the run of tests ends.
 
-    Processes that are forked after this call share their servers.
+    The workers of pytest-xdist share the servers of the process that has started them.
     """
-    folder, (reading, writing) = tempfile.mkdtemp(), os.pipe()
+    if "PYTEST_XDIST_WORKER" in os.environ:
+        folder = Path(os.environ[_FOLDER])
+        return folder, _open_for_reading(folder / "stdin")
+    folder = Path(tempfile.mkdtemp())
+    os.environ[_FOLDER] = str(folder)
+    os.mkfifo(folder / "stdin")
+    reading, writing = _open_for_reading(folder / "stdin"), os.open(folder / "stdin", os.O_WRONLY)
 
     @atexit.register
     def end() -> None:
@@ -44,7 +51,11 @@ def prepare_servers() -> tuple[Path, int]:
             server.communicate()
         shutil.rmtree(folder, ignore_errors=True)
 
-    return Path(folder), reading
+    return folder, reading
+
+
+def _open_for_reading(fifo: Path) -> int:
+    return os.open(fifo, os.O_RDONLY | os.O_NONBLOCK)  # without waiting for a writer
 
 
 def lasting_folder() -> Path:

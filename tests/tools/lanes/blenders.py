@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.tools.lanes import real_blender, table, wheels
-from tests.tools.lanes.running import ROOT, install_missing, run_pytest
+from tests.tools.lanes.running import install_missing, run_pytest
 
 FOLDER = Path(sys.prefix) / "blenders"
 PROGRAM = "program"
@@ -21,7 +21,7 @@ def run(parts: Sequence[str], arguments: Sequence[str], variables: Mapping[str, 
     """Install these Blenders, and run their tests; return whether one has failed."""
     if (sys.platform, platform.machine()) != ("linux", "x86_64"):
         sys.exit("The lane for today's Blenders needs Linux on an Intel or AMD processor.")
-    install_missing({"readelf": "binutils", "nft": "nftables", **table.LANES["addon"].packages})
+    install_missing({"readelf": "binutils", "nft": "nftables", **table.PACKAGES["addon"]})
     with ThreadPoolExecutor(1) as thread:
         program = (
             thread.submit(real_blender.prepare, FOLDER / PROGRAM) if PROGRAM in parts else None
@@ -30,8 +30,7 @@ def run(parts: Sequence[str], arguments: Sequence[str], variables: Mapping[str, 
     failed = False
     for series, python in pythons.items():
         print(f"The wheel of Blender {series}", flush=True)  # noqa: T201 -- this is a command
-        selection = ("--lane=wheel", *_files("bpy(", table.ON_EACH_WHEEL))
-        failed |= bool(run_pytest([*arguments, *selection], variables, python=str(python)))
+        failed |= bool(run_pytest(["-m", "wheel", *arguments], variables, python=str(python)))
     if program is None:
         return failed
     try:
@@ -40,15 +39,4 @@ def run(parts: Sequence[str], arguments: Sequence[str], variables: Mapping[str, 
         print(f"LEFT OUT: the real Blender, as Debian cannot supply it.\n{reason}")  # noqa: T201
         return failed
     print("The real Blender", flush=True)  # noqa: T201
-    selection = ("--lane=program", *_files("real_blender", table.IN_THE_PROGRAM))
-    return bool(run_pytest([*arguments, *selection], {**variables, "PATH": path})) or failed
-
-
-def _files(mark: str, places: Sequence[str]) -> list[str]:
-    """Return the files of these places, and those with a mark. Collecting all would take long."""
-    marked = (
-        path.relative_to(ROOT).as_posix()
-        for path in sorted(ROOT.glob("tests/**/test_*.py"))
-        if f"mark.{mark}" in path.read_text("utf-8")
-    )
-    return table.to_collect([*places, *marked])
+    return bool(run_pytest(["-m", "program", *arguments], {**variables, "PATH": path})) or failed

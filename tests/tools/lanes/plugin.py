@@ -1,51 +1,62 @@
-"""`pytest --lane NAME`: keep the collected tests of a lane, and count their outcomes."""
+"""Give each test the marks of its lanes, so that `pytest -m LANE` runs a lane.
+
+Without paths and marks, pytest runs the lane `quick`.
+"""
 
 from __future__ import annotations
 
+import sys
+from functools import cache
 from pathlib import Path
 
 import pytest
 
 from tests.tools.lanes import table
 
-# The quick lane installs none of their programs.
-NOT_QUICK = {"blender", "dbus-daemon", "mosquitto", "Xvfb"}
+TESTS = Path(__file__).parents[2]
+IS_DEFAULT = pytest.StashKey[bool]()
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--lane", action="append", help="run only the tests of this lane")
-    parser.addoption("--outcomes", type=Path, help="append each test's outcome to this file")
+def pytest_configure(config: pytest.Config) -> None:
+    for lane in table.LANES:
+        config.addinivalue_line("markers", f"{lane}: the tests of this lane")
+    names_paths = config.args_source is pytest.Config.ArgsSource.ARGS
+    config.stash[IS_DEFAULT] = not (names_paths or config.option.markexpr or config.option.keyword)
+    if config.stash[IS_DEFAULT]:
+        config.option.markexpr = "quick"
 
 
-@pytest.hookimpl(trylast=True)
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    if not (lanes := config.option.lane):
-        return
-    left_out = {item for item in items if not any(_has(lane, item) for lane in lanes)}
-    config.hook.pytest_deselected(items=[*left_out])
-    items[:] = [item for item in items if item not in left_out]
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Import only the files that can have tests of the chosen lanes."""
+    lanes = frozenset(config.option.markexpr.split(" or "))
+    if lanes <= {*table.LANES} and collection_path not in _files_and_folders(lanes):
+        return True
+    return None
 
 
-def _has(lane: str, item: pytest.Item) -> bool:
+@cache
+def _files_and_folders(lanes: frozenset[str]) -> set[Path]:
+    marks = {mark for lane in lanes for mark in table.JOINING_MARKS.get(lane, ())}
+    found: set[Path] = set()
+    for file in TESTS.rglob("test_*.py"):
+        text = file.read_text("utf-8")
+        named = [{mark} for mark in marks if f"mark.{mark}" in text]
+        # The mark `blender` may come with a fixture, so the file does not tell.
+        possible = (set(), *named, *(one | {"blender"} for one in named))
+        relative = file.relative_to(TESTS)
+        if any(lanes & table.lanes_of(relative, one, sys.platform) for one in possible):
+            found.update((file, *file.parents))
+    return found
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
     marks = {mark.name for mark in item.iter_markers()}
-    if lane == "wheel":
-        is_listed = any(table.is_in(item.nodeid, place) for place in table.ON_EACH_WHEEL)
-        return "bpy" in marks or (is_listed and not marks & {"blender", "real_blender"})
-    if lane == "program":
-        is_listed = any(table.is_in(item.nodeid, place) for place in table.IN_THE_PROGRAM)
-        return "real_blender" in marks or (is_listed and "blender" in marks)
-    own = table.lane_of(item.nodeid)
-    if own == "quick" and (wrong := marks & NOT_QUICK):
-        raise pytest.UsageError(
-            f"{item.nodeid} needs {', '.join(wrong)}. Give it a lane in tests/tools/lanes/table.py."
-        )
-    return own == lane
+    for lane in table.lanes_of(item.path.relative_to(TESTS), marks, sys.platform):
+        item.add_marker(lane)
 
 
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    if path := terminalreporter.config.option.outcomes:
-        counted = ("passed", "failed", "error", "skipped")
-        with path.open("a", encoding="ascii") as file:
-            file.write(
-                "".join(f"{one} " * len(terminalreporter.getreports(one)) for one in counted)
-            )
+def pytest_terminal_summary(
+    terminalreporter: pytest.TerminalReporter, config: pytest.Config
+) -> None:
+    if config.stash[IS_DEFAULT]:
+        terminalreporter.line("This was the lane `quick`. CONTRIBUTING.md names the others.")

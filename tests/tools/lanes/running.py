@@ -18,6 +18,7 @@ from typing import IO
 
 from downloads.debian import install
 from flamenco_p2p.worker.programs import LIBRARIES_DEBIAN
+from tests.tools.lanes.results import report_option
 
 ROOT = Path(__file__).parents[3]
 MEMORY = Path("/dev/shm")
@@ -40,6 +41,13 @@ def in_memory() -> Iterator[dict[str, str]]:
     with TemporaryDirectory(dir=MEMORY, ignore_cleanup_errors=True) as folder:
         variables = {"PYTEST_DEBUG_TEMPROOT": str(MEMORY), "TMPDIR": folder}
         yield {name: os.environ.get(name, value) for name, value in variables.items()}
+
+
+def in_parallel(processes: int | None = None) -> list[str]:
+    """Return pytest's options for several processes. Only Linux gives each a network of its own."""
+    # More than there are cores, as many tests wait; not many more, as memory is limited.
+    processes = processes or min(5, (os.cpu_count() or 1) + 3)
+    return [f"--numprocesses={processes}"] if sys.platform == "linux" else []
 
 
 def run_checks(checks: Sequence[Sequence[str]], *prefix: str) -> bool:
@@ -68,7 +76,7 @@ def run_pytest(
     python: str = sys.executable,
 ) -> int:
     """Run tests with output on the screen or in `output`; return 0 if all succeed."""
-    command = [python, "-m", "pytest", "-p", "tests.tools.parallel", "-p", "tests.tools.lanes.plugin"]
+    command = [python, "-m", "pytest", *report_option()]
     return subprocess.run(
         [*command, *arguments], cwd=ROOT, env={**os.environ, **variables}, check=False,
         stdout=output, stderr=subprocess.STDOUT if output else None,

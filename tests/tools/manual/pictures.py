@@ -122,7 +122,9 @@ def of_panel(farm: Farm, blender: str) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m tests.tools.manual.pictures", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.tools.manual.pictures", description=__doc__
+    )
     parser.add_argument("blender", nargs="?", default="blender")
     parser.add_argument("--only", choices=("page", "panel"))
     given = parser.parse_args()

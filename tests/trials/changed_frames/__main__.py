@@ -1,4 +1,4 @@
-"""`python -m tests.trials.changed_frames`: judge the keys and the comparison of files by real renders."""
+"""Judge the keys and the comparison of files by real renders."""
 
 import argparse
 import json
@@ -137,7 +137,9 @@ def recall(results):
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="python -m tests.trials.changed_frames", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.trials.changed_frames", description=__doc__
+    )
     add = parser.add_argument
     add("--pairs", type=int, help="number of pairs; by default one for each edit")
     add("--seed", type=int, default=0, help="the first seed; it chooses the edit, too")

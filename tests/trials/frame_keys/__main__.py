@@ -1,4 +1,4 @@
-"""`python -m tests.trials.frame_keys`: change each property of a rich scene; compare keys and pixels."""
+"""Change each property of a rich scene; compare keys and pixels."""
 
 import argparse
 import json

@@ -8,9 +8,18 @@ from pathlib import Path
 import bmesh
 import bpy
 
-from tests.trials.frame_keys import stage
-from tests.trials.frame_keys.stage import add, animate, assign, compose, cube, needs, save_image, shade
 from tests.support.projects.in_blender import add_effect
+from tests.trials.frame_keys import stage
+from tests.trials.frame_keys.stage import (
+    add,
+    animate,
+    assign,
+    compose,
+    cube,
+    needs,
+    save_image,
+    shade,
+)
 
 
 def motion_blur(scene):

@@ -8,9 +8,9 @@ from pathlib import Path, PureWindowsPath
 import bmesh
 import bpy
 
+from tests.support.projects.in_blender import add_compositor, add_file_output
 from tests.trials.frame_keys import stage
 from tests.trials.frame_keys.stage import add, animate, assign, cube, make_keys, of_farm
-from tests.support.projects.in_blender import add_compositor, add_file_output
 
 _FRAMES = range(1, 6)
 

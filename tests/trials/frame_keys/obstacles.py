@@ -2,9 +2,9 @@
 
 import bpy
 
+from tests.support.projects.in_blender import add_effect, strips
 from tests.trials.frame_keys import stage
 from tests.trials.frame_keys.stage import add, animate, assign, cube, drive, needs
-from tests.support.projects.in_blender import add_effect, strips
 
 
 def other_engine(scene):

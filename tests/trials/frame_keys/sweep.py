@@ -5,6 +5,7 @@ from contextlib import suppress
 
 import bpy
 
+from tests.support.projects.in_blender import add_compositor
 from tests.trials.frame_keys import stage
 from tests.trials.frame_keys.stage import (
     NoKeys,
@@ -17,7 +18,6 @@ from tests.trials.frame_keys.stage import (
     pixels,
     shade,
 )
-from tests.support.projects.in_blender import add_compositor
 
 _FRAME = 2
 _CHANGES_PER_DRAWN_PICTURE = 25  # without a graphics card, such a picture takes seconds

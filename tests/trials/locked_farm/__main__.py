@@ -8,9 +8,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tests.trials.locked_farm import slow_line, speed, story
 from tests.integration.network.__main__ import print_now
 from tests.integration.network.lab.namespaces import can_make_networks, privileged
+from tests.trials.locked_farm import slow_line, speed, story
 
 
 def main() -> int:
@@ -20,7 +20,9 @@ def main() -> int:
     parser.add_argument("--slow-line", action="store_true", help="render outside, with breaks")
     given = parser.parse_args()
     if not can_make_networks():
-        if (again := privileged(sys.executable, "-m", "tests.trials.locked_farm", *sys.argv[1:])) is None:
+        if (
+            again := privileged(sys.executable, "-m", "tests.trials.locked_farm", *sys.argv[1:])
+        ) is None:
             print_now("Network namespaces cannot be made here.")
             return 2
         return subprocess.run(again, check=False).returncode

@@ -8,12 +8,12 @@ import struct
 import time
 from pathlib import Path
 
-from tests.trials.locked_farm.story import join_from_outside, say
 from tests.integration.network.__main__ import print_now
 from tests.integration.network.lab import scripted_jobs
 from tests.integration.network.lab.machine import Machine
 from tests.integration.network.lab.namespaces import ROOT, run
 from tests.integration.network.lab.studio import LONG_S, Studio
+from tests.trials.locked_farm.story import join_from_outside, say
 
 MBIT = 2
 FILE_BYTES = 5_000_000

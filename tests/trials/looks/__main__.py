@@ -1,4 +1,4 @@
-"""`python -m tests.trials.looks`: compare frames that get another look with those of Blender alone."""
+"""Compare frames that get another look with those of Blender alone."""
 
 import argparse
 import json

@@ -1,4 +1,4 @@
-"""`python -m tests.trials.output_settings`: does any setting of the output make a worker's files differ?
+"""Does any setting of the output make a worker's files differ?
 
 It tries the wheel of this Python.
 """
@@ -12,12 +12,14 @@ from pathlib import Path
 
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram
 from tests.support.forked_blender import forking
-from tests.trials.output_settings.sweep import list_cases, title, try_case
 from tests.support.versions import embedded_version
+from tests.trials.output_settings.sweep import list_cases, title, try_case
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="python -m tests.trials.output_settings", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.trials.output_settings", description=__doc__
+    )
     parser.add_argument("--only", default="", help="the cases with this text in their title")
     parser.add_argument("--count", type=int, help="so many random cases")
     parser.add_argument("--seed", type=int, default=0)

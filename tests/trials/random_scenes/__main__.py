@@ -23,7 +23,9 @@ from tests.trials.random_scenes.rendering import VERSIONS, running_farm
 
 def main() -> int:
     """Compare the scenes that the arguments name; return 0 if none differs in silence."""
-    parser = argparse.ArgumentParser(prog="python -m tests.trials.random_scenes", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.trials.random_scenes", description=__doc__
+    )
     parser.add_argument("--seeds", type=int, default=20, help="number of seeds")
     parser.add_argument("--first", type=int, default=1, help="the first seed")
     parser.add_argument("--seed", type=int, nargs="+", help="only these seeds")

@@ -1,7 +1,7 @@
 """`python -m tests.trials.random_scenes.images`: do nodes make the same image as Blender alone?
 
-Renders the scenes of `tests/support/projects/images_in_ranges.py` with `submit --still`. While an image is
-rendered, a node is killed in the middle of a range, and one that was off joins.
+Renders the scenes of `tests/support/projects/images_in_ranges.py` with `submit --still`. While an
+image is rendered, a node is killed in the middle of a range, and one that was off joins.
 """
 
 from __future__ import annotations

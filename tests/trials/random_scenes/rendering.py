@@ -17,9 +17,9 @@ from typing import Final
 
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES
-from tests.support import on_disk
 from tests.bench.many_workers import farm_of
 from tests.bench.own_node import python_environment
+from tests.support import on_disk
 from tests.support.forked_blender import python_with_bpy
 from tests.support.forked_nodes import start_process
 

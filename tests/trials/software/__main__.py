@@ -28,7 +28,9 @@ def main() -> int:
         parser.error(why)
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the machines are removed
     if not can_make_networks():
-        if (again := privileged(sys.executable, "-m", "tests.trials.software", *sys.argv[1:])) is None:
+        if (
+            again := privileged(sys.executable, "-m", "tests.trials.software", *sys.argv[1:])
+        ) is None:
             say("Network namespaces cannot be made here: needs Linux, `ip`, `nft`, `unshare`.")
             return 2
         return subprocess.run(again, check=False).returncode

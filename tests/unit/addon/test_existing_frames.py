@@ -14,6 +14,8 @@ from blender_addon.core.submission import FramesExist, JobRequest, request_for_m
 from flamenco_p2p.in_blender.results.marks import set_output_mark
 from flamenco_p2p.in_blender.submission.scene_output import SceneOutput
 
+pytestmark = pytest.mark.on_windows
+
 ELSEWHERE = FarmClient(Node("http://10.0.0.7:8080"))  # no request is sent
 
 

@@ -19,6 +19,8 @@ from flamenco_p2p.data_folder import DataFolder, default_folder
 from flamenco_p2p.distribution.archives import FOLDER, ORIGIN_FILE, addon_archive
 from flamenco_p2p.system import node_search
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.mark.parametrize("chosen", ["", "XDG_DATA_HOME"])
 def test_the_add_on_and_the_node_use_the_same_data_folder(

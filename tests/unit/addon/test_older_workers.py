@@ -14,6 +14,8 @@ from blender_addon.core.find_node import Node
 from blender_addon.core.submission import JobRequest, submit_scene
 from flamenco_p2p.in_blender.submission.scene_output import SceneOutput
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.mark.parametrize(
     ("software", "backups"), [("flamenco-p2p 0.5.0", []), ("flamenco-p2p 0.4.0", ["0002.png.old"])]

@@ -9,6 +9,8 @@ import pytest
 
 from blender_addon.core.open_folder import frames_folder, newest_frame
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.mark.parametrize(
     ("path", "home", "folder"),

@@ -23,7 +23,7 @@ from flamenco_p2p.system.blender_variables import remembered_blenders
 from flamenco_p2p.system.node_search import DATA_MARK, LEFT_FARMS_FILE, user_folder
 from flamenco_p2p.worker.programs import blender_candidates
 
-pytestmark = pytest.mark.linux
+pytestmark = [pytest.mark.on_windows, pytest.mark.linux]
 
 START = "Render Farm.app/Contents/MacOS/flamenco-p2p"
 PACKAGE = "Render Farm.app/Contents/Resources/packages/flamenco_p2p"

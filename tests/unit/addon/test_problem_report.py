@@ -19,6 +19,8 @@ from blender_addon.core.problem_report import make_report
 from blender_addon.core.watch import View
 from flamenco_p2p.system.node_search import DATA_MARK, NODE_FILE
 
+pytestmark = pytest.mark.on_windows
+
 SELFTEST = """
 import pathlib, sys
 if {is_old} and "--with-node" in sys.argv:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+import pytest
+
 from blender_addon.core.answers import Job, Notice, read_job
 from blender_addon.core.formatting import ended_text
 from blender_addon.core.remedies import (
@@ -16,6 +18,8 @@ from blender_addon.core.remedies import (
 )
 from blender_addon.core.watch import has_stopped
 from flamenco_p2p.submit.new_job import NewJob
+
+pytestmark = pytest.mark.on_windows
 
 FAILED = {
     "state": "failed", "failure": "The scene has no camera.", "can_retry": True,

@@ -13,6 +13,8 @@ from aiohttp import web
 
 from flamenco_p2p.api.server import HttpServer, OnePortRunner
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.mark.parametrize(
     ("host", "urls"),

@@ -10,8 +10,8 @@ import pytest_asyncio
 
 from flamenco_p2p.compiler.job_compiler import JobCompiler, ScriptFailed
 from tests.conftest import leaving_nothing_behind
-from tests.unit.jobtypes.in_this_process import SHIPPED
 from tests.unit.compiler.conftest import SMALL, SOUND, names_of_tasks
+from tests.unit.jobtypes.in_this_process import SHIPPED
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 

@@ -11,9 +11,9 @@ import pytest
 
 from flamenco_p2p.compiler.job_compiler import JobCompiler, ScriptFailed, UnknownJobType
 from flamenco_p2p.farm.errors import Outdated
+from tests.unit.compiler.conftest import SMALL, SOUND, names_of_tasks, tasks_of
 from tests.unit.jobtypes.in_this_process import SHIPPED, request
 from tests.unit.jobtypes.test_golden import SAMPLE
-from tests.unit.compiler.conftest import SMALL, SOUND, names_of_tasks, tasks_of
 
 
 async def test_the_shipped_job_types_are_valid_and_sorted(compiler: JobCompiler) -> None:

@@ -14,8 +14,8 @@ from flamenco_p2p.compiler.job_compiler import JobCompiler, Limits, RunnerProces
 from flamenco_p2p.compiler.job_types import Script
 from flamenco_p2p.compiler.messages import Describe, JobType, ListNames, StartUp
 from flamenco_p2p.compiler.script_runner import Engine, ScriptError
-from tests.unit.jobtypes.in_this_process import SHIPPED, request
 from tests.unit.compiler.conftest import SOUND, names_of_tasks
+from tests.unit.jobtypes.in_this_process import SHIPPED, request
 
 pytestmark = pytest.mark.usefixtures("new_children")
 
@@ -141,6 +141,7 @@ async def test_waiting_for_the_processor_does_not_count_as_run_time(tmp_path: Pa
         await child.end()
 
 
+@pytest.mark.on_windows
 async def test_a_child_that_dies_is_replaced(compiler: JobCompiler, tmp_path: Path) -> None:
     (tmp_path / "endless.js").write_text(SOUND + "compileJob = () => { while (true) {} };")
     (tmp_path / "sound.js").write_text(SOUND)

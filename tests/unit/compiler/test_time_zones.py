@@ -11,6 +11,8 @@ import pytest
 from flamenco_p2p.compiler.script_runner import switched_time_zone
 from tests.unit.jobtypes.in_this_process import value
 
+pytestmark = pytest.mark.on_windows
+
 WHEN = "new Date(Date.UTC(2006, 6, 2, 22, 30))"
 
 

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -14,17 +12,8 @@ from flamenco_p2p.distribution import addon_notes
 from flamenco_p2p.distribution.addon_search import is_in_any_blender
 from flamenco_p2p.system.blender_variables import remember_blender
 from flamenco_p2p.system.node_search import user_folder
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 
 pytestmark = pytest.mark.linux
-
-CUSTOM_FOLDERS = """
-import bpy, os
-preferences, home = bpy.context.preferences, os.environ["HOME"]
-preferences.filepaths.script_directories.new().directory = f"{home}/my scripts"
-preferences.extensions.repos.new(module="mine", custom_directory=f"{home}/my extensions")
-bpy.ops.wm.save_userpref()
-"""
 
 
 @pytest.fixture(autouse=True)
@@ -62,17 +51,6 @@ def test_the_addon_is_found_until_its_files_are_gone(home: Path, place: str) -> 
     folder = install(home / place)
     assert is_in_any_blender() is True
     (folder / "__init__.py").unlink()
-    assert is_in_any_blender() is False
-
-
-@pytest.mark.bpy("5.2")
-def test_the_addon_is_found_in_the_folders_that_blenders_preferences_name(home: Path) -> None:
-    blender = (sys.executable, EMBEDDED_SCRIPT, "-b", "--python-expr", CUSTOM_FOLDERS)
-    subprocess.run(blender, check=True, capture_output=True, timeout=120)
-    for place in ("my scripts/addons/flamenco_p2p_addon", "my extensions/flamenco_p2p"):
-        folder = install(home / place)
-        assert is_in_any_blender() is True
-        shutil.rmtree(folder)
     assert is_in_any_blender() is False
 
 

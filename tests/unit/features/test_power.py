@@ -16,6 +16,8 @@ from flamenco_p2p.features.power import machine, rules
 from flamenco_p2p.system import hardware
 from tests import NO_POWER
 
+pytestmark = pytest.mark.on_windows
+
 A, B, C = ALL = [NodeId(name * 16) for name in (b"a", b"b", b"c")]
 
 

@@ -11,6 +11,8 @@ import zstandard
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.files.blend_file import read_blender_version
 
+pytestmark = pytest.mark.on_windows
+
 OLD = b"BLENDER-v293REND" + bytes(2000)
 NEW = b"BLENDER17-01v0500REND" + bytes(2000)
 

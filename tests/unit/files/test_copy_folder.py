@@ -11,6 +11,8 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.software import FolderListing, ListedFile, PortableProgram
 from flamenco_p2p.files.copy_folder import CopyFolder, this_system
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.mark.parametrize("content", [None, b"cut", b"LIBRARY"])
 def test_a_missing_or_changed_file_is_noticed(tmp_path: Path, content: bytes | None) -> None:

@@ -21,6 +21,8 @@ from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOu
 from tests.unit.files.blobs.test_store import blob_of
 from tests.unit.files.test_output_folder import OutputFolder
 
+pytestmark = pytest.mark.on_windows
+
 FIRST, NEXT = JobId(b"1" * 16), JobId(b"\xee" * 16)  # a client's key makes ids without a time
 NAMES = ("0001.png", "0002.png", "0003.png")
 

@@ -9,6 +9,8 @@ import pytest
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.files.blend_file import check_blend_file, missing_content, placeholder_of
 
+pytestmark = pytest.mark.on_windows
+
 LFS = b"version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 12345\n"
 
 

@@ -26,6 +26,8 @@ from flamenco_p2p.store.local import OutputFolders
 from tests.support.failing_calls import where_calls_fail
 from tests.unit.files.blobs.test_store import blob_of
 
+pytestmark = pytest.mark.on_windows
+
 JOB, OTHER_JOB = JobId(b"1" * 16), JobId(b"2" * 16)
 
 

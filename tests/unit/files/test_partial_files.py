@@ -14,6 +14,8 @@ from flamenco_p2p.worker.commands.ffmpeg import find_frames
 from tests.unit.files.blobs.test_store import blob_of
 from tests.unit.files.test_output_folder import JOB, OutputFolder, home
 
+pytestmark = pytest.mark.on_windows
+
 __all__ = ["home"]
 
 

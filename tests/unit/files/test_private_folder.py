@@ -6,7 +6,11 @@ import re
 import sys
 from pathlib import Path
 
+import pytest
+
 from flamenco_p2p.files import folders
+
+pytestmark = pytest.mark.on_windows
 
 PRIVATE = ("farm.db", "farm.db-wal", "flamenco-p2p.toml.bak", "logs/node.log", "attic/farm.db.1")
 PUBLIC = ("address", "shared-storage/jobs/shot.blend", "my frames/1.png")

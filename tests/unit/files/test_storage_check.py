@@ -11,6 +11,8 @@ from flamenco_p2p.transfers.shared_storage import (
     why_unusable,
 )
 
+pytestmark = pytest.mark.on_windows
+
 
 def test_a_writable_folder_is_usable_and_left_unchanged(tmp_path: Path) -> None:
     assert why_unusable(str(tmp_path)) == ""

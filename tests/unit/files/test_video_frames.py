@@ -5,6 +5,8 @@ from PIL import Image
 
 from flamenco_p2p.files.video_frames import suits_video
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.mark.parametrize(
     ("mode", "colour", "needed", "suits"),

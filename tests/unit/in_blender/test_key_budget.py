@@ -6,6 +6,8 @@ import pytest
 
 from flamenco_p2p.in_blender.holds.key_budget import FIRST_FRAMES, KeyBudget, PassCost
 
+pytestmark = pytest.mark.on_windows
+
 
 class Outcome(NamedTuple):
     share: float  # of the time of Blender alone

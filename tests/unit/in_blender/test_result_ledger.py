@@ -11,6 +11,8 @@ from flamenco_p2p.in_blender.results.file_operations import PIECE_BYTES
 from flamenco_p2p.in_blender.results.ledger import MARKS, digest_of, ledger_of
 from flamenco_p2p.in_blender.results.marks import has_output_mark, set_output_mark
 
+pytestmark = pytest.mark.on_windows
+
 FRAME, SIMILAR = "ab" + "1" * 62, "ab" + "2" * 62
 
 

@@ -14,6 +14,8 @@ from flamenco_p2p.in_blender.results.staging import (
     unstaged,
 )
 
+pytestmark = pytest.mark.on_windows
+
 ATTEMPT, OTHER_ATTEMPT = (f"{new_staging_name('task')[:-4]}{one}" for one in ("0a0a", "0b0b"))
 
 

@@ -12,6 +12,8 @@ from flamenco_p2p.in_blender.results import file_operations
 from flamenco_p2p.in_blender.results.ledger import SharedLedger
 from flamenco_p2p.in_blender.results.writer import UNFINISHED, Writer, is_backup
 
+pytestmark = pytest.mark.on_windows
+
 WHOLE_SECONDS_NS = (1_700_000_000 * 10**9,) * 2
 
 

@@ -1,6 +1,10 @@
 """Raw passes are kept only where saving them costs under 2 % of a frame's time."""
 
+import pytest
+
 from flamenco_p2p.in_blender.raw_passes.saving_cost import SavingCost
+
+pytestmark = pytest.mark.on_windows
 
 
 def verdicts(cost, *shares):

@@ -21,6 +21,8 @@ from flamenco_p2p.in_blender.submission.scene_output import (
 from flamenco_p2p.rules.frames import blender_arguments
 from tests.support.hanging_drive import hanging
 
+pytestmark = pytest.mark.on_windows
+
 
 def frames_by_name(output: SceneOutput, frames: str) -> dict[str, int]:
     files = files_of(output, {"frames": frames})

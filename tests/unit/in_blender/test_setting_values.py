@@ -15,6 +15,8 @@ from flamenco_p2p.in_blender.submission.setting_values import (
     names_for,
 )
 
+pytestmark = pytest.mark.on_windows
+
 NOT_EDITABLE: list[dict[str, Any]] = [
     {"visible": "web"},
     {"visible": "hidden"},

@@ -13,6 +13,8 @@ import pytest
 from flamenco_p2p.integrations.ssdp import SsdpResponder
 from flamenco_p2p.wire.cluster import ssdp
 
+pytestmark = pytest.mark.on_windows
+
 LOOPBACK = "127.0.0.1"
 PATIENT_S = 60.0
 AGAIN_S = 0.2

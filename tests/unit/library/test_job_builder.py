@@ -20,6 +20,8 @@ from flamenco_p2p.submit.new_job import local_time_zone
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 
+pytestmark = pytest.mark.on_windows
+
 ECHO = {
     "name": "echo-sleep-test",
     "etag": "e1",

@@ -20,6 +20,8 @@ from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.wire.submissions import SubmissionWanted
 from tests.unit.loopback import served
 
+pytestmark = pytest.mark.on_windows
+
 Agree = Callable[[str, SceneOutput], Awaitable[None]]
 
 

@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from flamenco_p2p.library.scene_output import skipped_text
+
+pytestmark = pytest.mark.on_windows
 
 
 def test_skipped_frames_that_are_only_placeholders_are_named(tmp_path: Path) -> None:

@@ -9,6 +9,8 @@ import pytest
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library.shot_files import find_shots, names_many, shot_names
 
+pytestmark = pytest.mark.on_windows
+
 
 def create(folder: Path, *names: str) -> list[Path]:
     for name in names:

@@ -14,6 +14,8 @@ from flamenco_p2p.submit.shot_submissions import ShotsOrder
 from flamenco_p2p.wire.shots import ShotsWanted
 from flamenco_p2p.wire.submissions import BlenderProfile, UsedAddon
 
+pytestmark = pytest.mark.on_windows
+
 
 def profile(*modules: str) -> BlenderProfile:
     return BlenderProfile(addons=tuple(UsedAddon(module=module) for module in modules))

@@ -16,6 +16,8 @@ from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.system.disk import mount_of
 
+pytestmark = pytest.mark.on_windows
+
 OLD, NEW = Blob("a" * 64, 1), Blob("b" * 64, 2)
 JOB, OTHER = JobId(b"1" * 16), JobId(b"2" * 16)
 

@@ -11,6 +11,8 @@ from flamenco_p2p.submit.blend.awaited_paths import AwaitedPaths
 from flamenco_p2p.submit.blend.data_blocks import FileReference
 from flamenco_p2p.submit.context import awaited_settings
 
+pytestmark = pytest.mark.on_windows
+
 SHOT = AwaitedJob(id="", name="shot", root=b"/film/render", folders=("shot/today",))
 MADE = ("shot/today/0001.png", "shot/today/shot.mp4", "shot/today/passes/z1.exr")
 

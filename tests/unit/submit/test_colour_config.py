@@ -8,6 +8,8 @@ import pytest
 
 from flamenco_p2p.submit.blend.colour_config import read_colour_config
 
+pytestmark = pytest.mark.on_windows
+
 SPACES = """
 colorspaces:
   - !<ColorSpace>

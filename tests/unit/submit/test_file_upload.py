@@ -25,6 +25,8 @@ from flamenco_p2p.submit.upload_targets import LocalUploadTarget
 from flamenco_p2p.system.disk import delete_file
 from tests.unit.submit.free_disk import Disk
 
+pytestmark = pytest.mark.on_windows
+
 LONG_AGO_NS = 1_600_000_000 * 10**9
 
 

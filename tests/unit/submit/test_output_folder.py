@@ -12,6 +12,8 @@ import pytest
 from flamenco_p2p.submit.preflight import output_folder_problem
 from tests.support.small_disk import small_disk
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.mark.parametrize("place", ["there", "there/new/deeper [1]"])
 def test_the_check_leaves_nothing_behind(tmp_path: Path, place: str) -> None:

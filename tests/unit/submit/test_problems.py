@@ -25,6 +25,8 @@ from flamenco_p2p.submit.blend.scan_messages import ByteEdit, NeededFile, ScanRe
 from flamenco_p2p.submit.preflight import complete_scan
 from flamenco_p2p.wire.submissions import BlenderProfile, Problem
 
+pytestmark = pytest.mark.on_windows
+
 
 class Shot:
     """A .blend in a project, and a texture elsewhere."""

@@ -12,6 +12,8 @@ from flamenco_p2p.config import os_name
 from flamenco_p2p.submit.profile_files import profile_files, profile_problems
 from flamenco_p2p.wire.submissions import BlenderProfile, UsedAddon
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.fixture
 def addon(tmp_path: Path) -> Path:

@@ -34,6 +34,8 @@ from flamenco_p2p.wire.submissions import ExpectedSubmission, PreflightWanted, S
 from tests.unit.loopback import served
 from tests.unit.submit.free_disk import Disk
 
+pytestmark = pytest.mark.on_windows
+
 ORRERY = bundled_folder("examples") / "orrery.blend"
 JOB = {"id": "j", "name": "shot", "type": "render", "status": "queued"}
 

@@ -14,6 +14,8 @@ from flamenco_p2p.in_blender.results import file_operations
 from flamenco_p2p.system import disk
 from tests.support.failing_calls import where_calls_fail
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.mark.linux
 def test_a_mac_uses_fsync_on_network_drives(

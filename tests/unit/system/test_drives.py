@@ -12,6 +12,8 @@ from flamenco_p2p.system import drives
 from tests.support.hanging_drive import drive_threads, hanging
 from tests.unit.worker.test_process import until
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.fixture(autouse=True)
 async def quick(monkeypatch):

@@ -19,6 +19,8 @@ from flamenco_p2p.system.background import background
 from flamenco_p2p.system.firewall import opening, reading, watch
 from flamenco_p2p.system.networks import NearbyNetworks
 
+pytestmark = pytest.mark.on_windows
+
 LAN = Interface("eth0", "192.0.2.7", 24)
 AWAY = NodeView(id=b"bert", name="bert")
 DIALLED = NodeView(id=b"bert", name="bert", online=True)

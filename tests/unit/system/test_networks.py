@@ -21,6 +21,8 @@ from flamenco_p2p.system.networks import (
     url_for_others,
 )
 
+pytestmark = pytest.mark.on_windows
+
 
 class Address(NamedTuple):
     """An address as psutil returns it."""

@@ -26,6 +26,8 @@ from tests.unit.manager.small_farm import Task
 from tests.unit.transfers.farm_with_transfers import Member, ignore_progress
 from tests.unit.transfers.test_local_task_files import below
 
+pytestmark = pytest.mark.on_windows
+
 
 async def chain(artist: Member, names: str = r"\d\.png", *, by_frame: bool = False) -> JobId:
     """Submit two jobs of two frames; return the second, which has an old copy of frame 1."""

@@ -15,6 +15,8 @@ from flamenco_p2p.farm.ids import JobId
 from tests.unit.manager.small_farm import SmallFarm
 from tests.unit.transfers.farm_with_transfers import Member
 
+pytestmark = pytest.mark.on_windows
+
 MINUTE_MS = 60_000
 DAY_S = 86_400
 

@@ -28,6 +28,8 @@ from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 from tests.unit.transfers.farm_with_transfers import Member
 from tests.unit.worker.test_process import until
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.fixture(autouse=True)
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:

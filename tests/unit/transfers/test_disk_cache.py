@@ -31,6 +31,8 @@ from flamenco_p2p.transfers.disk_cache import DiskFull, DiskShareFull
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.transfers.farm_with_transfers import SCENE, Member, ignore_progress
 
+pytestmark = pytest.mark.on_windows
+
 QUOTA = 10_000
 PLENTY = 1 << 50
 

@@ -16,6 +16,8 @@ from tests.support.hanging_drive import drive_threads, hanging
 from tests.unit.manager.small_farm import Task
 from tests.unit.worker.test_process import until
 
+pytestmark = pytest.mark.on_windows
+
 
 @asynccontextmanager
 async def delivering(farm, member):

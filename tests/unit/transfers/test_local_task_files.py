@@ -17,6 +17,8 @@ from flamenco_p2p.transfers.local_task_files import IncompleteOutput
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.transfers.farm_with_transfers import SCENE, Member, ignore_progress
 
+pytestmark = pytest.mark.on_windows
+
 
 def below(folder: str | Path) -> dict[str, bytes]:
     """Return all files below a folder."""

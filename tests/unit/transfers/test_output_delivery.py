@@ -19,6 +19,8 @@ from flamenco_p2p.library.results import FetchCount, fetch_results
 from tests.unit.manager.small_farm import SmallFarm
 from tests.unit.transfers.farm_with_transfers import Member
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.fixture(autouse=True)
 def memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -23,6 +23,8 @@ from flamenco_p2p.transfers.file_locations import NoSource
 from tests.unit.manager.small_farm import Task
 from tests.unit.transfers.farm_with_transfers import Member, ignore_progress
 
+pytestmark = pytest.mark.on_windows
+
 FRAME = b"the first frame"
 
 

@@ -21,6 +21,8 @@ from flamenco_p2p.worker.options import WorkerOptions
 from tests.unit.worker.fake_manager import FakeManager, serve_fake_manager
 from tests.unit.worker.test_loop import PROGRAMS, at_work
 
+pytestmark = pytest.mark.on_windows
+
 NOBODY, SOMEBODY = Presence(idle_s=math.inf), Presence(idle_s=0.0)
 
 

@@ -17,6 +17,8 @@ from hypothesis import strategies as st
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.process import CannotStart, LineSplitter
 
+pytestmark = pytest.mark.on_windows
+
 PYTHON = (sys.executable, "-Suc")
 SLEEP = "import time; time.sleep(1000)"
 

@@ -17,13 +17,15 @@ import pytest
 from PIL import Image
 
 from flamenco_p2p.distribution.archives import addon_archive
-from tests.integration.page.farm import Farm as SeveralNodes
-from tests.integration.page.farm import eventually
 from tests.integration.farm import studio
 from tests.integration.farm.terminal import ORRERY, Farm
 from tests.integration.farm.test_done_by import SLOW, keep_the_first_offer
-from tests.support.projects.blenders import make, run_script
+from tests.integration.page.farm import Farm as SeveralNodes
+from tests.integration.page.farm import eventually
 from tests.integration.render.worker.held_scenes import FREE_KEYS
+from tests.support.projects.blenders import make, run_script
+
+pytestmark = pytest.mark.real_program
 
 LIMIT_S = 600
 SCRIPT = Path(__file__).with_name("in_a_window.py")

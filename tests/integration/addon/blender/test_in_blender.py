@@ -19,6 +19,8 @@ from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.conftest import leaving_nothing_behind
 from tests.integration.farm.terminal import LIMIT_S, Farm
 
+pytestmark = [pytest.mark.real_program, pytest.mark.each_wheel]
+
 HERE = Path(__file__).parent
 INSIDE = HERE / "inside.py"
 INSTALL = Path(loader.__file__)
@@ -28,6 +30,7 @@ BLENDERS = {
 }
 # Root can write to read-only files unless it drops this capability.
 MODEST = (*("setpriv", "--bounding-set", "-dac_override"),) if os.geteuid() == 0 else ()
+QUICK = "test_frames_arrive_in_the_folder_of_the_scene"
 TESTS = [
     node.name
     for path in sorted(HERE.glob("inside*.py"))
@@ -88,7 +91,9 @@ def _runs_inside(test: pytest.Function) -> bool:
 
 
 @pytest.mark.timeout(1000)
-@pytest.mark.parametrize("name", TESTS)
+@pytest.mark.parametrize(
+    "name", [pytest.param(one, marks=pytest.mark.in_quick if one == QUICK else ()) for one in TESTS]
+)
 def test_in_blender(outcome: dict[str, str], name: str) -> None:
     assert not outcome[name], outcome[name]
 

@@ -7,6 +7,8 @@ import pytest
 from tests.integration.addon.blender.test_in_a_window import _seen_in_blender
 from tests.integration.farm import studio
 
+pytestmark = pytest.mark.real_program
+
 
 @pytest.mark.blender
 def test_a_sub_panel_of_the_jobs_registers_and_is_drawn(tmp_path: Path) -> None:

@@ -11,9 +11,9 @@ import pytest
 from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import DATA_DIR, own_node
 from tests.conftest import leaving_nothing_behind
-from tests.support.forked_farm import forking_farms
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm
+from tests.support.forked_farm import forking_farms
 
 
 @pytest.fixture(scope="module", autouse=True)

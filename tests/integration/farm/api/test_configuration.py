@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from tests.support.hanging_drive import hanging
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import V3, Answer, Farm
 from tests.integration.farm.api.shapes import Shape, fits
+from tests.support.hanging_drive import hanging
 
 OURS = "/api/p2p/v1"
 CONFIGURATION = f"{V3}/configuration"

@@ -21,13 +21,13 @@ from flamenco_p2p.api.request_context import role_of
 from flamenco_p2p.config import PREFIX, SECRET_SETTINGS
 from flamenco_p2p.farm.lock import Role
 from flamenco_p2p.rules.settings.farm_settings import SETTINGS
-from tests.support.forked_nodes import start_process
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm
 from tests.integration.farm.studio import ONE_TRY, P2P, Studio, patiently
 from tests.integration.farm.terminal import LIMIT_S, command, environment
 from tests.integration.farm.test_hooks import Receiver
 from tests.integration.farm.test_mqtt import Broker, Subscriber, broker_needed
+from tests.support.forked_nodes import start_process
 
 pytestmark = [pytest.mark.usefixtures("forked_blender", "forked_nodes"), broker_needed]
 

@@ -1,4 +1,4 @@
-"""Nodes and commands on a machine, as forks (`tests.support.forked_nodes`). A fork runs this module."""
+"""Nodes and commands on a machine, as forks (`support.forked_nodes`). A fork runs this module."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import IO, Any
 
 from flamenco_p2p import cli
+from tests.integration.network.lab.enter import enter
+from tests.integration.network.lab.lapsed_clock import LapsedClock
 from tests.support.forked_children import COMPILER, fork_children
 from tests.support.forked_nodes import node_starter
 from tests.support.forks import Fork
-from tests.integration.network.lab.enter import enter
-from tests.integration.network.lab.lapsed_clock import LapsedClock
 
 
 class Forked(Fork):

@@ -86,7 +86,7 @@ class SoftSwitch:
 
     def __init__(self, namespace: str, count: int) -> None:
         self._process = subprocess.Popen(
-            [sys.executable, "-m", "tests.integration.network.lab.soft_switch", namespace, str(count)],
+            [sys.executable, "-m", f"{__package__}.soft_switch", namespace, str(count)],
             cwd=ROOT, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
         )  # fmt: skip
         self._wait()

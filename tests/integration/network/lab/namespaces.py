@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import ctypes
 import itertools
-import multiprocessing
 import os
 import re
 import shutil
@@ -107,7 +106,7 @@ def in_the_machines_network() -> AbstractContextManager[None]:
     """Move this thread for a moment into the network of the process that has started this one."""
     own, parents = (Path(f"/proc/{pid}/ns/net") for pid in (os.getpid(), os.getppid()))
     has_left = os.access(parents, os.R_OK) and not own.samefile(parents)
-    is_parallel = multiprocessing.parent_process() is not None  # see `tests.tools.parallel`
+    is_parallel = "PYTEST_XDIST_WORKER" in os.environ
     return inside(parents) if has_left and is_parallel else nullcontext()
 
 

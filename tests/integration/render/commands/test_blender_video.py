@@ -20,10 +20,6 @@ from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.context import CommandFailed
 from flamenco_p2p.worker.commands.ffmpeg import sound_runs
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
-from tests.support.forked_blender import OPTIONS
-from tests.support.on_disk import files_below
-from tests.support.projects.blenders import make
-from tests.support.projects.older import save_with_xvid
 from tests.integration.render.commands.test_ffmpeg import (
     ARGS,
     DECODER,
@@ -32,7 +28,13 @@ from tests.integration.render.commands.test_ffmpeg import (
     picture,
     streams_of,
 )
+from tests.support.forked_blender import OPTIONS
+from tests.support.on_disk import files_below
+from tests.support.projects.blenders import make
+from tests.support.projects.older import save_with_xvid
 from tests.unit.worker.recording_context import RecordingContext
+
+pytestmark = pytest.mark.each_wheel
 
 BLENDER = ("blender", " ".join(OPTIONS))
 STUDIO_COLOURS = """
@@ -226,6 +228,7 @@ def samples_of(video: Path) -> array[float]:
     return array("f", subprocess.run(argv, capture_output=True, check=True).stdout)[:43_200]
 
 
+@pytest.mark.real_program
 async def test_the_sound_has_the_samples_of_blenders_own_video(
     program: BlenderProgram, tmp_path: Path
 ) -> None:

@@ -53,6 +53,7 @@ def test_it_prints_its_version_like_blender(new_blender: Blender) -> None:
     assert any(line.startswith("Blender ") for line in new_blender.output)
 
 
+@pytest.mark.each_wheel
 def test_arguments_are_executed_in_order(blender: Blender, small_scene: Path) -> None:
     status = blender.run(
         *("-b", "-y", small_scene, "-S", "Scene", "-o", "//../never", "-o", "f_##", "-F", "PNG"),

@@ -7,6 +7,8 @@ import subprocess
 import tomllib
 from pathlib import Path
 
+import pytest
+
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.commands import run_command
@@ -14,6 +16,8 @@ from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.support.forked_blender import OPTIONS
 from tests.support.projects.blenders import make
 from tests.unit.worker.recording_context import RecordingContext
+
+pytestmark = pytest.mark.each_wheel
 
 ROOT = Path(__file__).parents[4]
 FRAMES = (7, 12)

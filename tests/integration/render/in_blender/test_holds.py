@@ -2,7 +2,15 @@
 
 import pytest
 
-from tests.trials.holds.__main__ import changed_by_keys, falsely_alarmed, holds, try_scenes, wrongly_held
+from tests.trials.holds.__main__ import (
+    changed_by_keys,
+    falsely_alarmed,
+    holds,
+    try_scenes,
+    wrongly_held,
+)
+
+pytestmark = pytest.mark.each_wheel
 
 
 @pytest.fixture(scope="module")

@@ -10,9 +10,11 @@ import pytest
 from msgspec import structs
 
 from flamenco_p2p.in_blender import loader
-from tests.trials import holds
-from tests.support.forked_blender import OPTIONS
 from tests.integration.render.worker.test_held_frames import save
+from tests.support.forked_blender import OPTIONS
+from tests.trials import holds
+
+pytestmark = pytest.mark.each_wheel
 
 TOOLS = Path(holds.__file__).parent
 

@@ -3,8 +3,12 @@
 import json
 import subprocess
 
+import pytest
+
 from flamenco_p2p.in_blender import calls, loader
 from tests.support.forked_blender import OPTIONS, not_forked
+
+pytestmark = pytest.mark.each_wheel
 
 BEFORE = "import sys; sys.paths_before = [*sys.path]"
 AFTER = f"""

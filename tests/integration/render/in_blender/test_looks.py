@@ -1,8 +1,10 @@
-"""Frames from raw passes equal those of a render. `python -m tests.trials.looks` tries more pairs."""
+"""Frames from raw passes equal those of a render. `tests.trials.looks` tries more pairs."""
 
 import pytest
 
 from tests.trials.looks.__main__ import try_pairs
+
+pytestmark = [pytest.mark.on_windows, pytest.mark.each_wheel]
 
 ANOTHER_LOOK = [
     (["view_layers", "passes", "stereo"], ["exposure", "all_passes_in_the_file"]),

@@ -10,6 +10,8 @@ from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.programs import BlenderProgram
 from tests.support.projects.blenders import run_script
 
+pytestmark = pytest.mark.each_wheel
+
 
 @pytest.mark.parametrize("engine", ["CYCLES", "BLENDER_WORKBENCH"])
 def test_the_engine_evaluates_the_expected_times(

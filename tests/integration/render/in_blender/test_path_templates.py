@@ -2,9 +2,13 @@
 
 import json
 
+import pytest
+
 from flamenco_p2p.in_blender.formats.path_templates import PathTemplates
 from tests.support.projects.blenders import NEW, make
 from tests.support.versions import embedded_version
+
+pytestmark = [pytest.mark.on_windows, pytest.mark.each_wheel]
 
 PROJECT = """schema_version = 1
 name = "A/film"

@@ -90,6 +90,7 @@ async def device_used(
     return used, context
 
 
+@pytest.mark.each_wheel
 async def test_a_scene_set_to_gpu_gets_the_best_cards(
     program: BlenderProgram, gpu_scene: Path, tmp_path: Path
 ) -> None:
@@ -298,6 +299,7 @@ def denoiser(forked_embedded: BlenderProgram, gpu_scene: Path, tmp_path: Path) -
     return machine
 
 
+@pytest.mark.each_wheel
 async def test_the_processor_denoises_a_file_once_the_cards_memory_was_too_small(
     denoiser: Machine,
 ) -> None:
@@ -308,6 +310,7 @@ async def test_the_processor_denoises_a_file_once_the_cards_memory_was_too_small
     assert len(denoiser.context.files) == 2
 
 
+@pytest.mark.each_wheel
 @pytest.mark.parametrize("tile_size", [8, 2048])
 async def test_denoising_by_the_processor_is_timed_beside_a_card(
     denoiser: Machine, tile_size: int

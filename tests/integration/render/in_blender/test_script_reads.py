@@ -5,6 +5,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
@@ -12,6 +14,8 @@ from flamenco_p2p.rules.files.origins import Origins
 from flamenco_p2p.worker.blender.reads import ObservedReads
 from flamenco_p2p.worker.blender.result_paths import ResultPaths
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
+
+pytestmark = [pytest.mark.on_windows, pytest.mark.each_wheel]
 
 PROGRAM = [sys.executable, str(EMBEDDED_SCRIPT)]
 TOOL = """import bpy, contextlib, glob, importlib, json, os, pathlib, sys

@@ -6,10 +6,14 @@ import json
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.worker.programs import BlenderProgram
 from tests.support.forked_blender import OPTIONS
+
+pytestmark = [pytest.mark.real_program, pytest.mark.each_wheel]
 
 HEADER = """
 import bpy, functools

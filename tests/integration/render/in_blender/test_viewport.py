@@ -11,6 +11,8 @@ from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.programs import BlenderProgram
 from tests.support.forked_blender import OPTIONS
 
+pytestmark = [pytest.mark.real_program, pytest.mark.each_wheel]
+
 OPENS = """
 import bpy, runpy
 runpy.run_path({loader!r})["load"]()

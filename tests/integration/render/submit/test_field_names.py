@@ -18,6 +18,8 @@ from flamenco_p2p.submit import blend
 from flamenco_p2p.submit.blend.fingerprint import animation, ignored_fields
 from tests.support.projects.blenders import BOTH, make
 
+pytestmark = pytest.mark.each_wheel
+
 FOLDER = Path(blend.__file__).parent
 MODULES = sorted(path.relative_to(FOLDER).as_posix() for path in FOLDER.rglob("*.py"))
 FIELDS = tomllib.loads(Path(__file__).with_name("read_fields.toml").read_text("utf-8"))

@@ -1,4 +1,4 @@
-"""What the fingerprints of two real files prove. `tests/trials/changed_frames` judges that by renders."""
+"""What the fingerprints of two real files prove. `trials/changed_frames` judges it by renders."""
 
 import json
 from pathlib import Path

@@ -8,9 +8,11 @@ from PIL import Image
 
 from flamenco_p2p.in_blender.tables.simulation_kinds import SimulationKind
 from flamenco_p2p.submit.blend.dependencies import DependencyTracer
+from tests.support.projects.blenders import BOTH, NEW, run_script
 from tests.unit.jobtypes.in_this_process import compile_here, shipped
 from tests.unit.jobtypes.test_golden import SAMPLE
-from tests.support.projects.blenders import BOTH, NEW, run_script
+
+pytestmark = pytest.mark.each_wheel
 
 
 class Answers(NamedTuple):

@@ -1,8 +1,12 @@
 """A simulation zone is reported as not baked, unless a switch leaves it out."""
 
+import pytest
+
 from flamenco_p2p.submit.blend.data_blocks import Blend, SceneWarning
 from flamenco_p2p.submit.blend.file_references import READERS
 from tests.support.projects.blenders import run_script
+
+pytestmark = pytest.mark.each_wheel
 
 
 def is_reported(path):

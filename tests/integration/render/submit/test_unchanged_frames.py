@@ -1,4 +1,4 @@
-"""Frames that are proved unchanged are so. `python -m tests.trials.changed_frames` tries more pairs."""
+"""Frames that are proved unchanged are so. `tests.trials.changed_frames` tries more pairs."""
 
 import pytest
 

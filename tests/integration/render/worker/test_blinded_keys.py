@@ -9,9 +9,14 @@ from msgspec import structs
 
 from flamenco_p2p.farm.holds import HoldFinding
 from flamenco_p2p.worker.programs import Programs
-from tests.support.picture_contents import contents
-from tests.integration.render.worker.held_scenes import LONG_FRAMES, file_outputs, in_workers, stepped
+from tests.integration.render.worker.held_scenes import (
+    LONG_FRAMES,
+    file_outputs,
+    in_workers,
+    stepped,
+)
 from tests.integration.render.worker.test_held_frames import ORDER, STEREO, run_tasks, save
+from tests.support.picture_contents import contents
 from tests.unit.worker.recording_context import RecordingContext
 
 STAGE = """
@@ -119,6 +124,7 @@ def test_an_animated_value_that_does_not_show_is_checked_only_once(forked_embedd
     assert (context.holds.finding, context.holds.copied) == (HoldFinding.CHECKED, 6)
 
 
+@pytest.mark.each_wheel
 @pytest.mark.parametrize(
     "change",
     [

@@ -34,9 +34,9 @@ from flamenco_p2p.worker.programs import (
     Programs,
 )
 from flamenco_p2p.worker.tasks.slot import TaskStopwatch
-from tests.support.forked_blender import fork_of, not_forked
 from tests.integration.farm.studio import before_each_frame, save_scene
 from tests.integration.render.worker import tricky_scenes
+from tests.support.forked_blender import fork_of, not_forked
 from tests.unit.worker.recording_context import RecordingContext
 
 pytestmark = pytest.mark.blender

@@ -16,8 +16,6 @@ from flamenco_p2p.farm.holds import HoldFinding, HoldOrder
 from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
-from tests.support.forked_blender import OPTIONS
-from tests.support.picture_contents import contents
 from tests.integration.render.worker.held_scenes import (
     FREE_KEYS,
     LOOP,
@@ -26,6 +24,8 @@ from tests.integration.render.worker.held_scenes import (
     stepped,
     unnoticed_motion,
 )
+from tests.support.forked_blender import OPTIONS
+from tests.support.picture_contents import contents
 from tests.unit.worker.recording_context import RecordingContext
 
 SCENE = """import bpy
@@ -108,8 +108,13 @@ def run_tasks(context: RecordingContext, outputs: Path, tasks: Iterable[str]) ->
     asyncio.run(run())
 
 
+@pytest.mark.each_wheel
 @pytest.mark.parametrize(
-    "change", [file_outputs(*FORMATS), STEREO + file_outputs("PNG")], ids=["formats", "views"]
+    "change",
+    [
+        pytest.param(file_outputs(*FORMATS), id="formats", marks=pytest.mark.on_windows),
+        pytest.param(STEREO + file_outputs("PNG"), id="views"),
+    ],
 )
 def test_copies_are_the_files_of_a_render(
     program: BlenderProgram, tmp_path: Path, change: str
@@ -153,6 +158,7 @@ def test_hair_grows_as_before_after_keys_were_made(
     assert contents(tmp_path / "keyed") == contents(tmp_path / "rendered")
 
 
+@pytest.mark.each_wheel
 @pytest.mark.parametrize("file_format", ["PNG", "OPEN_EXR"])
 @pytest.mark.parametrize(
     ("change", "copies"),

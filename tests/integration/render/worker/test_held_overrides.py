@@ -47,7 +47,10 @@ async def render_with(
     assert (len(context.started), context.remarks) == (1, [])
 
 
-@pytest.mark.parametrize("name", HOLDING)
+@pytest.mark.parametrize(
+    "name",
+    [pytest.param(one, marks=pytest.mark.each_wheel if one == "noded" else ()) for one in HOLDING],
+)
 async def test_frames_look_as_if_the_artist_had_changed_the_file(
     program: BlenderProgram, scenes: Path, tmp_path: Path, name: str
 ) -> None:

@@ -26,6 +26,8 @@ from tests.support.forked_blender import OPTIONS, fork_of
 from tests.support.projects.blenders import NEW, run_script
 from tests.unit.worker.recording_context import RecordingContext
 
+pytestmark = pytest.mark.each_wheel
+
 EVALUATED = "The set is evaluated."
 OPENED = "The scripts are run."
 ALL_FRAMES = range(1, 25)
@@ -105,7 +107,9 @@ async def shot(program: BlenderProgram, tmp_path: Path) -> AsyncIterator[Shot]:
     "parts",
     [
         *("", "script", "memory", "rebuilding", "sparks zone", "sparks layers", "only_passes"),
-        *("cycles", "cycles sparks memory", "cycles persistent sparks"),
+        *("cycles sparks memory", "cycles persistent sparks"),
+        # The real program sometimes aborts at drawing, which Cycles does not need.
+        pytest.param("cycles", marks=pytest.mark.real_program),
     ],
 )
 async def test_frames_in_a_row_cost_what_they_cost_blender_alone(shot: Shot, parts: str) -> None:
@@ -142,7 +146,8 @@ async def test_frames_that_others_render_are_left_out_without_a_new_evaluation(
     "parts",
     [
         *("", "twos", "only_passes", "sparks zone", "sparks twos", "sparks zone layers"),
-        *("memory", "cycles memory", "cycles persistent script", "cycles sparks zone"),
+        *("memory", "cycles memory", "cycles sparks zone"),
+        pytest.param("cycles persistent script", marks=pytest.mark.real_program),
         *("sparks zone cuts chase", "cycles sparks zone blur", "cycles memory blur"),
         *("sparks memory", "cycles persistent sparks zone steps blur"),
     ],

@@ -1,7 +1,7 @@
 """The farm renders the same frames as Blender alone, whatever the scene's settings.
 
-`tests/support/projects/make_settings` finds the settings by introspection. One Blender renders all of its
-scenes; another one gets the job type's arguments for each scene through the worker.
+`tests/support/projects/make_settings` finds the settings by introspection. One Blender renders all
+of its scenes; another one gets the job type's arguments for each scene through the worker.
 """
 
 from __future__ import annotations
@@ -15,14 +15,17 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
+import pytest
 from PIL import Image
 
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.support.forked_blender import OPTIONS
-from tests.unit.jobtypes.in_this_process import compile_here, settings_of, shipped
 from tests.support.projects.blenders import run_script
+from tests.unit.jobtypes.in_this_process import compile_here, settings_of, shipped
 from tests.unit.worker.recording_context import RecordingContext
+
+pytestmark = pytest.mark.each_wheel
 
 JOB_TYPE = shipped("simple_blender_render.js")
 

@@ -23,6 +23,8 @@ from tests.support.forked_blender import OPTIONS
 from tests.support.projects.blenders import run_script
 from tests.unit.worker.recording_context import RecordingContext
 
+pytestmark = pytest.mark.each_wheel
+
 SETUP = "import bpy; bpy.context.scene.render.use_overwrite = {}"
 # Such a script needs a Blender of its own.
 ENDS_AFTER_FRAMES = ("--python-expr", "def nothing(): pass")

@@ -11,8 +11,8 @@ from PIL import Image, ImageChops
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.support.forked_blender import OPTIONS
-from tests.unit.jobtypes.in_this_process import compile_here, settings_of, shipped
 from tests.support.projects.blenders import run_script
+from tests.unit.jobtypes.in_this_process import compile_here, settings_of, shipped
 from tests.unit.worker.recording_context import RecordingContext
 
 JOB_TYPE = shipped("single_image_render.js")

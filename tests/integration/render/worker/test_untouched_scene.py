@@ -6,14 +6,18 @@ import random
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
-from tests.support.forked_blender import OPTIONS
-from tests.trials.output_settings.sweep import list_cases, title, try_case
-from tests.support.picture_contents import contents
 from tests.integration.render.worker.held_scenes import at_opening
 from tests.integration.render.worker.test_held_frames import run_tasks, save
+from tests.support.forked_blender import OPTIONS
+from tests.support.picture_contents import contents
+from tests.trials.output_settings.sweep import list_cases, title, try_case
 from tests.unit.worker.recording_context import RecordingContext
+
+pytestmark = pytest.mark.each_wheel
 
 WITH_ALPHA = """
 r.image_settings.file_format, r.image_settings.color_mode, scene.frame_end = "OPEN_EXR", "RGBA", 3

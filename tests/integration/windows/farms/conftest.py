@@ -1,4 +1,4 @@
-"""The tests of a file share a new Windows. `python -m tests.integration.windows` prepares it, and the wheel."""
+"""The tests of a file share a new Windows. The lane prepares it, and the wheel."""
 
 from __future__ import annotations
 

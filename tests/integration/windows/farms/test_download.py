@@ -20,14 +20,21 @@ from flamenco_p2p import __version__
 from flamenco_p2p.distribution.archives import addon_name, write_addon_with_node
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests import NO_POWER
-from tests.support import blender_mirror
 from tests.integration.farm.api.requests import eventually
 from tests.integration.network.lab.namespaces import in_the_machines_network
+from tests.integration.windows.farms.machines import HOME, Machine, on_windows, processes, run
+from tests.integration.windows.wine import (
+    LIMIT_S,
+    PYTHON,
+    ROOT,
+    keep_wake_ups,
+    new_windows,
+    on_drive_z,
+)
+from tests.support import blender_mirror
 from tests.trials.software import interrupted_installer
 from tests.trials.software.installations import install
 from tests.trials.software.strangers import DATA_FILES, DATA_FOLDERS, Strangers
-from tests.integration.windows.farms.machines import HOME, Machine, on_windows, processes, run
-from tests.integration.windows.wine import LIMIT_S, PYTHON, ROOT, keep_wake_ups, new_windows, on_drive_z
 
 INSTALLED = rf"{HOME}\AppData\Local\Programs\flamenco-p2p"
 COMMAND = rf"{HOME}\AppData\Local\Microsoft\WindowsApps\flamenco-p2p.cmd"

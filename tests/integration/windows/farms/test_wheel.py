@@ -12,7 +12,15 @@ from PIL import Image
 
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.studio import NO_VIDEO
-from tests.integration.windows.farms.machines import GATE, HOME, NAMES, Machine, on_windows, processes, run
+from tests.integration.windows.farms.machines import (
+    GATE,
+    HOME,
+    NAMES,
+    Machine,
+    on_windows,
+    processes,
+    run,
+)
 from tests.integration.windows.wine import LIMIT_S, PYTHON, on_drive_z
 
 SCRIPTS = rf"{HOME}\.flamenco-p2p\Scripts"

@@ -12,6 +12,8 @@ import pytest
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.files import folders
 
+pytestmark = pytest.mark.on_windows
+
 OF_PYTHON = "D:P(A;OICI;FA;;;SY)(A;OICI;FA;;;BA)(A;OICI;FA;;;OW)"  # for the mode 0o700
 INHERITED = "D:AI(A;ID;FA;;;SY)(A;ID;FA;;;BA)(A;ID;FA;;;OW)"
 

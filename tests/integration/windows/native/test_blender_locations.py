@@ -12,6 +12,8 @@ from click.testing import CliRunner
 from flamenco_p2p.cli.program import program
 from flamenco_p2p.worker import programs
 
+pytestmark = pytest.mark.on_windows
+
 
 def test_blender_is_found_in_a_library_of_the_steam_that_the_registry_names(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -6,8 +6,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from flamenco_p2p.in_blender import loader
 from flamenco_p2p.in_blender.formats.windows_names import without_stand_ins
+
+pytestmark = pytest.mark.on_windows
 
 RENDER = """
 import os, runpy, sys, bpy

@@ -28,6 +28,8 @@ from tests.unit.files.blobs.test_store import blob_of
 from tests.unit.files.blobs.test_workspaces import Disk, content
 from tests.unit.files.test_output_folder import OutputFolder
 
+pytestmark = pytest.mark.on_windows
+
 _OTHERS_MAY_READ = 1
 
 

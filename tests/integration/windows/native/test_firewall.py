@@ -15,6 +15,8 @@ from flamenco_p2p.system.firewall import opening, reading, watch
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import eventually
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.fixture
 def set_value(monkeypatch):

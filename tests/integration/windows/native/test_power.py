@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from flamenco_p2p.farm.power import WhenDone
 from flamenco_p2p.features.power.machine import Machine, Windows
+
+pytestmark = pytest.mark.on_windows
 
 
 async def test_windows_accepts_the_calls_before_a_machine_turns_off() -> None:

@@ -8,6 +8,8 @@ import pytest
 
 from flamenco_p2p.presence import windows
 
+pytestmark = pytest.mark.on_windows
+
 BARE, WITH_TITLE = 0x80000000, 0x80C00000
 
 

@@ -15,6 +15,8 @@ from flamenco_p2p.autostart import windows
 from flamenco_p2p.worker import process
 from tests.unit.worker.test_process import LineCollector, until
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.fixture
 async def program() -> AsyncIterator[LineCollector]:

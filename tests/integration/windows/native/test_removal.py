@@ -11,6 +11,8 @@ import pytest
 from flamenco_p2p.system.connection_owner import _own_connections, is_of_another_user
 from tests.integration.farm.api.requests import eventually
 
+pytestmark = pytest.mark.on_windows
+
 DELETING = """
 import sys
 from pathlib import Path

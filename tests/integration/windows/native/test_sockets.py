@@ -18,7 +18,10 @@ from flamenco_p2p.system.sockets import listen
 NETNAME_DELETED, PORT_UNREACHABLE, NO_BUFFERS = 64, 1234, 10055
 
 # asyncio leaves the socket of a failed `accept` to the garbage collector.
-pytestmark = pytest.mark.filterwarnings("ignore:unclosed <socket:ResourceWarning")
+pytestmark = [
+    pytest.mark.on_windows,
+    pytest.mark.filterwarnings("ignore:unclosed <socket:ResourceWarning"),
+]
 
 
 def fail_next_operation(code: int) -> None:

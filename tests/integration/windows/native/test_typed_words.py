@@ -15,6 +15,8 @@ from flamenco_p2p.integrations.executables import check_interpreted_script, find
 from flamenco_p2p.library.shot_files import find_shots
 from flamenco_p2p.submit.preflight import output_folder_problem
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.fixture(autouse=True)
 def _folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,10 +10,10 @@ from collections.abc import Callable
 
 from flamenco_p2p.raft.effects import Apply, InstallSnapshot, Persist, ReadRows, Send
 from flamenco_p2p.raft.types import NO_MEMBER, GenerationId, HardState
-from tests.simulation.core_mutants import replace
 from tests.simulation.consensus.disk import Disk, Log
 from tests.simulation.consensus.driver import Driver
 from tests.simulation.consensus.state import Farm, Key, Value
+from tests.simulation.core_mutants import replace
 
 
 def _sends_before_durable() -> None:

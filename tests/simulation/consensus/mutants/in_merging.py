@@ -1,6 +1,7 @@
 """Bugs in the core between generations: sealing, merging, joining and takeover.
 
-Each function replaces a method of the core. tests/simulation/core_mutants has the bugs inside one generation.
+Each function replaces a method of the core. tests/simulation/core_mutants has the bugs inside one
+generation.
 """
 
 from __future__ import annotations
@@ -19,8 +20,8 @@ from flamenco_p2p.raft.leadership import Leadership
 from flamenco_p2p.raft.messages import AppendEntries, Envelope, JoinAccepted, JoinRequest, RowChunk
 from flamenco_p2p.raft.takeover import Takeover
 from flamenco_p2p.raft.types import Lineage
-from tests.simulation.core_mutants import replace
 from tests.simulation.consensus.checks import while_running
+from tests.simulation.core_mutants import replace
 
 
 def _joins_without_sending_rows() -> None:

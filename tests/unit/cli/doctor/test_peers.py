@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
 
+import pytest
 from aiohttp import web
 from msgspec.structs import replace
 
@@ -17,6 +18,8 @@ from flamenco_p2p.rules.doctor import DoctorFacts
 from flamenco_p2p.wire.farm_info import Cluster, ClusterNode, ManagerNode
 from flamenco_p2p.wire.json import rfc3339
 from tests.unit.loopback import served
+
+pytestmark = pytest.mark.on_windows
 
 LOOP = Interface("lo", "127.0.0.1", 8)
 PORT = 8099

@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 import aiohttp
+import pytest
 
 from flamenco_p2p import routes
 from flamenco_p2p.cluster.network.connection import MAX_QUEUED_BYTES, Connection
@@ -20,6 +21,8 @@ from flamenco_p2p.wire.cluster.peer_protocol import (
     frame,
 )
 from tests.unit.cluster.connected_nodes import HOME, Node, node_id, up
+
+pytestmark = pytest.mark.on_windows
 
 SLOW = node_id(9)
 BIG = bytes(256 * 1024)

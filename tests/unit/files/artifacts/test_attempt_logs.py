@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from flamenco_p2p.farm.ids import AttemptId
 from flamenco_p2p.files.artifacts.task_logs import attempt_marker, find_attempt
+
+pytestmark = pytest.mark.on_windows
 
 FIRST, SECOND, OTHER = (AttemptId(bytes([no]) * 16) for no in (1, 2, 3))
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id, new_job_id
 from flamenco_p2p.files.artifacts.store import ArtifactFolder
 from flamenco_p2p.wire.files.artifacts import (
@@ -16,6 +18,8 @@ from flamenco_p2p.wire.files.artifacts import (
     render_last_rendered,
     render_task_log_info,
 )
+
+pytestmark = pytest.mark.on_windows
 
 JOB = JobId(new_job_id(1_700_000_000_000, bytes(range(10))))
 

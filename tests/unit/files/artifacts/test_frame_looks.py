@@ -11,6 +11,8 @@ from flamenco_p2p.files.artifacts.previews import READ_BYTES, read_look
 from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, is_black
 from flamenco_p2p.worker.tasks.task_files import encode_image, make_thumbnail_and_preview
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.mark.parametrize(("mode", "colour"), [("RGB", (200, 100, 0)), ("L", 90), ("RGBA", 255)])
 def test_the_beginning_of_a_thumbnail_is_enough(

@@ -12,6 +12,8 @@ from flamenco_p2p.files.artifacts.store import ArtifactFolder
 from flamenco_p2p.files.artifacts.task_logs import search_logs
 from flamenco_p2p.wire.files.artifacts import log_part, manager_period_name
 
+pytestmark = pytest.mark.on_windows
+
 JOB = JobId(new_job_id(1_700_000_000_000, bytes(10)))
 LATER = manager_period_name(5, NodeId(bytes(16)))
 

@@ -20,6 +20,8 @@ from flamenco_p2p.files.artifacts.previews import Previews, QueueFull
 from flamenco_p2p.files.artifacts.store import ArtifactFolder
 from flamenco_p2p.wire.files.artifacts import PREVIEWS, ArtifactPart, PreviewName, preview_part
 
+pytestmark = pytest.mark.on_windows
+
 JOB, OTHER = (JobId(new_job_id(1_700_000_000_000 + n, bytes(10))) for n in range(2))
 
 

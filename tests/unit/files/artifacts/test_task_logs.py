@@ -19,6 +19,8 @@ from flamenco_p2p.files.artifacts.task_logs import TAIL_BYTES, TaskLogs
 from flamenco_p2p.wire.files.artifacts import ArtifactPart, manager_period_name
 from tests.support.small_disk import small_disk
 
+pytestmark = pytest.mark.on_windows
+
 JOB = JobId(new_job_id(1_700_000_000_000, bytes(10)))
 TASK, OTHER = TaskKey(JOB, 1), TaskKey(JOB, 2)
 

@@ -15,6 +15,8 @@ from flamenco_p2p.files.artifacts.previews import Thumbnails
 from flamenco_p2p.files.artifacts.store import ArtifactFolder
 from flamenco_p2p.wire.files.artifacts import manager_period_name, thumbnails_part
 
+pytestmark = pytest.mark.on_windows
+
 JOBS = [JobId(new_job_id(1_700_000_000_000 + n, bytes(10))) for n in range(4)]
 JOB = JOBS[0]
 OFFICES = [manager_period_name(stamp, NodeId(bytes(16))) for stamp in (1, 2)]

@@ -23,7 +23,7 @@ from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 from tests.support.failing_calls import ACTS, where_calls_fail
 
-pytestmark = pytest.mark.linux
+pytestmark = [pytest.mark.on_windows, pytest.mark.linux]
 
 ERRORS = (
     "EPERM", "ENOENT", "EIO", "EAGAIN", "ENOMEM", "EACCES", "EBUSY", "EEXIST", "EXDEV", "EISDIR",

@@ -25,6 +25,8 @@ from flamenco_p2p.rules.files.file_names import InvalidPath
 from flamenco_p2p.system.disk import delete_file
 from tests.unit.files.blobs.test_store import blob_of
 
+pytestmark = pytest.mark.on_windows
+
 
 class Storage:
     """A storage with blobs and checkouts."""

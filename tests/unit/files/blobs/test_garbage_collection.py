@@ -14,6 +14,8 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.checkouts import CollectionStopped, DeletedBlobs, collect_garbage
 from tests.unit.files.blobs.test_checkouts import Storage
 
+pytestmark = pytest.mark.on_windows
+
 OLD_S = time.time() - 100_000
 
 

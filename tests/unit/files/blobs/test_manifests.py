@@ -31,6 +31,8 @@ from flamenco_p2p.wire.files.checkout_manifest import (
 )
 from tests.support.sweeps import FEWER_EXAMPLES
 
+pytestmark = pytest.mark.on_windows
+
 SHA = hashlib.sha256(b"").hexdigest()
 
 

@@ -24,6 +24,8 @@ from flamenco_p2p.files.blobs.staging import MIN_FREE_BYTES, StorageError, Stora
 from flamenco_p2p.files.blobs.store import BlobStore, ContentMismatch, Unreadable
 from tests.unit.manager.small_farm import all_at_once
 
+pytestmark = pytest.mark.on_windows
+
 MIB = 1024 * 1024
 
 

@@ -21,6 +21,8 @@ from flamenco_p2p.system.disk import delete_file
 from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 
+pytestmark = pytest.mark.on_windows
+
 
 class Disk:
     """A store, and workspaces on the same disk."""

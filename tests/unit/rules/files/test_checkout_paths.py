@@ -16,6 +16,8 @@ from flamenco_p2p.rules.files.file_names import (
     validate_file_path,
 )
 
+pytestmark = pytest.mark.on_windows
+
 PATHS = st.one_of(
     st.text(st.characters(codec="utf-8"), max_size=30),
     st.text(alphabet="./\\:*?{}; ab\0C~", max_size=12),

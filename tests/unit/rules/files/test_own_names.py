@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from flamenco_p2p.api import problem_report
 from flamenco_p2p.cluster.lock import state as lock_state
 from flamenco_p2p.cluster.manager_role import LEVEL_WAIT_FILE
@@ -15,6 +17,8 @@ from flamenco_p2p.in_blender.protocol.raw_passes import INCOMING_FOLDER, SUFFIX
 from flamenco_p2p.integrations.executables import command_file
 from flamenco_p2p.rules.files.own_names import DATA_FOLDER
 from flamenco_p2p.system.node_search import LEFT_FARMS_FILE
+
+pytestmark = pytest.mark.on_windows
 
 
 def test_the_marks_of_leaving_a_farm_are_deleted() -> None:

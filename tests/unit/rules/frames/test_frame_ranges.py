@@ -13,8 +13,8 @@ from flamenco_p2p.rules.frames.frame_ranges import (
     format_frames,
     parse_frames,
 )
-from tests.unit.jobtypes.in_this_process import value
 from tests.support.sweeps import FEWER_EXAMPLES
+from tests.unit.jobtypes.in_this_process import value
 
 FRAMES = st.sets(st.integers(0, 400), min_size=1)
 

@@ -12,6 +12,8 @@ from flamenco_p2p.submit.blend.linked_files import links_in
 from flamenco_p2p.submit.blend.paths import absolute, linked_path
 from flamenco_p2p.submit.blend.scan_child import PathRewriting
 
+pytestmark = pytest.mark.on_windows
+
 
 def crate(words: bytes, packed: bytes) -> bytes:
     """Return a binary USD file that has only a table of words."""

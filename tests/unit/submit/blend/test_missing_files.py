@@ -9,6 +9,8 @@ import pytest
 from flamenco_p2p.submit.blend.data_blocks import FileReference
 from flamenco_p2p.submit.blend.file_finder import MissingFiles
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.mark.parametrize("former", ["/home/anna/film", "C:\\Users\\anna\\film"])
 @pytest.mark.parametrize("place", ["film/shots/wood.png", "film/textures/oak/wood.png"])

@@ -8,6 +8,8 @@ import pytest
 
 from flamenco_p2p.submit.blend.paths import project_settings_files
 
+pytestmark = pytest.mark.on_windows
+
 
 @pytest.fixture
 def project(tmp_path: Path) -> Path:

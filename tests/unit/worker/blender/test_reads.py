@@ -13,6 +13,8 @@ from flamenco_p2p.submit.blend.searches import changed_reads
 from flamenco_p2p.worker.blender.reads import MAX_READS, ObservedReads
 from flamenco_p2p.worker.blender.result_paths import ResultPaths
 
+pytestmark = pytest.mark.on_windows
+
 ORIGINS = Origins(
     paths={"": "", "D": "D:", "D/film": "D:/film", "_deep/1": "E:/maps"},
     left_out={"D:/film": ["Sizes.csv", "shot.blend1", "render", ".git"]},

@@ -17,6 +17,8 @@ from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.worker.commands import CommandFailed, file_management, run_command
 from tests.unit.worker.recording_context import RecordingContext
 
+pytestmark = pytest.mark.on_windows
+
 
 async def failure(name: str, parameters: Mapping[str, Any], context: RecordingContext) -> str:
     with pytest.raises(CommandFailed) as failed:

@@ -11,8 +11,8 @@ import pytest
 from flamenco_p2p import __version__
 from flamenco_p2p.in_blender.results.marks import set_output_mark
 from flamenco_p2p.in_blender.results.writer import Writer
-from tests.support.hanging_drive import hanging
 from tests.integration.farm.api.requests import Farm, Worker
+from tests.support.hanging_drive import hanging
 
 FLAMENCO, OLDER, CURRENT = "3.8.5", "flamenco-p2p 0.4.0", f"flamenco-p2p {__version__} (temporary)"
 

@@ -1,0 +1,1 @@
+"""Find tests that fail by chance."""
