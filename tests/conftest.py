@@ -12,17 +12,11 @@ import os
 import shutil
 import signal
 import socket
-import stat
 import sys
-import threading
-import time
 import traceback
 from collections.abc import Generator, Iterator
-from contextlib import contextmanager, suppress
-from io import FileIO
 
 import blockbuster.blockbuster as watched_calls
-import psutil
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
@@ -31,10 +25,9 @@ from xdist import is_xdist_worker
 from flamenco_p2p.cluster.persistence import disk_reserve
 from tests.integration.network.lab.namespaces import leave_the_machines_network
 from tests.support import forked_children, forks
+from tests.support.leftovers import IN_WINE, leaving_nothing_behind
 from tests.support.versions import embedded_version, installed_version, numbers
 
-IN_WINE = sys.platform == "win32" and hasattr(ctypes.windll.ntdll, "wine_get_version")
-TIME_TO_END_S = 30.0
 ONLY_ROOT_INSTALLS = {
     "chromium-headless-shell": "Chromium",
     "blender": "Blender",
@@ -156,58 +149,6 @@ def _the_event_loop_never_blocks() -> Iterator[None]:
 
 
 # --- nothing is left behind
-
-
-def _children() -> set[int]:
-    if sys.platform != "linux":
-        return {child.pid for child in psutil.Process().children()}
-    found = set()
-    for task in os.listdir("/proc/self/task"):  # noqa: PTH208 -- paths are slow for 20,000 calls
-        # The thread may just have ended.
-        with suppress(OSError), FileIO(f"/proc/self/task/{task}/children") as file:
-            found.update(map(int, file.readall().split()))
-    return found
-
-
-def _listening() -> set[tuple[str, int]]:
-    if IN_WINE:  # asking would take longer than most tests
-        return set()
-    if sys.platform != "linux":
-        connections = psutil.Process().net_connections(kind="inet")
-        return {(c.laddr.ip, c.laddr.port) for c in connections if c.status == psutil.CONN_LISTEN}
-    found = set()  # `psutil` reads all connections of the machine, thousands after many tests
-    for number in map(int, os.listdir("/proc/self/fd")):  # noqa: PTH208 -- as above
-        try:
-            if not stat.S_ISSOCK(os.fstat(number).st_mode):
-                continue
-            opened = socket.socket(fileno=number)
-        except OSError:
-            continue  # it was closed just now
-        if opened.family in (socket.AF_INET, socket.AF_INET6):
-            with suppress(OSError):
-                if opened.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
-                    found.add(opened.getsockname()[:2])
-        opened.detach()  # or it would be closed
-    return found
-
-
-def _running() -> set[object]:
-    own = [t for t in threading.enumerate() if not t.name.startswith("pytest_timeout")]
-    threads = {f"thread {t.name} {t.ident}" for t in own}
-    children = {f"child process {pid}" for pid in _children() - forks.servers.keys()}
-    return threads | children | {f"listening socket {address}" for address in _listening()}
-
-
-@contextmanager
-def leaving_nothing_behind() -> Iterator[None]:
-    """Fail if a thread, child process or listening socket is new and does not end."""
-    before = _running()
-    yield
-    gc.unfreeze()  # a node hides its objects from the garbage collector
-    deadline = time.monotonic() + TIME_TO_END_S
-    while (left := _running() - before) and time.monotonic() < deadline:
-        time.sleep(0.01)
-    assert not left, f"left behind: {sorted(map(str, left))}"
 
 
 @pytest.fixture(autouse=True)

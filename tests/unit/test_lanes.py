@@ -4,65 +4,78 @@ import re
 import subprocess
 import sys
 import tomllib
+from pathlib import PurePath
 
 import pytest
 
 from downloads import conda_forge, retries
 from tests.__main__ import NAMES
-from tests.integration.windows import selection
 from tests.support.versions import numbers
 from tests.tools.lanes import table, wheels
 from tests.tools.lanes.running import ROOT
+
+TESTS = ROOT / "tests"
+DEMO = "tests/integration/farm/test_demo.py"
 
 
 def text(name):
     return (ROOT / name).read_text("utf-8")
 
 
+def collected(*arguments):
+    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", *arguments]
+    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False).stdout
+
+
 def test_each_file_of_tests_has_a_lane():
-    files = {path.relative_to(ROOT).as_posix() for path in ROOT.glob("tests/**/test_*.py")}
-    others = {one for one in files if not one.startswith("tests/integration/windows/")}
-    assert not [one for one in others if table.lane_of(one) is None]
+    files = [path.relative_to(TESTS) for path in TESTS.rglob("test_*.py")]
+    assert {one.parts[0] for one in files} == {"unit", "simulation", "integration"}
+    assert {*map(table.lane_of_folder, files)} == {*table.PACKAGES, "windows"}
 
 
-def test_each_place_of_a_lane_exists():
-    places = [place for lane in table.LANES.values() for place in lane.places]
-    for place in (*places, *table.ON_EACH_WHEEL, *table.IN_THE_PROGRAM):
-        path, _, test = place.partition("::")
-        assert (ROOT / path).exists(), place
-        for name in re.findall(r"test_\w+", test):
-            beside = (one.read_text("utf-8") for one in (ROOT / path).parent.glob("*.py"))
-            assert any(f"def {name}(" in one for one in beside), place
+@pytest.mark.parametrize(
+    ("file", "marks", "platform", "lanes"),
+    [
+        ("unit/worker/test_it.py", "", "linux", "quick"),
+        ("unit/worker/test_it.py", "", "win32", ""),
+        ("integration/page/test_it.py", "", "linux", "page"),
+        ("integration/addon/test_it.py", "in_quick", "linux", "quick"),
+        ("integration/addon/test_it.py", "in_quick blender", "linux", "addon"),
+        ("integration/render/test_it.py", "on_windows", "win32", "quick"),
+        ("integration/render/test_it.py", "each_wheel", "linux", "render wheel blenders"),
+        ("integration/render/test_it.py", "each_wheel blender", "linux", "render"),
+        ("integration/render/test_it.py", "real_program", "linux", "render"),
+        ("integration/render/test_it.py", "real_blender", "linux", "render program blenders"),
+    ],
+)
+def test_folder_and_marks_decide_the_lanes(file, marks, platform, lanes):
+    assert table.lanes_of(PurePath(file), {*marks.split()}, platform) == {*lanes.split()}
 
 
-def test_the_longest_place_decides_and_a_longer_name_is_another_place():
-    assert table.lane_of("tests/unit/worker/test_loop.py::test_it") == "quick"
-    assert table.lane_of("tests/unit/worker/commands/test_misc.py::test_it[1]") == "render"
-    assert table.lane_of("tests/unit_of_others/test_it.py") is None
+def test_unit_tests_start_no_blender():
+    starts_one = re.compile(r"mark\.(blender|bpy|real_blender)|support\.(projects|forked_blender)")
+    files = (TESTS / "unit").rglob("*.py")
+    assert not [one.name for one in files if starts_one.search(one.read_text("utf-8"))]
 
 
-def test_the_quick_lane_of_windows_has_the_tests_that_run_under_wine_and_no_others(monkeypatch):
-    with monkeypatch.context() as patch:
-        patch.setattr(sys, "platform", "win32")
-        on_windows = {"__name__": table.__name__}
-        exec(text("tests/tools/lanes/table.py"), on_windows)  # noqa: S102
-    assert {on_windows["lane_of"](place) for place in selection.ALL} == {"quick"}
-    assert on_windows["LANES"]["quick"].places == selection.ALL
+@pytest.mark.linux
+def test_a_mark_selects_its_lane():
+    def files(lane):
+        return {line.partition("::")[0] for line in collected("-m", lane, DEMO).splitlines()}
+
+    assert DEMO in files("quick")
+    assert DEMO not in files("farm")
+
+
+def test_pytest_without_arguments_says_that_it_runs_only_the_quick_lane():
+    nothing = "--ignore-glob=*"  # collecting would take long, and does not change the advice
+    assert "lane `quick`" in collected(nothing)
+    assert "lane `quick`" not in collected(nothing, "tests/unit")
 
 
 def test_ci_runs_the_readmes_command_and_then_all_other_lanes():
     second = re.findall(r"```sh\n(.*)\n```", text("README.md"))[1]
     assert f"\n{second} &&\n    .venv/bin/python -m tests others\n" in text(".ci/run")
-
-
-@pytest.mark.parametrize("paths", [[], ["tests/unit"]])
-def test_pytest_without_paths_says_how_to_run_the_lanes_that_it_leaves_out(paths):
-    # Collecting the tests would take long, and does not change the advice.
-    command = [sys.executable, "-m", "pytest", "--collect-only", "--ignore-glob=*", *paths]
-    said = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False).stdout
-    left_out = NAMES.keys() - {"quick", "render", "others", *NAMES["blenders"]}
-    assert {*re.findall(r"run `python -m tests (\w+)`", said)} == (set() if paths else left_out)
-    assert ("tests/integration/page: run `python -m tests page`" in said) == (not paths)
 
 
 def test_contributing_names_each_lane():

@@ -28,11 +28,11 @@ from playwright.sync_api import (
     sync_playwright,
 )
 
-from tests.conftest import leaving_nothing_behind
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.page.farm import FLAGS, LIMIT_S, Farm
 from tests.integration.page.tabs import Interceptor, network, new_tab, resize
 from tests.support.forked_farm import forking_farms
+from tests.support.leftovers import leaving_nothing_behind
 
 BROKEN = "Failed to load resource: net::"
 BLANK = "about:blank"

@@ -17,7 +17,7 @@ from flamenco_p2p.api.request_context import FORWARDED, FORWARDED_FOR, requested
 from flamenco_p2p.farm.errors import Conflict, NotManager, TemporarilyUnavailable
 from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.wire.route import Route, Routing
-from tests.conftest import leaving_nothing_behind
+from tests.support.leftovers import leaving_nothing_behind
 from tests.unit.api.several_nodes import Election, Node, client, nodes
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")

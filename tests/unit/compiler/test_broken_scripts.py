@@ -9,7 +9,7 @@ import pytest
 import pytest_asyncio
 
 from flamenco_p2p.compiler.job_compiler import JobCompiler, ScriptFailed
-from tests.conftest import leaving_nothing_behind
+from tests.support.leftovers import leaving_nothing_behind
 from tests.unit.compiler.conftest import SMALL, SOUND, names_of_tasks
 from tests.unit.jobtypes.in_this_process import SHIPPED
 

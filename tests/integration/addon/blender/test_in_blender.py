@@ -16,8 +16,8 @@ import pytest
 from flamenco_p2p.distribution.archives import addon_archive
 from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
-from tests.conftest import leaving_nothing_behind
 from tests.integration.farm.terminal import LIMIT_S, Farm
+from tests.support.leftovers import leaving_nothing_behind
 
 pytestmark = [pytest.mark.real_program, pytest.mark.each_wheel]
 

@@ -10,10 +10,10 @@ import pytest
 
 from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import DATA_DIR, own_node
-from tests.conftest import leaving_nothing_behind
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm
 from tests.support.forked_farm import forking_farms
+from tests.support.leftovers import leaving_nothing_behind
 
 
 @pytest.fixture(scope="module", autouse=True)

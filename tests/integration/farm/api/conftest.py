@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.conftest import leaving_nothing_behind
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm
+from tests.support.leftovers import leaving_nothing_behind
 from tests.unit.cluster.replicas import create_databases_if_empty
 
 EXTERNAL_URL = os.environ.get("FLAMENCO_TEST_URL", "")

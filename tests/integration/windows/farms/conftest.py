@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.conftest import leaving_nothing_behind
 from tests.integration.windows.farms.machines import Machine, Shot, on_linux
 from tests.integration.windows.wine import LIMIT_S, Windows, new_windows
+from tests.support.leftovers import leaving_nothing_behind
 
 
 @pytest.fixture(scope="module", autouse=True)
