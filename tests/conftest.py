@@ -79,6 +79,23 @@ def pytest_sessionstart(session: pytest.Session) -> None:
         leave_the_machines_network()
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_report_to_serializable() -> Generator[None, object, object]:
+    """Escape the surrogates of undecodable file names, at which pytest-xdist would crash."""
+    return _escaped((yield))
+
+
+def _escaped(value: object) -> object:
+    match value:
+        case str():
+            return value.encode(errors="backslashreplace").decode()
+        case dict():
+            return {_escaped(key): _escaped(one) for key, one in value.items()}
+        case list() | tuple():
+            return type(value)(map(_escaped, value))
+    return value
+
+
 def pytest_collection() -> None:
     """Run a first property while objects are few: Hypothesis would search all of them."""
     given(st.none())(lambda _: None)()

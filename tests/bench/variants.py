@@ -20,7 +20,7 @@ from rich.console import Console
 from tests.bench.many_workers import farm_of
 from tests.bench.render import Time, in_turns, run, until_idle
 
-SCENE = Path(__file__).parents[1] / "projects/variant_scene.py"
+SCENE = Path(__file__).parents[1] / "support/projects/variant_scene.py"
 SCRIPT = ("--python-exit-code", "1", "--python", str(SCENE), "--")
 NAMES = [f"{c}_{v}" for v in ("red", "night", "props", "plain") for c in ("Front", "Side", "Top")]
 EACH = ("--still", "--each", "camera=all", "--each", "variant=all")

@@ -14,8 +14,8 @@ _STATUS = re.compile(rb"State:\t(\w).*\nvoluntary_ctxt_switches:\t(\d+)", re.DOT
 
 
 class Threads(Enum):
-    WORKING = auto()  # one computes, waits for the processor, or waits for the disk
-    WAITING = auto()  # one waits for the real clock, or for another program
+    WORKING = auto()  # one computes, or waits for the processor
+    WAITING = auto()  # one waits for the real clock, a drive or another program
     IDLE = auto()  # only another thread can wake them
 
 
@@ -25,7 +25,7 @@ def can_observe() -> bool:
 
 def observe() -> Threads:
     before = _states()
-    if any(state != b"S" for state, _ in before.values()):
+    if any(state == b"R" for state, _ in before.values()):
         return Threads.WORKING
     are_idle = all(map(_waits_without_limit, before))
     if _states() != before:  # one has run meanwhile, and may have woken another

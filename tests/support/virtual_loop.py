@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import selectors
 import time
-from collections.abc import Callable
 from unittest.mock import patch
 
 from flamenco_p2p import clock
@@ -18,60 +17,79 @@ from tests.support import thread_states
 from tests.support.leftovers import own_children
 from tests.support.thread_states import Threads
 
-TURN_S = 0.00001  # each turn of the loop takes this, so that a task which only yields sees timers
-LOOK_S = 0.001
+TURN_S = 0.00001  # of each turn of the loop and each look at the clock, so that spinning ends
+ANSWER_MS = 1  # the wall clock gains this with each answer, so no two steps get the same time
+FIRST_LOOK_S, LAST_LOOK_S = 0.001, 0.016
 
 
 class VirtualLoop(asyncio.SelectorEventLoop):
     def __init__(self) -> None:
-        self._waiting = _Selector()
-        super().__init__(self._waiting)
-        self._program_time = _Time(self.time)
+        self._clocks = _Clocks()
+        super().__init__(_Selector(self._clocks))
 
     def time(self) -> float:
-        return self._waiting.now_s
+        return self._clocks.steady_s
 
     def run_forever(self) -> None:
-        with patch.object(clock, "time", self._program_time):
+        with patch.object(clock, "time", self._clocks):
             super().run_forever()
 
 
-class _Selector(selectors.DefaultSelector):
+class _Clocks:
+    """Stands for the module `time`. Its wall clock is never behind the times of files."""
+
     def __init__(self) -> None:
-        super().__init__()
-        self.now_s = time.monotonic()
-
-    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        self.now_s += TURN_S
-        if not timeout:
-            return super().select(timeout)
-        if ready := super().select(LOOK_S):
-            return ready
-        threads = thread_states.observe()
-        if (ready := super().select(0)) or threads is Threads.WORKING:
-            return ready
-        has_sockets = len(self.get_map()) > 1  # one wakes the loop
-        if threads is Threads.IDLE and not has_sockets and not own_children():
-            self.now_s += timeout
-            return []
-        began_s = time.monotonic()
-        ready = super().select(min(timeout, 10 * LOOK_S))
-        self.now_s += min(timeout, 10 * LOOK_S, time.monotonic() - began_s)
-        return ready
-
-
-class _Time:
-    """The module `time`, with clocks that follow a loop."""
-
-    def __init__(self, monotonic: Callable[[], float]) -> None:
-        self.monotonic = monotonic
-        self._wall_ahead_ns = time.time_ns() - time.monotonic_ns()
+        self.steady_s = time.monotonic()
+        self.wall_ahead_ns = 0
 
     def __getattr__(self, name: str) -> object:
         return getattr(time, name)
 
+    def jump(self, seconds: float) -> None:
+        self.steady_s += seconds
+        self.wall_ahead_ns += round(seconds * 1e9)
+
+    def monotonic(self) -> float:
+        self.steady_s += TURN_S
+        return self.steady_s
+
     def time_ns(self) -> int:
-        return self._wall_ahead_ns + int(self.monotonic() * 1e9)
+        return time.time_ns() + self.wall_ahead_ns
 
     def clock_gettime(self, which: int) -> float:
-        return time.clock_gettime(which) - time.monotonic() + self.monotonic()
+        return time.clock_gettime(which) - time.monotonic() + self.steady_s
+
+
+class _Selector(selectors.DefaultSelector):
+    def __init__(self, clocks: _Clocks) -> None:
+        super().__init__()
+        self._clocks = clocks
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        self._clocks.steady_s += TURN_S
+        ready = self._wait(timeout) if timeout else super().select(timeout)
+        if ready:
+            self._clocks.wall_ahead_ns += ANSWER_MS * 10**6
+        return ready
+
+    def _wait(self, timer_s: float) -> list[tuple[selectors.SelectorKey, int]]:
+        """Wait for an answer, or until the clock has reached the next timer."""
+        look_s, threads = FIRST_LOOK_S, Threads.WORKING
+        while timer_s > 0:
+            began_s = time.monotonic()
+            ready = super().select(min(look_s, timer_s))
+            if threads is not Threads.WORKING:
+                waited_s = min(look_s, timer_s, time.monotonic() - began_s)
+                self._clocks.steady_s += waited_s
+                timer_s -= waited_s
+            if ready:
+                return ready
+            threads, look_s = thread_states.observe(), min(2 * look_s, LAST_LOOK_S)
+            if threads is Threads.IDLE and not self._may_get_an_answer():
+                if not (ready := super().select(0)):  # a thread may have answered just before
+                    self._clocks.jump(timer_s)
+                return ready
+        return []
+
+    def _may_get_an_answer(self) -> bool:
+        return len(self.get_map()) > 1 or bool(own_children())  # threads answer by one socket

@@ -1,4 +1,4 @@
-"""`python -m tests.tools.linters`: check the workflow and the page's newer JavaScript.
+"""`python -m tests.tools.linters`: check the workflow and the newer JavaScript.
 
 The linters come from conda-forge.
 """
@@ -14,34 +14,21 @@ from downloads import conda_forge
 
 ROOT = Path(__file__).parents[2]
 FOLDER = Path(sys.prefix) / "linters"
-SCRIPTS = (
-    "src/flamenco_p2p/web/pages/quit.js",
-    "src/flamenco_p2p/web/pages/removal.js",
-    "src/flamenco_p2p/web/elements/when-done.js",
-    "src/flamenco_p2p/web/pages/job/changes.js",
-    "src/flamenco_p2p/web/pages/job/deadline.js",
-    "src/flamenco_p2p/web/pages/job/version.js",
-    "src/flamenco_p2p/web/lib/jobs/series.js",
-    "src/flamenco_p2p/web/elements/add-machine.js",
-    "src/flamenco_p2p/web/elements/frames/full-frame.js",
-    "src/flamenco_p2p/web/elements/frames/job-video.js",
-    "src/flamenco_p2p/web/elements/frames/video-buttons.js",
-    "src/flamenco_p2p/web/lib/browser/stream-slots.js",
-    "src/flamenco_p2p/web/lib/jobs/sets.js",
-    "src/flamenco_p2p/web/lib/jobs/views.js",
-    "src/flamenco_p2p/web/elements/job-notices.js",
-    "src/flamenco_p2p/web/pages/jobs/set.js",
-    "src/flamenco_p2p/web/pages/job/header.js",
-    "src/flamenco_p2p/web/elements/menu.js",
-    "src/flamenco_p2p/web/elements/join-by-address.js",
-    "src/flamenco_p2p/web/elements/machine-settings.js",
-    "src/flamenco_p2p/web/elements/problem-report.js",
-    "src/flamenco_p2p/web/pages/job/fetch-results.js",
-    "src/flamenco_p2p/web/elements/network-obstacle.js",
-    "src/flamenco_p2p/web/vendor/lit-html.d.ts",
-)
-"""Add each new module here."""
+OLDER_SCRIPTS = Path(__file__).with_name("older_scripts.txt")
+SOURCES = ("src", "jobtypes", "blender_addon", "downloads", "examples", "tests")
+LIT_HTML_TYPES = "src/flamenco_p2p/web/vendor/lit-html.d.ts"
 TYPES = ("--noEmit", "--allowJs", "--strict", "--target", "esnext", "--module", "preserve")
+
+
+def older_scripts() -> set[str]:
+    return {*OLDER_SCRIPTS.read_text("utf-8").splitlines()[1:]}
+
+
+def linted_scripts(root: Path = ROOT) -> list[str]:
+    """Return all of the project's JavaScript that is not listed as older."""
+    found = (path for folder in SOURCES for path in (root / folder).rglob("*.*js"))
+    own = (path.relative_to(root) for path in found if path.suffix in (".js", ".mjs", ".cjs"))
+    return sorted({one.as_posix() for one in own if "vendor" not in one.parts} - older_scripts())
 
 
 def findings(*argv: str) -> list[str]:
@@ -54,10 +41,11 @@ def findings(*argv: str) -> list[str]:
 def main() -> str | None:
     """Return all findings, if there are any."""
     conda_forge.install(["actionlint", "biome", "typescript"], FOLDER)
+    scripts = [*linted_scripts(), LIT_HTML_TYPES]
     found = [
         *findings("actionlint", ".github/workflows/systems.yml"),
-        *findings("biome", "lint", "--error-on-warnings", *SCRIPTS),
-        *findings("tsc", *TYPES, *SCRIPTS),
+        *findings("biome", "lint", "--error-on-warnings", *scripts),
+        *findings("tsc", *TYPES, *scripts),
     ]
     return "\n".join(found) or None
 

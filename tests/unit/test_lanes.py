@@ -11,6 +11,7 @@ import pytest
 from downloads import conda_forge, retries
 from tests.__main__ import NAMES
 from tests.support.versions import numbers
+from tests.tools import linters
 from tests.tools.lanes import table, wheels
 from tests.tools.lanes.running import ROOT
 
@@ -80,6 +81,18 @@ def test_ci_runs_the_readmes_command_and_then_all_other_lanes():
 
 def test_contributing_names_each_lane():
     assert not [name for name in NAMES if f"`{name}`" not in text("CONTRIBUTING.md")]
+
+
+def test_new_javascript_is_linted_without_being_listed(tmp_path):
+    older = min(linters.older_scripts())
+    for name in (older, "src/new.js", "jobtypes/new.js", "src/vendor/foreign.js"):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).touch()
+    assert linters.linted_scripts(tmp_path) == ["jobtypes/new.js", "src/new.js"]
+
+
+def test_no_new_script_can_take_the_place_of_a_deleted_one_that_was_exempt():
+    assert not [name for name in linters.older_scripts() if not (ROOT / name).exists()]
 
 
 def test_the_extra_takes_the_newest_blender_that_is_tested():

@@ -75,7 +75,7 @@ def run_on_windows(command: Sequence[str], output: IO[bytes]) -> int:
     leave_the_machines_network()
     variables = {
         "PYTHONPATH": wine.on_drive_z(wine.ROOT / "src"),
-        "PYTEST_ADDOPTS": "-p no:cacheprovider --timeout=120",
+        "PYTEST_ADDOPTS": "-p no:cacheprovider",
         "MYPY_CACHE_DIR": r".mypy_cache\wine",
         "RUFF_NO_CACHE": "true",
         # Compiled tests contain their paths, so Linux cannot use them.

@@ -37,6 +37,7 @@ def prepare_servers() -> tuple[Path, int]:
     The workers of pytest-xdist share the servers of the process that has started them.
     """
     if "PYTEST_XDIST_WORKER" in os.environ:
+        atexit.register(_leave_servers)
         folder = Path(os.environ[_FOLDER])
         return folder, _open_for_reading(folder / "stdin")
     folder = Path(tempfile.mkdtemp())
@@ -52,6 +53,13 @@ def prepare_servers() -> tuple[Path, int]:
         shutil.rmtree(folder, ignore_errors=True)
 
     return folder, reading
+
+
+def _leave_servers() -> None:
+    """Forget the servers that this worker has started; the other workers still need them."""
+    for server in servers.values():
+        server.stdout.close()
+        server.returncode = 0
 
 
 def _open_for_reading(fifo: Path) -> int:

@@ -10,7 +10,7 @@ from flamenco_p2p_addon.ui.checks import checks
 from flamenco_p2p_addon.ui.saved_file import saved_file
 from flamenco_p2p_addon.ui.session import session
 
-sys.path.append(str(Path(__file__).parents[2] / "integration/addon" / "blender"))
+sys.path.append(str(Path(__file__).parents[2] / "integration/addon/blender"))
 
 from window import click, open_panels, run
 

@@ -314,7 +314,10 @@ async def test_a_message_arrives_once_after_a_closed_connection_or_a_hidden_erro
 async def test_a_service_that_wants_a_pause_gets_it_and_then_the_picture(tmp_path: Path) -> None:
     answers = [web.Response(status=204), web.Response(status=429, text='{"retry_after": 0.5}')]
 
+    heard_s: list[float] = []
+
     def answer(_: web.Request) -> web.Response:
+        heard_s.append(clock.steady_s())
         return answers.pop(0) if answers else web.Response(status=204)
 
     async with chat_service(tmp_path, answer) as (farm, url, heard), managing(farm, b"JPEG"):
@@ -322,10 +325,8 @@ async def test_a_service_that_wants_a_pause_gets_it_and_then_the_picture(tmp_pat
         await until(lambda: farm.manager.settings.stored("chat.told") is not None)
         await farm.job(Task(), name="7")
         await farm.does_all(await farm.worker())
-        await until(lambda: len(heard) == 2)
-        refused_s = clock.steady_s()
         await until(lambda: len(heard) == 3)
-        assert clock.steady_s() - refused_s >= 0.5
+        assert heard_s[2] - heard_s[1] >= 0.5
         assert b"JPEG" in await heard[2].read()
 
 

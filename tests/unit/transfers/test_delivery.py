@@ -21,7 +21,7 @@ from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, format_id
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.store import local
-from flamenco_p2p.transfers import delivery
+from flamenco_p2p.transfers import delivery, download
 from flamenco_p2p.transfers.context import TransferContext
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
@@ -554,7 +554,8 @@ async def test_the_folder_gets_the_picture_that_counts_after_a_merge(trio, tmp_p
     assert trio[0].output_files() == {"one.png": b"first"}
 
 
-async def test_a_video_is_not_made_from_a_picture_that_does_not_count(trio, tmp_path) -> None:
+async def test_a_video_is_not_made_from_a_picture_that_does_not_count(trio, tmp_path, monkeypatch):
+    monkeypatch.setitem(download.Downloader.fetch.__kwdefaults__, "idle_timeout_s", 0.0)
     _, bert, carl = trio
     await render_in_two_parts(trio, tmp_path, Task(), Task(after=(1,)))
     carl.go_offline()

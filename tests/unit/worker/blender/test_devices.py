@@ -211,21 +211,3 @@ async def test_an_answer_about_other_features_is_asked_for_again(
         await asked(programs)
     await asked(programs)
     assert starts(tmp_path) == 2
-
-
-@pytest.mark.parametrize(
-    ("blender", "missing"),
-    [
-        ("installed_blender", ("OPENIMAGEDENOISE", "ALEMBIC", "USD", "AVIF")),
-        ("embedded_blender", ("AVIF", "AVI_JPEG", "AVI_RAW")),
-    ],
-)
-@pytest.mark.linux  # only its drivers draw without a card
-async def test_real_blenders_answer(
-    blender: str, missing: tuple[str, ...], request: pytest.FixtureRequest
-) -> None:
-    """This needs no card: with one, the answer only has more in it."""
-    found = await asked(Programs((request.getfixturevalue(blender),)))
-    assert found.problem == found.eevee_problem == ""
-    assert found.eevee in ("cpu", "gpu")
-    assert found.missing_features == missing

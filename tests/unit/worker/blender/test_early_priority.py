@@ -15,7 +15,7 @@ from flamenco_p2p.worker.blender.resident_blender import OpenBlender, Setup
 
 pytestmark = pytest.mark.posix
 
-ARGV = (sys.executable, "-IS", str(Path(__file__).parents[3] / "stand_in_blender.py"))
+ARGV = (sys.executable, "-IS", str(Path(__file__).parents[3] / "support/stand_in_blender.py"))
 USUAL = psutil.Process().nice()
 LOWER = min(USUAL + process.NICE_INCREMENT, process.LOWEST_NICE_INCREMENT)
 

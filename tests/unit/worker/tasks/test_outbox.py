@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import math
 import sqlite3
-import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing, suppress
 from pathlib import Path
@@ -13,6 +12,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from flamenco_p2p import clock
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.store.local import OutboxStore, Update
@@ -67,10 +67,10 @@ async def test_it_is_known_since_when_reports_wait(farm: FakeManager, tmp_path: 
     async with outbox_of(farm, tmp_path) as outbox:
         assert outbox.waiting_since_s == math.inf
         farm.is_offline = True
-        before_s = time.time()
+        before_s = clock.now_ms() / 1000
         for _ in range(2):
             await outbox.send(COMPLETED)
-        assert before_s <= outbox.waiting_since_s <= time.time()
+        assert before_s <= outbox.waiting_since_s <= clock.now_ms() / 1000
     async with outbox_of(farm, tmp_path) as outbox:
         assert outbox.waiting_since_s == 0, "an earlier run has left them"
         farm.is_offline = False
