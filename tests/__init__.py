@@ -1,4 +1,4 @@
-"""All tests, trials and benchmarks; see README.md."""
+"""All tests, trials and benchmarks; CONTRIBUTING.md explains the folders."""
 
 import os
 

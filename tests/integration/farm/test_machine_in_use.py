@@ -7,7 +7,6 @@ import json
 import os
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import AsyncExitStack, ExitStack, closing
 from pathlib import Path
@@ -31,6 +30,7 @@ from tests.integration.farm.studio import (
     studio_in,
 )
 from tests.support.forked_blender import using_installed
+from tests.support.idle_stopwatch import IdleStopwatch
 
 pytestmark = pytest.mark.usefixtures("forked_nodes")
 
@@ -131,10 +131,10 @@ def test_a_frame_of_others_waits_while_somebody_types_and_then_goes_on(
         eventually(lambda: begun.exists() and begun.read_text().endswith("\n"), LIMIT_S)
         blender = psutil.Process(int(begun.read_text()))
 
-        touched_s = time.monotonic()
+        stopwatch = IdleStopwatch()
         somebody_types(desktop)
         eventually(lambda: blender.status() == psutil.STATUS_STOPPED, LIMIT_S)
-        assert time.monotonic() - touched_s < GIVES_WAY_S
+        assert stopwatch.read_s() < GIVES_WAY_S
         used = blender.cpu_times()[:2]
         eventually(lambda: farm.get("/worker-mgt/workers")["workers"], LIMIT_S)
         (worker,) = farm.get("/worker-mgt/workers")["workers"]

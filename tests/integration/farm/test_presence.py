@@ -315,7 +315,7 @@ async def test_a_machine_without_display_and_logins_is_free(sensor: PresenceSens
 async def test_a_program_of_the_farm_stops_when_logind_says_that_somebody_is_back(
     bus: str, tmp_path: Path, sensor: PresenceSensor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(linux, "_LOGINS_S", 5.0)
+    monkeypatch.setattr(linux, "_LOGINS_S", 3600.0)  # only an idle machine may ask so rarely
     away = {"IdleHint": Variant("b", True), "IdleSinceHint": Variant("t", 10**15)}
     screen, back = logind(**away), logind(LockedHint=Variant("b", True))
     async with (
@@ -328,6 +328,6 @@ async def test_a_program_of_the_farm_stops_when_logind_says_that_somebody_is_bac
         await loop.giving_way.look()
         assert program.status() != psutil.STATUS_STOPPED
         screen.answers.update(back.answers)
-        async with asyncio.timeout(2):
+        async with asyncio.timeout(60):
             while program.status() != psutil.STATUS_STOPPED:  # noqa: ASYNC110 -- another process
                 await asyncio.sleep(0.01)

@@ -213,7 +213,10 @@ def test_a_combination_is_rendered_again_after_another_camera_was_renamed(
     assert "There is no camera “Side”." in refusal["message"]
 
 
-def test_rendering_again_says_that_it_will_rename_a_foreign_frame(farm: Farm, film: Film) -> None:
+def test_rendering_again_says_that_it_will_rename_a_foreign_frame(
+    stopped: Farm, film: Film
+) -> None:
+    (farm := stopped).start("--no-worker")  # so that no result arrives
     folder = film(a="wood")
     job = submit(farm, "--output", "scene", *NO_VIDEO)["a"]
     (folder / "frames").mkdir(exist_ok=True)

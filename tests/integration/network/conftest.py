@@ -36,11 +36,6 @@ def pytest_cmdline_main(config: pytest.Config) -> int | None:
     return subprocess.run(command, cwd=config.invocation_params.dir, check=False).returncode
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    """Register the mark `long`."""
-    config.addinivalue_line("markers", "long: only in `python -m tests.integration.network --long`")
-
-
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Give these tests a long time limit; skip them where no network can be created."""
     ours = [item for item in items if item.nodeid.startswith("tests/integration/network/")]

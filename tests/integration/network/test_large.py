@@ -1,7 +1,7 @@
-"""A very large job and much data cause no election, and a new machine catches up.
+"""A new machine catches up with a very large job, and much data is no harm.
 
-This file runs alone (tests/__main__): on a busy machine, nodes may pause, and an election would be
-correct.
+That all this causes no election is a figure of speed: a busy machine pauses the nodes, and then an
+election is correct. So only the long test demands it.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from contextlib import closing, contextmanager
 from io import BytesIO
 from random import Random
 
+import pytest
 from PIL import Image
 
 from tests.integration.network.lab.ledger import databases_agree
@@ -47,29 +48,46 @@ def tasks_at(machine: Machine) -> int:
         return int(database.execute("SELECT count(*) FROM tasks").fetchone()[0])
 
 
+def test_a_new_machine_catches_up_with_a_large_job_and_much_data(
+    make_studio: StudioFactory,
+) -> None:
+    grow(two_of_three(make_studio))
+
+
+@pytest.mark.long
 def test_a_large_job_a_new_machine_and_much_data_cause_no_election(
     make_studio: StudioFactory,
 ) -> None:
-    studio = make_studio(3)
-    *two, third = studio.machines
-    studio.start(two)
-    studio.wait_voters(2)
+    studio = two_of_three(make_studio)
     with no_election(studio):
-        with Load(studio, two) as load:
-            load.wait_progress()
-            submit(two[1], tasks=MANY, priority=10)
-            load.wait_progress()
-            third.start()
-            studio.wait_one_farm(within_s=LONG_S)
-            studio.wait_voters(3, LONG_S)
-            load.wait_progress()
-            load.rest()
-            for machine in studio.machines:
-                assert not load.ledger.lost(machine)
-        # A node votes once it has the log; it may still be applying it to its tables.
-        studio.wait(lambda: tasks_at(third) > MANY, "the new machine has all tasks", LONG_S)
-        send_logs_and_pictures(studio)
+        grow(studio)
+
+
+def two_of_three(make_studio: StudioFactory) -> Studio:
+    studio = make_studio(3)
+    studio.start(studio.machines[:2])
+    studio.wait_voters(2)
+    return studio
+
+
+def grow(studio: Studio) -> None:
+    """Add a large job, the third machine, and logs. Fails if something is lost."""
+    *two, third = studio.machines
+    with Load(studio, two) as load:
+        load.wait_progress()
+        submit(two[1], tasks=MANY, priority=10)
+        load.wait_progress()
+        third.start()
         studio.wait_one_farm(within_s=LONG_S)
+        studio.wait_voters(3, LONG_S)
+        load.wait_progress()
+        load.rest()
+        for machine in studio.machines:
+            assert not load.ledger.lost(machine)
+    # A node votes once it has the log; it may still be applying it to its tables.
+    studio.wait(lambda: tasks_at(third) > MANY, "the new machine has all tasks", LONG_S)
+    send_logs_and_pictures(studio)
+    studio.wait_one_farm(within_s=LONG_S)
     studio.wait(lambda: databases_agree(studio.machines), "all databases agree")
 
 

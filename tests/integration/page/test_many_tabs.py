@@ -5,14 +5,13 @@ from __future__ import annotations
 import os
 import shutil
 import time
-from contextlib import contextmanager, suppress
-from pathlib import Path
+from contextlib import contextmanager
 
-import psutil
 import pytest
 
 from tests.integration.page.everyday_browsers import HOST, chromium, firefox
 from tests.integration.page.farm import eventually
+from tests.support.idle_stopwatch import IdleStopwatch
 
 LOAD_S = 2
 # A page from the cache has its pictures anyway; it asks for news of them once its stream works.
@@ -21,32 +20,18 @@ SHOWN = """[...document.images].some((image) => image.naturalWidth)
     && performance.now() - performance.getEntriesByType('resource').at(-1).responseEnd > 80"""
 
 
-def waits_for_processor():
-    """Return how long each thread of this test's programs has waited for a processor."""
-    waits = {}
-    for process in (psutil.Process(), *psutil.Process().children(recursive=True)):
-        with suppress(OSError):
-            for thread in Path(f"/proc/{process.pid}/task").iterdir():
-                waits[thread.name] = int((thread / "schedstat").read_bytes().split()[1]) / 1e9
-    return waits
-
-
 @contextmanager
 def loading(tabs, url):
     """Check that a page soon shows a picture. Time that other tests take away does not count."""
     tabs.evaluate("performance.clearResourceTimings()")
-    waits, counted_until, took = waits_for_processor(), time.monotonic(), 0
+    stopwatch = IdleStopwatch()
     yield
     is_shown = False
     while not is_shown:
         time.sleep(0.2)
         is_shown = tabs.is_at(url) and tabs.evaluate(SHOWN)
-        # Threads wait side by side, so a busy second must not make up for a stalled one.
-        if (passed := time.monotonic() - counted_until) > min(1, LOAD_S - took):
-            before, waits = waits, waits_for_processor()
-            took += max(0, passed - sum(wait - before.get(one, 0) for one, wait in waits.items()))
-            counted_until = time.monotonic()
-            assert took < LOAD_S, url
+        if stopwatch.uncounted_s > min(1, LOAD_S - stopwatch.counted_s):
+            assert stopwatch.read_s() < LOAD_S, url
 
 
 @pytest.fixture(scope="module")

@@ -24,7 +24,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
     def place(item: pytest.Item) -> tuple[float, float]:
         function = item.nodeid.partition("[")[0]
-        return _chance(function.partition("::")[0]).random(), _chance(function).random()
+        in_file = 0 if item.get_closest_marker("in_order") else _chance(function).random()
+        return _chance(function.partition("::")[0]).random(), in_file
 
     items.sort(key=place)
 

@@ -37,6 +37,7 @@ from flamenco_p2p.worker.tasks.slot import TaskStopwatch
 from tests.integration.farm.studio import before_each_frame, save_scene
 from tests.integration.render.worker import tricky_scenes
 from tests.support.forked_blender import fork_of, not_forked
+from tests.support.idle_stopwatch import IdleStopwatch
 from tests.unit.worker.recording_context import RecordingContext
 
 pytestmark = pytest.mark.blender
@@ -419,9 +420,11 @@ async def test_cancelling_ends_the_frame_and_blender_within_a_second(
     async with asyncio.TaskGroup() as group:
         frame = group.create_task(run_command("blender-render", render(file, tmp_path, 2), context))
         await asyncio.sleep(0.1)
+        stopwatch = IdleStopwatch()
         frame.cancel()
-        async with asyncio.timeout(1):
+        async with asyncio.timeout(60):
             await context.first_end.wait()
+        assert stopwatch.read_s() < 1
     assert len(context.started) == 1
 
 

@@ -63,7 +63,7 @@ runpy.run_path({on_drive_z(ROOT / "tests/integration/addon/blender/with_its_node
 
 # An installer handles thousands of files, which takes Wine minutes on a busy machine.
 run_installer = partial(run, limit_s=3 * LIMIT_S)
-pytestmark = pytest.mark.timeout(8 * LIMIT_S)
+pytestmark = [pytest.mark.timeout(8 * LIMIT_S), pytest.mark.in_order]
 
 
 @pytest.fixture(scope="module")
