@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import subprocess
 import tempfile
 import time
@@ -23,6 +24,12 @@ class Failed(Exception):
     """A download does not work."""
 
 
+def _path_without_the_program() -> str:
+    """Leave out an active environment, as the add-on would start the program that is there."""
+    folders = os.get_exec_path()
+    return os.pathsep.join(one for one in folders if not shutil.which("flamenco-p2p", path=one))
+
+
 class User:
     """Runs programs in a home folder, and asks the node that one of them has started."""
 
@@ -33,6 +40,7 @@ class User:
         self.variables |= {f"FLAMENCO_P2P_{name}": value for name, value in _ALONE.items()}
         self.variables |= {
             "HOME": str(home),
+            "PATH": _path_without_the_program(),
             "LOCALAPPDATA": str(home),
             "BLENDER_USER_RESOURCES": str(home / "blender"),
             "FLAMENCO_P2P_DATA_DIR": str(self._data),

@@ -33,7 +33,7 @@ def test_frames_are_delivered_after_a_crash_and_after_a_repair(tmp_path, monkeyp
         farm.run("repair", job)
         patiently(lambda: len([*(tmp_path / "frames").rglob("*.png")]) == 2)
         patiently(lambda: farm.job(job)["status"] == "completed")
-        assert not farm.own(f"/jobs/{job}?notices=all")["view"].get("undelivered")
+        patiently(lambda: not farm.own(f"/jobs/{job}?notices=all")["view"].get("undelivered"))
         said = farm.run("errors", job)
     for code in (errors.NO_CAMERA, errors.CRASHED):
         assert words(Notice(code)).line in said

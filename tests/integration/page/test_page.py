@@ -1,7 +1,4 @@
-"""The page in the order of a farm's life, from an empty farm on, while machines fail.
-
-The tests depend on their order.
-"""
+"""The page in the order of a farm's life, from an empty farm on, while machines fail."""
 
 from __future__ import annotations
 
@@ -24,6 +21,8 @@ from tests.integration.page.tabs import (
     press_in_menu,
     skip_time,
 )
+
+pytestmark = pytest.mark.in_order
 
 VIEWS = (
     "/",
@@ -388,7 +387,8 @@ def test_a_click_on_a_machines_bar_opens_the_job(page: Page, farm: Farm) -> None
 
 def all_views(farm: Farm) -> list[str]:
     """Return the addresses of all views."""
-    job = farm.ask("GET", "/api/v3/jobs?search=shot")["jobs"][0]["id"]
+    shots = farm.ask("GET", "/api/v3/jobs?search=shot")["jobs"]
+    job = shots[0]["id"] if shots else farm.submit("shot", "1")  # if the test runs alone
     worker = next(iter(farm.workers().values()))["id"]
     tabs = (f"/jobs/{job}?q=shot&tab={tab}" for tab in TABS)  # with a short list beside them
     return [*VIEWS, f"/jobs/{job}", *tabs, f"/machines/{worker}"]

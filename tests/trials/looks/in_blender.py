@@ -16,7 +16,7 @@ from random import Random
 import bpy
 
 HERE = Path(__file__).parent
-runpy.run_path(str(HERE.parents[1] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
+runpy.run_path(str(HERE.parents[2] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
 
 from flamenco_p2p_in_blender.keys.key_pass import make_keys  # noqa: E402
 from flamenco_p2p_in_blender.protocol.keys import NoKeys  # noqa: E402

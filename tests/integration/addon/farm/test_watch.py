@@ -37,6 +37,8 @@ def watch(node: str, tmp_path: Path) -> Watch:
 
 
 def test_the_farm_is_found_without_configuration(watch: Watch, farm: Farm) -> None:
+    for former in farm.get("/worker-mgt/workers")["workers"]:  # of earlier tests
+        farm.ask("DELETE", f"/api/v3/worker-mgt/workers/{former['id']}")
     view = watch.refresh()
     assert view.node is not None
     assert (view.own_name, view.problem) == ("anna", "")

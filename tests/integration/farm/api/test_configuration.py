@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+import flamenco_p2p
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import V3, Answer, Farm
 from tests.integration.farm.api.shapes import Shape, fits
@@ -319,8 +320,7 @@ def test_this_machines_user_may_check_any_folder(
         (str(tmp_path), True, "can be stored"),
         (str(tmp_path / "none"), False, "does not exist"),
         (str(tmp_path / "file"), False, "not a folder"),
-        (str(Path(check_storage.__code__.co_filename).parents[3] / "src/flamenco_p2p"), False,
-         "The program itself"),
+        (str(Path(flamenco_p2p.__file__).parent), False, "The program itself"),
         ("/proc", False, "Files cannot be written"),
         ("\\\\server\\share", False, "drive letter"),
         ("", False, "No folder"),

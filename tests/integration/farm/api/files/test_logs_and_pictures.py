@@ -166,10 +166,22 @@ def picture(width: int, height: int, kind: str = "PNG") -> bytes:
     return file.getvalue()
 
 
-def hand_in(worker: Worker, task: str, data: bytes, kind: str = "image/png") -> Answer:
+def offer(worker: Worker, task: str, data: bytes, kind: str = "image/png") -> Answer:
     """Upload a picture for the preview."""
     path = f"/worker/task/{task}/output-produced"
     return worker.call("POST", path, raw=data, headers={"Content-Type": kind})
+
+
+def hand_in(worker: Worker, task: str, data: bytes, kind: str = "image/png") -> Answer:
+    """Upload a picture as soon as those of earlier tests leave room in the queue."""
+    answers: list[Answer] = []
+
+    def has_room() -> bool:
+        answers.append(offer(worker, task, data, kind))
+        return answers[-1].status != 429
+
+    eventually(has_room)
+    return answers[-1]
 
 
 def previews_of(farm: Farm, job: str) -> dict[str, tuple[int, int]]:
@@ -281,6 +293,8 @@ def test_a_picture_is_at_most_25_mib(farm: Farm, worker: Worker, task: str) -> N
 def test_a_picture_without_content_length_is_accepted(
     farm: Farm, worker: Worker, task: str
 ) -> None:
+    hand_in(worker, task, picture(20, 10)).says(202)
+    previews_of(farm, farm.task(task)["job_id"])  # it was the last in the queue
     connection = farm.connect()
     headers = worker.proof | {"Content-Type": "image/png", "Transfer-Encoding": "chunked"}
     path = f"{V3}/worker/task/{task}/output-produced"
@@ -292,8 +306,10 @@ def test_a_picture_without_content_length_is_accepted(
 def test_pictures_are_refused_while_the_queue_is_full(
     farm: Farm, worker: Worker, task: str
 ) -> None:
+    hand_in(worker, task, picture(20, 10)).says(202)
+    previews_of(farm, farm.task(task)["job_id"])  # it was the last in the queue
     large = picture(6000, 4000)
-    answers = [hand_in(worker, task, large).status for _ in range(6)]
+    answers = [offer(worker, task, large).status for _ in range(6)]
     assert answers[:3] == [202, 202, 202]
     assert 429 in answers
-    eventually(lambda: hand_in(worker, task, picture(20, 10)).status == 202)
+    hand_in(worker, task, picture(20, 10)).says(202)
