@@ -34,6 +34,8 @@ SAVE_WITH_ABSOLUTE_PATHS = (
 HOLD = "import sys, time; held = [*map(open, sys.argv[1:])]; print(1, flush=True); time.sleep(600)"
 SAVE_ITEM = "import sys; open(sys.argv[-1] + '.txt', 'wb').write(sys.argv[-2].encode())"
 
+pytestmark = pytest.mark.in_order  # the last test locks the farm
+
 
 @pytest.fixture(scope="module")
 def installed(windows, wheel: Path, shot) -> Iterator[Machine]:
