@@ -28,6 +28,7 @@ from tests.integration.farm.desktops import (
     write_authority,
     x_server,
 )
+from tests.support.idle_stopwatch import IdleStopwatch
 from tests.unit.worker.fake_manager import serve_fake_manager
 from tests.unit.worker.test_giving_way import spin, wait_until_it_runs, worker
 from tests.unit.worker.test_loop import at_work
@@ -327,7 +328,9 @@ async def test_a_program_of_the_farm_stops_when_logind_says_that_somebody_is_bac
         program = await wait_until_it_runs(loop)
         await loop.giving_way.look()
         assert program.status() != psutil.STATUS_STOPPED
+        stopwatch = IdleStopwatch()
         screen.answers.update(back.answers)
         async with asyncio.timeout(60):
             while program.status() != psutil.STATUS_STOPPED:  # noqa: ASYNC110 -- another process
                 await asyncio.sleep(0.01)
+        assert stopwatch.read_s() < 2

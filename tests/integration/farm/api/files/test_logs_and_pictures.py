@@ -198,6 +198,12 @@ def previews_of(farm: Farm, job: str) -> dict[str, tuple[int, int]]:
     return sizes
 
 
+def wait_for_empty_queue(farm: Farm, worker: Worker, task: str) -> None:
+    """Add a picture behind those of earlier tests, and wait for its previews."""
+    hand_in(worker, task, picture(20, 10)).says(202)
+    previews_of(farm, farm.task(task)["job_id"])
+
+
 @pytest.mark.parametrize(("kind", "name"), [("image/png", "PNG"), ("image/jpeg", "JPEG")])
 def test_a_large_picture_is_served_in_three_sizes(
     farm: Farm, worker: Worker, task: str, kind: str, name: str
@@ -293,8 +299,7 @@ def test_a_picture_is_at_most_25_mib(farm: Farm, worker: Worker, task: str) -> N
 def test_a_picture_without_content_length_is_accepted(
     farm: Farm, worker: Worker, task: str
 ) -> None:
-    hand_in(worker, task, picture(20, 10)).says(202)
-    previews_of(farm, farm.task(task)["job_id"])  # it was the last in the queue
+    wait_for_empty_queue(farm, worker, task)
     connection = farm.connect()
     headers = worker.proof | {"Content-Type": "image/png", "Transfer-Encoding": "chunked"}
     path = f"{V3}/worker/task/{task}/output-produced"
@@ -306,8 +311,7 @@ def test_a_picture_without_content_length_is_accepted(
 def test_pictures_are_refused_while_the_queue_is_full(
     farm: Farm, worker: Worker, task: str
 ) -> None:
-    hand_in(worker, task, picture(20, 10)).says(202)
-    previews_of(farm, farm.task(task)["job_id"])  # it was the last in the queue
+    wait_for_empty_queue(farm, worker, task)
     large = picture(6000, 4000)
     answers = [offer(worker, task, large).status for _ in range(6)]
     assert answers[:3] == [202, 202, 202]
