@@ -138,10 +138,15 @@ class Forwarding:
             return await self._has_latest_state() and (
                 manager.here or policy is Routing.FRESH_REPLICA
             )
-        if manager.here or policy is not Routing.FRESH_REPLICA or not self._cluster.is_fresh():
+        if manager.here or policy is not Routing.FRESH_REPLICA or not self._cluster.is_in_touch():
             return manager.here
-        index = parse_log_position(self._cluster, request.headers.get(LOG_POSITION_HEADER, ""))
-        return index is None or await self._cluster.replica.wait_applied(index, CATCH_UP_TIMEOUT_S)
+        # A node that lags catches up, as the manager cannot see into its output folders.
+        replica = self._cluster.replica
+        known = parse_log_position(self._cluster, request.headers.get(LOG_POSITION_HEADER, ""))
+        index = max(known or 0, replica.applied_index + replica.lag)
+        return index == replica.applied_index or await replica.wait_applied(
+            index, CATCH_UP_TIMEOUT_S
+        )
 
     async def _has_latest_state(self) -> bool:
         """Return whether this node has applied all changes that were acknowledged so far."""

@@ -200,18 +200,20 @@ class ClusterStatus:
             if is_recent and not is_in and (network := private_network_of(address)):
                 yield cluster.RefusedMember(self._name_of(node), address, network)
 
-    def is_fresh(self) -> bool:
-        """Return whether this node's data is at most 200 ms old, or there is no manager."""
-        status = self.replica.status
-        if status.role is MemberRole.NON_MEMBER:
+    def is_in_touch(self) -> bool:
+        """Return whether this node has just heard of the latest change, or there is no manager."""
+        role = self.replica.status.role
+        if role is MemberRole.NON_MEMBER:
             return False
-        if status.role is MemberRole.LEADER or self.manager() is None:
+        if role is MemberRole.LEADER or self.manager() is None:
             return True
-        return (
-            self.replica.leader_silence_s() < MAX_LEADER_SILENCE_S
-            and self.replica.lag == 0
-            and self.replica.has_own_generation
-        )
+        is_heard = self.replica.leader_silence_s() < MAX_LEADER_SILENCE_S
+        return is_heard and self.replica.has_own_generation
+
+    def is_fresh(self) -> bool:
+        """Return whether this node is in touch, and has applied what its manager has told it."""
+        is_following = self.replica.status.role is not MemberRole.LEADER and self.manager()
+        return self.is_in_touch() and not (is_following and self.replica.lag)
 
     def view(self) -> ClusterView:
         replica, status = self.replica, self.replica.status

@@ -56,7 +56,7 @@ class Routing(Enum):
     THIS_NODE = auto()
     # The node whose `node_id` is in the path.
     NAMED_NODE = auto()
-    # Any node with a fresh copy of the farm's data. Without a manager: any copy, with its age.
+    # Any node whose copy is fresh, or soon will be. Without a manager: any copy, with its age.
     FRESH_REPLICA = auto()
     # Any node that applies the log, also if it lags: a forwarded stream ends with its manager.
     ANY_REPLICA = auto()

@@ -60,7 +60,7 @@ def test_verdicts_and_other_names_outlast_a_crash_and_their_manager(make_studio,
     render(second, anna, studio.wait(lambda: second.next_task(anna), "frame 5 is given again"))
     assert suspicious(anna) == [11]
     studio.wait(lambda: anna.get(f"{job}/files")["outputs"]["delivered"] == FRAMES, "delivered")
-    assert is_renamed()
+    studio.wait(is_renamed, "anna tells of the other name")
     studio.wait(lambda: "0003.png" in events.read_text(), "the hook has run")
     assert "0002 (farm).png" in events.read_text()
 

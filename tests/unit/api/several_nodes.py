@@ -63,7 +63,8 @@ class Node:
         self.got_request = asyncio.Event()
         self.handler: RequestHandler = self.answer_with_name
         self.fresh = self.applies_log = True
-        self.applied = 0
+        self.applied = self.lag = 0
+        self.can_catch_up = False
         self.index: int | None = 0
         self.waited_for: list[int] = []
 
@@ -119,7 +120,7 @@ class Node:
 
     async def wait_applied(self, index: int, timeout_s: float) -> bool:
         self.waited_for.append(index)
-        return self.applied >= index
+        return self.can_catch_up or self.applied >= index
 
     async def read_index(self, timeout_s: float) -> int | None:
         return self.index
@@ -130,7 +131,7 @@ class Node:
     async def wait_own_tables(self) -> None:
         return
 
-    def is_fresh(self) -> bool:
+    def is_in_touch(self) -> bool:
         return self.fresh
 
     @property

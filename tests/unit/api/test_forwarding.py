@@ -481,6 +481,17 @@ async def test_an_outdated_node_forwards_reads_to_the_manager(
     assert (await Call(web_client, three[1], operation)())[2] == {"by": "anna"}
 
 
+@pytest.mark.parametrize(("can_catch_up", "by"), [(True, "bert"), (False, "anna")])
+async def test_a_node_that_lags_tries_to_catch_up_before_it_forwards_a_read(
+    three: list[Node], web_client: aiohttp.ClientSession, can_catch_up: bool, by: str
+) -> None:
+    """Only the submitting node knows under which name a result was saved."""
+    _, bert, _ = three
+    bert.applied, bert.lag, bert.can_catch_up = 5, 2, can_catch_up
+    _, _, body = await (await request_for(web_client, bert, "fetchJobOutputs"))()
+    assert (body, bert.waited_for) == ({"by": by}, [7])
+
+
 async def test_events_are_forwarded_only_by_a_node_that_gets_no_changes(
     three: list[Node], web_client: aiohttp.ClientSession
 ) -> None:
