@@ -166,8 +166,11 @@ class Watch:
         if self._started:
             self._ended.wait(seconds)
 
-    def refresh(self) -> View:
+    def refresh(self, *, everything: bool = False) -> View:
+        """Ask the farm. `everything`: also for what rarely changes, such as its tags."""
         with self._lock:
+            if everything:
+                self._slow_refreshed_s = float("-inf")
             began_s = time.monotonic()
             if not self.view.job_types:
                 self._show(replace(self.view, job_types=load_job_types(self.cache_file)))

@@ -102,7 +102,7 @@ class FLAMENCO_P2P_OT_refresh(bpy.types.Operator):
 
     def execute(self, context):
         """Update and wait for the result, for scripts."""
-        view = session().watch.refresh()
+        view = session().watch.refresh(everything=True)
         if view.node is None:
             self.report({"ERROR"}, f"{view.problem} {view.remedy}".strip())
             return {"CANCELLED"}

@@ -25,7 +25,7 @@ def small_scene(frames):
 @contextmanager
 def view_with(**fields):
     watch = module("session").session().watch
-    watch.view, watch.refresh = replace(watch.refresh(), **fields), lambda: None
+    watch.view, watch.refresh = replace(watch.refresh(), **fields), lambda **_: None
     try:
         yield
     finally:
@@ -321,6 +321,23 @@ def test_a_problem_can_be_reported_without_a_node_and_beside_a_start_error():
             assert buttons(first_screen)[-1] == report
 
 
+@contextmanager
+def job_in_the_queue():
+    """Queue a job with a tag that no machine has."""
+    bpy.ops.flamenco_p2p.refresh()
+    client = module("session").session().client
+    tag = client._json("POST", "/api/v3/worker-mgt/tags", {"name": "nobody"})
+    saved_scene()
+    bpy.ops.flamenco_p2p.refresh()
+    job = submit(paused=False, worker_tag="nobody")
+    try:
+        yield
+    finally:
+        client.set_status(job.id, "paused", "")
+        client._call("DELETE", f"/api/v3/worker-mgt/tag/{tag['id']}")
+        bpy.ops.flamenco_p2p.refresh()
+
+
 def test_a_choice_for_the_end_of_the_queue_can_be_undone_once_it_is_made():
     current, undo = module("session").session(), "Undo This Choice"
 
@@ -330,11 +347,12 @@ def test_a_choice_for_the_end_of_the_queue_can_be_undone_once_it_is_made():
         module("when_done").FLAMENCO_P2P_MT_when_done._draw_group(drawn, "Once")
         return drawn.layout
 
-    assert undo not in menu().texts
-    menu().click("Stay On")
-    until(lambda: undo in menu().texts)
-    menu().click(undo)
-    until(lambda: undo not in menu().texts)
+    with job_in_the_queue():  # the end of an earlier test's queue would use up the choice
+        assert undo not in menu().texts
+        menu().click("Stay On")
+        until(lambda: undo in menu().texts)
+        menu().click(undo)
+        until(lambda: undo not in menu().texts)
     until(lambda: not module("timer")._finish_calls(current))
 
 
