@@ -70,7 +70,7 @@ def test_a_task_that_exceeds_the_time_limit_is_stopped(farm: Farm) -> None:
     patiently(stuck)
     with farm.api() as api:
         patiently(lambda: api.statuses(job) == ["failed"])
-    assert not stuck()
+    patiently(lambda: not stuck())  # the worker hears of it after the manager has decided
     (task,) = farm.answer("tasks", "last")["tasks"]
     assert "longer than the limit of 3 seconds" in farm.run("log", task["id"]).stdout
     attempts = farm.answer("attempts", task["id"])["attempts"]
