@@ -79,6 +79,9 @@ def run_lanes(names: Sequence[str], options: Sequence[str]) -> int:
         if "windows" in names:
             windows = [sys.executable, "-m", "tests.integration.windows"]
             failed |= bool(subprocess.call(windows, cwd=ROOT))
+    for one in results:
+        if one.outcome in ("failed", "error"):
+            print(f"FAILED {one.test}: {one.message[-500:]}")  # noqa: T201 -- this is a command
     counts = summary(results)
     verdict = "; a check or test has FAILED, see above" if failed else ""
     print(f"{', '.join(names)}: {counts}, {time.monotonic() - began_s:.0f} s{verdict}")  # noqa: T201 -- this is a command
