@@ -57,7 +57,7 @@ def main(arguments: Sequence[str]) -> int:
             return run_pytest([*in_parallel(2), *arguments], variables)
         for_macos = executor.submit(run_checks, CHECKS, "nice", "-n", "19")
         unit = executor.submit(run_on_windows, ["tests", "-q"], output := BytesIO())
-        farms = run_pytest([*in_parallel(2), "-m", "windows"], variables)
+        farms = run_pytest([*in_parallel(3), "-m", "windows"], variables)
     sys.stdout.buffer.write(output.getvalue())
     return int(any((farms, unit.result(), for_macos.result())))
 
