@@ -11,6 +11,8 @@ from flamenco_p2p.farm.deadlines import Deadline
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.notices import Notice
 
+_Seconds = Annotated[float, Meta(ge=0, le=1e9)]
+
 
 class JobState(StrEnum):
     """A job's state for people. While no machine works on a job that has begun, it is waiting."""
@@ -60,14 +62,31 @@ class Preparation(Struct, frozen=True, kw_only=True):
     denoising_s: Annotated[float, Meta(ge=0, le=1e9)] = 0.0
 
 
+class BlenderCosts(Struct, frozen=True, omit_defaults=True):
+    """What one Blender has measured for one job, in seconds; 0 is unknown.
+
+    `frame_s`: a steady frame. `starting_s`: what its first frame took in addition.
+    `interruption_s`: ending its animation, and preparing the set again, as for a jump back.
+    `left_out_s`: each frame that a jump forward leaves out. `restart_s`: any such jump.
+    `reused_s`: a frame that is copied, or finished from raw passes.
+    """
+
+    frame_s: _Seconds = 0.0
+    starting_s: _Seconds = 0.0
+    interruption_s: _Seconds = 0.0
+    left_out_s: _Seconds = 0.0
+    restart_s: _Seconds = 0.0
+    reused_s: _Seconds = 0.0
+
+
 class JumpCost(Struct, frozen=True):
-    """What it has cost a Blender to leave out frames.
+    """What it has cost a Blender of a worker of 0.4.0 to leave out frames.
 
     `frame_s`: for each of them, as simulations or scripts need it. `restart_s`: once for all.
     """
 
-    frame_s: Annotated[float, Meta(ge=0, le=1e9)]
-    restart_s: Annotated[float, Meta(ge=0, le=1e9)]
+    frame_s: _Seconds
+    restart_s: _Seconds
 
 
 class SpeedUp(Struct, frozen=True, kw_only=True):

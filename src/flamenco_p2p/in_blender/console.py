@@ -7,6 +7,7 @@ import os
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from functools import cache
 
 
 def print_lines(*lines: str) -> None:
@@ -31,8 +32,12 @@ def flush_output() -> None:
     sys.stdout.flush()
     sys.stderr.flush()
     with suppress(Exception):
-        library = ctypes.cdll.ucrtbase if os.name == "nt" else ctypes.CDLL(None)
-        library.fflush(None)
+        _c_library().fflush(None)
+
+
+@cache
+def _c_library() -> ctypes.CDLL:
+    return ctypes.cdll.ucrtbase if os.name == "nt" else ctypes.CDLL(None)
 
 
 @contextmanager

@@ -6,6 +6,7 @@ import sys
 import types
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from functools import cache
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -26,7 +27,12 @@ def forgets_frames(handler: _Handler) -> _Handler:
 def is_ours(handler: object) -> bool:
     """Return whether a handler is a function of this package."""
     code = getattr(handler, "__code__", None)
-    return code is not None and Path(code.co_filename).is_relative_to(FOLDER)
+    return code is not None and _is_our_file(code.co_filename)
+
+
+@cache
+def _is_our_file(name: str) -> bool:
+    return Path(name).is_relative_to(FOLDER)
 
 
 @contextmanager

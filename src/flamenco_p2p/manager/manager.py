@@ -53,7 +53,7 @@ from flamenco_p2p.manager.work.failures import Failures
 from flamenco_p2p.manager.work.file_protection import FileProtection, ProtectionStandIn
 from flamenco_p2p.manager.work.frame_checks import FrameChecks
 from flamenco_p2p.manager.work.frame_gates import FrameGates
-from flamenco_p2p.manager.work.frame_segments import FrameSegments
+from flamenco_p2p.manager.work.frame_plans import FramePlans
 from flamenco_p2p.manager.work.held_frames import HeldFrames
 from flamenco_p2p.manager.work.images import Images
 from flamenco_p2p.manager.work.lost_attempts import LostAttempts
@@ -272,10 +272,10 @@ class Manager:
         self.comparisons = Comparisons(context, workers)
         self.output_tracking = OutputTracking(context, workers.files)
         self.held_frames = HeldFrames(context, self.ready_tasks)
-        self.frame_segments = FrameSegments(context, self.ready_tasks)
+        self.frame_plans = FramePlans(context, workers, self.ready_tasks, self.raw_passes)
         self.dispatch = Dispatch(
             context, workers, self.ready_tasks, self._one_blender, images, self.task_updates,
-            self.second_attempts, self.comparisons, self.held_frames, self.frame_segments, lost,
+            self.second_attempts, self.comparisons, self.held_frames, self.frame_plans, lost,
             choosing,
         )  # fmt: skip
 
@@ -343,8 +343,7 @@ class Manager:
             Check(self.second_attempts.check),
             Check(self.comparisons.check),
             Check(self.held_frames.check),
-            Check(self.ready_tasks.check_pass_owners),
-            Check(self.frame_segments.check),
+            Check(self.frame_plans.check),
             Check(self.workers.probation.check, every_s=5),
             Check(self.pause_tasks.check),
             Check(lambda _: self.fair_queue.check()),

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence, Set
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -65,7 +65,11 @@ _NO_VERSION: Final = (
 _MINIATURE_DIFFERS: Final = "A check has found that frame {} only seemed unchanged."
 _MOVED: Final = "These frames get the picture of another frame number: {}."
 _FILES_DISPROVED: Final = "Blender evaluates other frames differently, too"
-_WHY_RENDERED: Final = "Frames to render, as they have changed or have no raw passes"
+_CHANGED: Final = "Frames to render, as the engine sees a change: {}."
+_NO_PASSES: Final = (
+    "Frames to render, as their raw passes were not saved (too slow beside such quick frames, no "
+    "room, or a scene without them): {}."
+)
 
 
 class NewVersion(NamedTuple):
@@ -76,6 +80,7 @@ class NewVersion(NamedTuple):
     obstacle: str = ""  # a sentence on why the scene has no keys
     for_video: Mapping[int, PixelFormat] = {}  # kept frames whose files must prove to be this good
     raw_passes: Mapping[int, tuple[str, FinishedFrame]] = {}  # see `KeySearch`
+    lacking_raw_passes: Set[int] = frozenset()  # likewise
     doubts: Doubts = Doubts()
 
 
@@ -182,12 +187,18 @@ def without_lost(
     return _described(_Earlier.of(changes), due, left, _Proof(left, [*changes.causes]), stale)
 
 
-def with_new_look(changes: ChangedFrames, finished_again: Collection[int]) -> ChangedFrames:
-    """Return a new version's changes, if some of its frames are finished from raw passes."""
+def with_new_look(
+    changes: ChangedFrames, finished_again: Collection[int], lacking_raw_passes: Set[int]
+) -> ChangedFrames:
+    """Return a new version's changes, if some of its frames need no render but for their passes."""
     rendered = {*listed_frames(changes.frames)}.difference(finished_again)
+    lacking = rendered & lacking_raw_passes
+    if not finished_again:
+        return _with_sentence(changes, _NO_PASSES.format(_some(lacking))) if lacking else changes
+    reasons = (_CHANGED, rendered - lacking), (_NO_PASSES, lacking)
     notice = Notice(codes.NEW_LOOK, {
         "finished": _some(finished_again),
-        "rendered": f" {_WHY_RENDERED}: {_some(rendered)}." if rendered else "",
+        "rendered": "".join(f" {why.format(_some(frames))}" for why, frames in reasons if frames),
         "kept": f" The others are kept from “{changes.job_title}”." * bool(changes.kept),
     })  # fmt: skip
     listed = format_frames(finished_again)
@@ -239,6 +250,7 @@ async def _decided(
         obstacle=obstacle,
         for_video=dict.fromkeys(search.for_video(), search.pixels) if search.pixels else {},
         raw_passes=raw_passes,
+        lacking_raw_passes=search.lacking_raw_passes(),
         doubts=Doubts(doubted, edits=estimate.changes.causes),
     )
 

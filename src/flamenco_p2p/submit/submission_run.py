@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import partial
 from itertools import chain, repeat
@@ -106,6 +106,7 @@ class SubmissionRun:
         self._keys: StoredKeys | None = None
         self._for_video: Mapping[int, PixelFormat] = {}
         self._raw_passes: Mapping[int, tuple[str, FinishedFrame]] = {}
+        self._lacking_raw_passes: Set[int] = frozenset()
         self._doubts = Doubts()
         self._began_ms = clock.now_ms()
         self._source: job_sources.JobSource | None = None
@@ -166,6 +167,7 @@ class SubmissionRun:
                 source = self._source
                 self._source = None  # the node remembers many submissions
                 self._stored, self._for_video, self._raw_passes = {}, {}, {}
+                self._lacking_raw_passes = frozenset()
                 self._doubts = Doubts()
                 await asyncio.to_thread(sources.forget_oldest)
                 if source.has_fingerprints:
@@ -225,6 +227,7 @@ class SubmissionRun:
             scan.problems.append(problems.problem(warnings.NOT_KEPT, why=found.obstacle))
         self._keys, self._for_video = found.keys, found.for_video
         self._raw_passes, self._doubts = found.raw_passes, found.doubts
+        self._lacking_raw_passes = found.lacking_raw_passes
         self._set_state(self.state, changes=found.changes)
 
     async def _separate_passes(self, settings: AnyJson) -> None:
@@ -280,12 +283,14 @@ class SubmissionRun:
         finished: set[int] = set()
         is_only_check = len(frames) == 1 and is_check_wanted()
         if changes and not is_only_check and (sources := pass_sources(frames)):
-            from flamenco_p2p.submit.changed_frames import with_new_look
-
             job["finish_again"] = msgspec.to_builtins(sources)
             job["settings"] = with_task_for_each_frame(job["settings"])
             finished = {frame for one in sources for frame in listed_frames(one.frames)}
-            self._set_state(self.state, changes=with_new_look(changes, finished))
+        if changes:
+            from flamenco_p2p.submit.changed_frames import with_new_look
+
+            changes = with_new_look(changes, finished, self._lacking_raw_passes)
+            self._set_state(self.state, changes=changes)
         return finished
 
     async def _reuse_frames(self, job: AnyJson) -> None:

@@ -17,7 +17,7 @@ from flamenco_p2p.farm.completion import OpenedFile, Read, RecordedKey, TaskTime
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
 from flamenco_p2p.farm.ids import AttemptId, WorkerId, format_id, format_task_id, parse_id
-from flamenco_p2p.farm.job_reports import JumpCost, Preparation
+from flamenco_p2p.farm.job_reports import BlenderCosts, JumpCost, Preparation
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.raw_passes import PassReport
@@ -115,8 +115,8 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     with its setting; 0 if its pixels differ. `skipped`: how many frames existed already.
     `undivided`: its slices have made nothing, as their image cannot be divided. `reads`: what its
     scripts have looked for, also in its batch. `notices`: the `remarks`, and `error`:
-    the `activity` of a failed task, each as a code and its values. `jump`: what it has cost that
-    its Blender left out the frames before. `keys`: those of its frames that are known. `opened`: in
+    the `activity` of a failed task, each as a code and its values. `costs`: what its Blender has
+    measured; older workers send `jump`. `keys`: those of its frames that are known. `opened`: in
     a shared folder, the .blend and its libraries as Blender has opened them. `raw_passes`: those
     that its machine has of its frames.
     """
@@ -140,6 +140,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     cause: str = ""
     error: Notice | UnsetType = UNSET
     preparation: Preparation | UnsetType = UNSET
+    costs: BlenderCosts | UnsetType = UNSET
     jump: JumpCost | UnsetType = UNSET
     gain: Annotated[float, Meta(ge=0, le=1e9)] | UnsetType = UNSET
     holds: HoldReport | UnsetType = UNSET

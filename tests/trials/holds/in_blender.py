@@ -13,6 +13,7 @@ import bpy
 runpy.run_path(str(Path(__file__).parents[3] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
 
 from flamenco_p2p_in_blender.check.miniatures import render_miniatures  # noqa: E402
+from flamenco_p2p_in_blender.costs import Costs  # noqa: E402
 from flamenco_p2p_in_blender.formats.image_metadata import edited_header  # noqa: E402
 from flamenco_p2p_in_blender.keys.key_pass import make_keys  # noqa: E402
 from flamenco_p2p_in_blender.protocol.keys import NoKeys  # noqa: E402
@@ -45,7 +46,7 @@ def render(place):
 
 def find_keys(scene, random):
     """Return the keys as a worker makes them, in two passes from any frame on, and its reason."""
-    if FrameSequence(scene, files_may_change=True).needs_earlier_frames:
+    if FrameSequence(scene, Costs(), files_may_change=True).needs_earlier_frames:
         return {}, "earlier frames"
     start = random.randrange(1, len(FRAMES))
     try:

@@ -4,7 +4,8 @@ from typing import NamedTuple
 
 import pytest
 
-from flamenco_p2p.in_blender.holds.key_budget import FIRST_FRAMES, KeyBudget, PassCost
+from flamenco_p2p.in_blender.costs import Costs
+from flamenco_p2p.in_blender.holds.key_budget import FIRST_FRAMES, KeyBudget
 
 pytestmark = pytest.mark.on_windows
 
@@ -17,22 +18,25 @@ class Outcome(NamedTuple):
 
 def run_job(frames, frame_s, set_s, key_s, *, on_twos=False, seems_held=False) -> Outcome:
     """Render frames in a row. `set_s`: one evaluation of the set."""
-    budget, total_s, passes, keyed = KeyBudget(frames), 0.0, 0, set()
+    costs = Costs(evaluating_s=set_s, keeps_set=True, steady_s=frame_s)
+    budget, total_s, passes, keyed = KeyBudget(frames, costs), 0.0, 0, set()
     for frame in range(frames):
         if on_twos and frame % 2 and {frame, frame - 1} <= keyed:
             budget.add_copy(frame_s)
             continue
         total_s += frame_s
-        budget.add_render(frame_s)
-        cost = PassCost(set_s, 2 * set_s)
-        while due := budget.next_pass(cost, has_key=frame in keyed, seems_held=seems_held):
+        budget.add_render(frame)
+        interrupts = True
+        while due := budget.next_pass(
+            interrupts=interrupts, has_key=frame in keyed, seems_held=seems_held
+        ):
             count = max(1, min(due.frames, int((due.limit_s - set_s) / key_s)))
             order = [one for one in (*range(frame, frames), *range(frame)) if one not in keyed]
             keyed.update(order[:count])
             seconds = set_s + count * key_s
-            budget.add_pass(cost, seconds, keyed=count, held=on_twos * count // 2)
-            total_s, passes = total_s + seconds + cost.interruption_s, passes + 1
-            cost = PassCost(set_s, 0.0)
+            budget.add_pass(seconds, interrupts=interrupts, keyed=count, held=on_twos * count // 2)
+            total_s, passes = total_s + seconds + interrupts * costs.interruption_s, passes + 1
+            interrupts = False
     return Outcome(total_s / (frames * frame_s), passes, len(keyed))
 
 
@@ -47,10 +51,18 @@ def test_keys_that_save_nothing_cost_little(frames, frame_s, set_s, key_s, seems
     assert outcome.passes <= 10
 
 
+@pytest.mark.parametrize(("machines", "is_due"), [(1, True), (20, False)])
+def test_a_blender_borrows_from_the_frames_that_it_can_expect(machines, is_due):
+    budget = KeyBudget(240, Costs(evaluating_s=10, keeps_set=True, steady_s=30))
+    for turn in range(3):
+        budget.add_render(turn * machines)
+    assert bool(budget.next_pass(interrupts=True, has_key=False, seems_held=False)) == is_due
+
+
 def test_a_light_scene_gets_keys_after_its_first_frame():
-    budget = KeyBudget(100)
-    budget.add_render(0.01)
-    due = budget.next_pass(PassCost(0.01, 0.02), has_key=False, seems_held=False)
+    budget = KeyBudget(100, Costs(evaluating_s=0.01, keeps_set=True, steady_s=0.01))
+    budget.add_render(0)
+    due = budget.next_pass(interrupts=True, has_key=False, seems_held=False)
     assert due.frames == FIRST_FRAMES
 
 

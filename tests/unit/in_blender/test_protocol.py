@@ -7,6 +7,7 @@ from msgspec import structs
 
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.holds import HoldReport
+from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.in_blender.protocol import frames, lines, scenes
 from flamenco_p2p.wire.submissions import UsedAddon
@@ -17,6 +18,7 @@ pytestmark = pytest.mark.on_windows
 @pytest.mark.parametrize(
     ("sent", "record"),
     [
+        (frames.CostFacts, BlenderCosts),
         (frames.HoldFacts, HoldReport),
         (frames.RangeFacts, ShownRange),
         (scenes.AddonFacts, UsedAddon),

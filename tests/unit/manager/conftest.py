@@ -28,7 +28,7 @@ async def farm(tmp_path: Path, level: int) -> AsyncIterator[SmallFarm]:
 @pytest.fixture(params=[2, 7, 1000])
 def window(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> int:
     """How many tasks the scheduler reads at a time: fewer than there are, or more."""
-    monkeypatch.setattr("flamenco_p2p.manager.work.task_queue.WINDOW", request.param)
+    monkeypatch.setattr("flamenco_p2p.manager.work.task_window.WINDOW", request.param)
     return int(request.param)
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
+from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.farm.jobs import FrameProgress, PassOrder
 from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.in_blender.results.staging import new_staging_name
@@ -51,7 +52,8 @@ class RecordingContext:
     remarks: list[str] = field(default_factory=list)
     steps: int = 0
     progress: list[FrameProgress] = field(default_factory=list)
-    costs: list[FrameCost | None] = field(default_factory=list)
+    measurements: list[FrameCost | None] = field(default_factory=list)
+    costs: BlenderCosts | None = None
     files: list[str] = field(default_factory=list)
     kept_files: list[str] = field(default_factory=list)
     previews: list[tuple[bytes, str]] = field(default_factory=list)
@@ -93,7 +95,7 @@ class RecordingContext:
         self.previews.append((await asyncio.to_thread(Path(path).read_bytes), frame))
 
     def measured(self, cost: FrameCost | None) -> None:
-        self.costs.append(cost)
+        self.measurements.append(cost)
 
     def skipped(self, path: str) -> None:
         self.kept_files.append(path)

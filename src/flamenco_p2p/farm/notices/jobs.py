@@ -89,6 +89,12 @@ FINISHED_AGAIN = row(
     "It has finished {frames} without rendering.",
     section="changed-frames#another-look-without-rendering",
 )  # fmt: skip
+RENDERED_INSTEAD = row(
+    "rendered-instead", "{frames} rendered despite raw passes",
+    "It has rendered {frames} despite their raw passes: the machine that had these was away, had "
+    "deleted them, or would have ended later than another.",
+    section="changed-frames#another-look-without-rendering",
+)  # fmt: skip
 SPEED_UP_LATER = row(
     "speed-up-later", "Faster with {setting}", "",
     "For later jobs, switch it on in the file: Render Properties > {place}.", _FASTER,

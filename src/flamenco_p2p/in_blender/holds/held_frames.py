@@ -6,11 +6,13 @@ A copy prints the same lines as a render.
 from __future__ import annotations
 
 import json
+from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
 from ..console import print_lines
+from ..costs import Costs
 from ..keys.key_pass import key_maker
 from ..outputs.render_outputs import paths_of_render
 from ..protocol import lines
@@ -20,7 +22,6 @@ from .equal_frames import EqualFrames
 from .hold_check import HoldCheck
 from .kept_frame import KeptFrame
 from .kept_pictures import KeptPictures
-from .key_budget import PassCost
 from .key_search import KeySearch, keeps_data
 
 _MOST_NAMED = 4
@@ -33,7 +34,7 @@ class HeldFrames:
     `make_keys`, and `end_render`.
     """
 
-    def __init__(self, order: HoldRequest, scene: Any, cost: Callable[[], PassCost]) -> None:
+    def __init__(self, order: HoldRequest, scene: Any, costs: Costs) -> None:
         self.order = order
         self._scene = scene
         frames = [frame for start, end in order["frames"] for frame in range(start, end + 1)]
@@ -41,11 +42,14 @@ class HeldFrames:
         self._search: KeySearch | None = None
         self._pictures = KeptPictures()
         self._rendered: KeptFrame | None = None  # until `end_render`
-        self._check = HoldCheck(scene, cost)
+        self._check = HoldCheck(scene, costs)
         self._can_copy = True
         self._failure: CheckFailure | None = None
         with self._on_error(self.give_up):
-            self._search = KeySearch(scene, self._equal, self._check.animated, cost)
+            self._search = KeySearch(scene, self._equal, self._check.animated, costs)
+
+    def has_picture(self, frame: int) -> bool:
+        return self._source_of(frame) is not None
 
     def wants_miniatures(self, frame: int) -> bool:
         """Return whether a frame could be copied, and the time that this saves pays for them."""
@@ -96,13 +100,16 @@ class HeldFrames:
             self._report({"copied": 1, "saved_s": round(kept.seconds, 2)})
         return self._can_copy
 
-    def add_render(self, frame: int, seconds: float) -> bool:
-        """Take the files of a rendered frame if they may be needed; return whether keys are due."""
+    def add_render(self, frame: int, seconds: float, *, has_time: bool) -> bool:
+        """Take the files of a rendered frame if they may be needed; return whether keys are due.
+
+        `seconds`: what a copy of it saves. `has_time`: for a key pass.
+        """
         if self._search is None:
             return False
-        self._search.budget.add_render(seconds)
+        self._search.budget.add_render(bisect_left(self._equal.frames, frame))
         self._equal.finish(frame)
-        is_due, key = self._search.is_due(frame), self._equal.keys.get(frame, "")
+        is_due, key = has_time and self._search.is_due(frame), self._equal.keys.get(frame, "")
         if self._can_copy and (is_due or self._equal.is_needed(key) or self._source_of(frame)):
             # This cannot wait for the key, as a pass replaces the result that Blender holds.
             with self._on_error(self._stop_copying), paths_of_render(self._scene):

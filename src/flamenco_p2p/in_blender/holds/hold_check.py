@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from ..check import budget
 from ..check.animated_values import AnimatedValues, Channel
 from ..check.tolerance import Picture, look_alike
 from ..console import print_lines
+from ..costs import Costs
 from ..devices.device_choice import uses_card
-from .key_budget import PassCost
 
 _FEWEST_AHEAD = 12  # held frames get miniatures at once; more with each copy
 _MOST_AHEAD = 100
@@ -19,12 +19,12 @@ _LEAST_MINIATURE_S = 0.2  # until one was timed
 
 
 class HoldCheck:
-    """The account of one Blender for one job. `cost`: returns that of interrupting the render."""
+    """The account of one Blender for one job."""
 
-    def __init__(self, scene: Any, cost: Callable[[], PassCost]) -> None:
+    def __init__(self, scene: Any, costs: Costs) -> None:
         self.animated = AnimatedValues()
         self._scene = scene
-        self._cost = cost
+        self._costs = costs
         self._copies = 0
         self._checks = 0
         self._has_checked_doubt = False
@@ -67,10 +67,10 @@ class HoldCheck:
 
     def time_for_miniatures_s(self, ahead: int, frame_s: float) -> float:
         """Return the time for the miniatures of the next held frames; 0 if it is too short."""
-        cost = self._cost()
+        costs = self._costs
         earned_s = budget.time_for_miniatures_s(self._copies + ahead, frame_s)
-        left_s = earned_s - self._miniatures_s - cost.interruption_s - self._miniature_s
-        return left_s if left_s > cost.start_s + self._miniature_s else 0.0
+        left_s = earned_s - self._miniatures_s - costs.interruption_s - self._miniature_s
+        return left_s if left_s > costs.first_key_s + self._miniature_s else 0.0
 
     def find_difference(self, sources: Mapping[int, int], limit_s: float) -> int | None:
         """Return a frame whose miniature differs from that of its source, if there is one."""
@@ -85,7 +85,7 @@ class HoldCheck:
             self._miniature_s = float("inf")
             return None
         seconds = time.perf_counter() - began_s
-        self._miniatures_s += seconds + self._cost().interruption_s
+        self._miniatures_s += seconds + self._costs.interruption_s
         self._miniature_s = seconds / len(pictures)
         is_exact = not uses_card(self._scene)
         pairs = [pair for pair in sources.items() if {*pair} <= pictures.keys()]

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..protocol.frames import KEPT_HOLDS
-
 if TYPE_CHECKING:
     from .kept_frame import KeptFrame
 
+_NEWEST_KEPT = 3
 _MOST_BYTES = 512 * 1024**2  # the folder may be in memory
 
 
@@ -30,8 +29,8 @@ class KeptPictures:
         self.delete(key)
         self._kept[key] = new
         self._free_bytes -= new.size
-        while self._free_bytes < 0 and len(self._kept) > KEPT_HOLDS:
-            self.delete(list(self._kept)[-KEPT_HOLDS - 1])
+        while self._free_bytes < 0 and len(self._kept) > _NEWEST_KEPT:
+            self.delete(list(self._kept)[-_NEWEST_KEPT - 1])
 
     def delete(self, key: str) -> None:
         if kept := self._kept.pop(key, None):

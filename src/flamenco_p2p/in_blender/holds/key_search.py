@@ -7,18 +7,18 @@ such a scene gets its keys before its first frame, or none.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
 from typing import Any
 
 from ..check.animated_values import AnimatedValues
 from ..console import print_lines
+from ..costs import Costs
 from ..keys.key_pass import make_keys
 from ..keys.obstacles import check_handlers
 from ..protocol import lines
+from ..rendering.set_timer import WorkClock
 from ..scene import compositor
 from .equal_frames import EqualFrames
-from .key_budget import FIRST_FRAMES, KeyBudget, KeyPass, PassCost
-from .pass_cost import WorkClock
+from .key_budget import FIRST_FRAMES, KeyBudget, KeyPass
 from .resting_frames import first_resting_frame
 
 _NOTHING_RESTS = "with Persistent Data, holds are only found where all keyframes rest."
@@ -26,18 +26,18 @@ _LOOKED_AT = 4  # frames; with motion blur, the first ones of a hold differ
 
 
 class KeySearch:
-    """Adds to `equal` and `animated`. `cost`: returns that of a pass, once a frame is rendered."""
+    """Adds to `equal` and `animated`."""
 
     def __init__(
-        self, scene: Any, equal: EqualFrames, animated: AnimatedValues, cost: Callable[[], PassCost]
+        self, scene: Any, equal: EqualFrames, animated: AnimatedValues, costs: Costs
     ) -> None:
         """Raises `NoKeys` where that is known without interrupting the animation."""
         check_handlers()
-        self.budget = KeyBudget(len(equal.frames))
+        self.budget = KeyBudget(len(equal.frames), costs)
         self._scene = scene
         self._equal = equal
         self._animated = animated
-        self._cost = cost
+        self._costs = costs
         self._resting_frame = first_resting_frame(equal.frames)
         if self._resting_frame is None and keeps_data(scene):
             print_lines(f"{lines.NO_HOLDS}{_NOTHING_RESTS}")
@@ -46,7 +46,7 @@ class KeySearch:
         """Return whether a pass should follow a rendered frame."""
         if keeps_data(self._scene):
             return False
-        return self._next_pass(frame, self._cost()) is not None
+        return self._next_pass(frame, interrupts=True) is not None
 
     @property
     def is_due_at_start(self) -> bool:
@@ -63,17 +63,17 @@ class KeySearch:
 
     def run(self, frame: int, most_s: float, *, can_copy: bool) -> None:
         """Run the passes that are due, outside any render call. Raises `NoKeys`."""
-        equal, cost = self._equal, self._cost()
-        end_s = time.monotonic() + cost.start_s + most_s
-        while due := self._next_pass(frame, cost):
-            if (left_s := end_s - time.monotonic()) < cost.start_s:
+        equal, interrupts = self._equal, True
+        end_s = time.monotonic() + self._costs.first_key_s + most_s
+        while due := self._next_pass(frame, interrupts=interrupts):
+            if (left_s := end_s - time.monotonic()) < self._costs.first_key_s:
                 break
             clock, held = WorkClock(), equal.held
             frames = self._frames_after(frame, due.frames)
             keyed = self._add_keys(frames, min(due.limit_s, left_s))
             found = equal.held - held if can_copy else 0
-            self.budget.add_pass(cost, clock.seconds(), keyed=keyed, held=found)
-            cost = cost._replace(interruption_s=0.0)
+            self.budget.add_pass(clock.seconds(), interrupts=interrupts, keyed=keyed, held=found)
+            interrupts = False
 
     def _add_keys(self, frames: list[int], limit_s: float) -> int:
         """Run one pass; return how many frames have got a key."""
@@ -84,9 +84,11 @@ class KeySearch:
         self._equal.add(keys)
         return len(keys)
 
-    def _next_pass(self, frame: int, cost: PassCost) -> KeyPass | None:
+    def _next_pass(self, frame: int, *, interrupts: bool) -> KeyPass | None:
         return self.budget.next_pass(
-            cost, has_key=frame in self._equal.keys, seems_held=self._resting_frame is not None
+            interrupts=interrupts,
+            has_key=frame in self._equal.keys,
+            seems_held=self._resting_frame is not None,
         )
 
     def _frames_after(self, frame: int, most: int) -> list[int]:

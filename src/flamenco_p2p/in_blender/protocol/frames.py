@@ -25,9 +25,6 @@ NO_REQUESTS_STATUS = 75
 GAVE_UP_STATUS = 76
 """Blender ends with this status if its next frame could be wrong, or is one that nobody wants."""
 
-KEPT_HOLDS = 3
-"""Each Blender keeps the pictures of at least so many holds."""
-
 
 class HoldRequest(TypedDict):
     """The permission to copy held frames, which the worker passes on from a `HoldOrder`."""
@@ -91,6 +88,17 @@ class QuestionMessage(TypedDict):
 Message = RenderMessage | QuestionMessage
 
 
+class CostFacts(TypedDict):
+    """A Blender's record of costs, which the worker reads as `BlenderCosts`."""
+
+    frame_s: float
+    starting_s: float
+    interruption_s: float
+    left_out_s: float
+    restart_s: float
+    reused_s: float
+
+
 class RenderAnswer(NamedTuple):
     """What the frames of a request took of the machine."""
 
@@ -102,6 +110,8 @@ class RenderAnswer(NamedTuple):
     draws: bool = False  # the engine is EEVEE or Workbench
     needs_earlier_frames: bool = False  # a simulation or a script must see them first
     card_assists: bool = False  # the processor renders, and a card composites or draws
+    frame_s: float = 0.0  # a steady frame, or an estimate of it
+    costs: CostFacts | None = None
 
 
 class HoldFinding(IntEnum):
@@ -129,14 +139,6 @@ class CheckFailure(TypedDict):
 
     frame: int
     changes: Sequence[str]  # those that the key has not noticed, as far as they are known
-
-
-class JumpFacts(TypedDict):
-    """What it has cost that a Blender left out frames before the one that follows."""
-
-    frame_s: float  # for each of them, as the frame needs them evaluated
-    restart_s: float  # once, as the animation had to begin anew
-    in_frame_s: float  # the part of both that Blender counts as the frame's render time
 
 
 class RangeFacts(TypedDict):

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ..console import print_lines
+from ..costs import Costs
 from ..devices.device_choice import uses_card
 from ..protocol import lines
 from ..protocol.raw_passes import PassFacts, PassRequest
@@ -22,14 +23,23 @@ from .saving import PassSaver
 class FramePasses:
     """`prepare` comes before each frame, and `note_saved` after it. `opened`: its shared files."""
 
-    def __init__(self, scene: Any, sequence: FrameSequence, opened: Sequence[FileVersion]) -> None:
+    def __init__(
+        self, scene: Any, sequence: FrameSequence, costs: Costs, opened: Sequence[FileVersion]
+    ) -> None:
         self._scene = scene
         self._sequence = sequence
         self._opened = opened
         self._obstacle = why_no_passes(scene)
-        self._saver = PassSaver(scene)
+        self._saver = PassSaver(scene, costs)
         self._finisher = Finisher(scene)
         self._check = PassCheck()
+
+    def may_interrupt(self, frame: int, request: PassRequest | None) -> bool:
+        """Return whether `prepare` may end the open animation."""
+        if request is not None and frame in dict(request["names"]):
+            return frame in request["checked"] or not self._finisher.is_open
+        saves = request is not None and self._saver.wants_to_save and not self._why_not()
+        return self._finisher.is_open or saves != self._saver.is_saving
 
     async def prepare(self, frame: int, request: PassRequest | None) -> bool:
         """Set Blender up for a frame; return whether it is finished again instead of rendered."""
@@ -44,6 +54,8 @@ class FramePasses:
                 await self._sequence.interrupt()
             self._finisher.use(file)
             print_lines(f"Frame {frame} is finished again from its raw passes.")
+        if not self._sequence.is_open:
+            self._saver.cost.note_closed_animation()
         was_saving = self._saver.is_saving
         may_save = not (file or self._why_not())
         self._saver.prepare(request if may_save else None, is_check=self._check.is_running)
@@ -56,7 +68,7 @@ class FramePasses:
             await self._sequence.interrupt()
             self._finisher.close()
 
-    def note_saved(self, frame: int, request: PassRequest | None, seconds: float) -> None:
+    def note_saved(self, frame: int, request: PassRequest | None) -> None:
         """Keep the passes of a frame that was rendered, and tell the node which ones it has."""
         if request is None:
             return
@@ -67,7 +79,7 @@ class FramePasses:
         if is_finished or has_passed:
             name = dict(request["names"])[frame]
         else:
-            name = self._saver.keep(request, seconds)
+            name = self._saver.keep(request)
         if name:
             facts = PassFacts(frame=frame, name=name, is_finished_again=is_finished)
             print_lines(f"{lines.RAW_PASSES}{json.dumps(facts)}")

@@ -16,6 +16,7 @@ from typing import Any
 
 import bpy
 
+from ..costs import Costs
 from ..protocol.raw_passes import INCOMING_FOLDER, SUFFIX, PassRequest
 from ..temporary_changes import changed
 from .pass_file import PassFile, digest_of, read_pass_file
@@ -37,11 +38,12 @@ def _delete_passes(incoming: Path) -> None:
 class PassSaver:
     """Saves the passes of one open file: `prepare` comes before each frame, and `keep` after it."""
 
-    def __init__(self, scene: Any) -> None:
+    def __init__(self, scene: Any, costs: Costs) -> None:
         self._scene = scene
-        self._cost = SavingCost()
+        self.cost = SavingCost(costs)
         self._can_write = True
         self._file_bytes = 0
+        self._preparing_s = 0.0
         self._incoming: Path | None = None
         self._changes = ExitStack()
         self._own_folder = bpy.context.preferences.filepaths.render_cache_directory
@@ -51,10 +53,15 @@ class PassSaver:
         """Whether Blender writes passes. An open animation keeps what it has begun with."""
         return self._incoming is not None
 
+    @property
+    def wants_to_save(self) -> bool:
+        return self._can_write and self.cost.goes_on
+
     def prepare(self, request: PassRequest | None, *, is_check: bool = False) -> None:
         """Let Blender write the passes of the next frame, if they are checked or worth it."""
+        began_s = time.perf_counter()
         self._delete_incoming()
-        if request is not None and (is_check or (self._can_write and self._cost.goes_on)):
+        if request is not None and (is_check or self.wants_to_save):
             folder = Path(request["folder"], INCOMING_FOLDER, uuid.uuid4().hex)
             with suppress(OSError):
                 folder.mkdir(parents=True)
@@ -67,6 +74,7 @@ class PassSaver:
             self._changes.enter_context(
                 changed(self._scene.render, use_render_cache=self.is_saving)
             )
+        self._preparing_s = time.perf_counter() - began_s
 
     def close(self) -> None:
         """Give the scene and Blender their own settings for the render cache again."""
@@ -82,22 +90,26 @@ class PassSaver:
         (path,) = [*self._incoming.iterdir()] if self._incoming else []
         return read_pass_file(path)
 
-    def keep(self, request: PassRequest, frame_s: float) -> str:
+    def keep(self, request: PassRequest) -> str:
         """Take the passes of the frame that was saved just now; return their name, or ""."""
         if (incoming := self._incoming) is None:
-            self._cost.add_unsaved(frame_s)
+            self.cost.add_not_kept(0.0)
             return ""
         began_s = time.perf_counter()
         try:
             (path,) = incoming.iterdir()
             status = path.stat()
             # The folder has changed when Blender created the file.
-            writing_s = max(0.0, status.st_mtime - incoming.stat().st_mtime)
+            writing_s = self._preparing_s + max(0.0, status.st_mtime - incoming.stat().st_mtime)
             self._file_bytes = status.st_size
+            if not self.cost.is_worth:
+                _delete_passes(incoming)
+                self.cost.add_not_kept(writing_s + time.perf_counter() - began_s)
+                return ""
             read_pass_file(path)
             name = digest_of(path)
-            self._cost.add_saved(frame_s, writing_s + time.perf_counter() - began_s)
-            if not self._cost.goes_on or status.st_size > request["room_bytes"]:
+            self.cost.add_kept(writing_s + time.perf_counter() - began_s)
+            if not self.cost.is_worth or status.st_size > request["room_bytes"]:
                 return ""
             path.replace(Path(request["folder"], name + SUFFIX))
         except OSError:  # the folder was deleted

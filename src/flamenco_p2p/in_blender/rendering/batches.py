@@ -25,9 +25,8 @@ class Batch:
         self._folder = request["outputs"]
         self._request = request  # `frame_server` may change its time limit meanwhile
         self._began_s = time.perf_counter()
-        self._used_s = 0.0
+        self._has_frame = False
         self._known_files: set[str] = set()
-        self.goes_on = True
 
     def __enter__(self) -> None:
         flush_output()
@@ -53,19 +52,21 @@ class Batch:
         self._real_output.write(last_line.encode())
         self._real_output.flush()
 
-    def restart_clock(self) -> None:
-        """Leave out the time of a first frame that says nothing about those after it.
+    def has_time_for(self, seconds: float) -> bool:
+        """Return whether something may begin that takes so long. The first frame has no limit."""
+        if not self._has_frame:
+            return True
+        used_s = time.perf_counter() - self._began_s
+        return used_s + seconds < (self._request["batch_limit_s"] or 0)
 
-        A batch that ended there would make a Blender jump back for the rest, as slowly again.
-        """
-        self._began_s = time.perf_counter()
+    def restart_clock(self) -> None:
+        """Leave out the time of a first frame that says nothing about those after it."""
+        if not self._has_frame:
+            self._began_s = time.perf_counter()
 
     def end_frame(self) -> None:
         """Print that a frame is finished, with the files that are new since the frame before."""
-        before_s = self._used_s
-        self._used_s = time.perf_counter() - self._began_s
-        frame_s = self._used_s - before_s  # the next one probably takes as long
-        self.goes_on = self._used_s + frame_s < (self._request["batch_limit_s"] or 0)
+        self._has_frame = True
         prefix_length = len(self._folder) + 1
         files = {
             f"{folder}/{name}"[prefix_length:]

@@ -13,6 +13,7 @@ from typing import Any
 import bpy
 
 from ..console import end_answer, print_lines, silence
+from ..costs import Costs
 from ..handlers import handling, is_ours
 from ..protocol import lines
 from ..scene.drivers import find_drivers, keep_driver_values
@@ -39,11 +40,13 @@ from .timing import JumpTimer
 class FrameSequence:
     """The frames that one opening of a file renders, and what they leave behind."""
 
-    def __init__(self, scene: Any, *, files_may_change: bool) -> None:
+    def __init__(self, scene: Any, costs: Costs, *, files_may_change: bool) -> None:
         drivers = list(find_drivers())
         keep_driver_values(drivers)
         expressions = [curve.driver.expression for _, curve in drivers]
         self._scene = scene
+        self._costs = costs
+        self.last_frame_s = 0.0  # without the earlier frames that it has needed
         self._drivers_remember = drivers_remember(expressions)  # they notice each evaluation
         self.remembers = self._drivers_remember or handlers_remember()
         self._simulates = simulates()
@@ -75,6 +78,10 @@ class FrameSequence:
     def has_begun(self) -> bool:
         return self._last_frame is not None
 
+    @property
+    def is_open(self) -> bool:
+        return self._animation.is_open
+
     def can_continue(self, frame: int) -> bool:
         """Return whether a frame looks right after the last one, without opening the file again."""
         if self._fast_forwards:
@@ -100,7 +107,7 @@ class FrameSequence:
         scene, left_out = self._scene, self._left_out_before(frame)
         if self._last_frame is None and self._should_fast_forward():
             self._fast_forwards = stays_open and can_fast_forward(scene)
-        with JumpTimer(scene) as timer, ExitStack() as picture:
+        with JumpTimer(scene, self._costs) as timer, ExitStack() as picture:
             if not (stays_open and self._animation.reaches(frame)):
                 await self.close()
             if self._fast_forwards:
@@ -120,11 +127,15 @@ class FrameSequence:
                 picture.enter_context(self._hair_as_in_an_animation())
             picture.enter_context(self._camera_of_frame_before(frame))
             self._last_frame, self._begins_anew = frame, False
-            return await self._animation.render(frame) if stays_open else render_alone(scene, frame)
+            is_saved = (
+                await self._animation.render(frame) if stays_open else render_alone(scene, frame)
+            )
+        self.last_frame_s = max(0.0, timer.frame_s)
+        return is_saved
 
     async def render_image(self, frame: int, subframe: float) -> bool:
         """Render a single image, after `close`; return whether it was saved."""
-        with await self._catch_up_with(frame, JumpTimer(self._scene)):
+        with await self._catch_up_with(frame, JumpTimer(self._scene, self._costs)):
             use_camera_of(self._scene, frame)
             self._last_frame, self._begins_anew = frame, False
             return render_alone(self._scene, frame, subframe)

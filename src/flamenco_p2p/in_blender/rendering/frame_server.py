@@ -110,6 +110,7 @@ async def _serve(messages: Iterator[Message], *, file_is_open: bool) -> None:
             answer = RenderAnswer(
                 rendered, seconds, processor_s, cards, session.leaves_nothing, draws,
                 session.needs_earlier_frames, is_assisted_by_card(bpy.context.scene),
+                session.costs.frame_s, session.costs.facts(),
             )  # fmt: skip
             result = json.dumps(answer)
         except BaseException as error:

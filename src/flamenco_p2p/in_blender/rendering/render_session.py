@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Any
 import bpy
 
 from ..console import end_answer, flush_output, print_lines
+from ..costs import Costs
 from ..handlers import is_ours
-from ..holds.pass_cost import SetTimer
 from ..outputs import render_outputs
 from ..outputs.paths import escape_braces
 from ..outputs.staged_paths import stage_outputs
@@ -37,6 +37,7 @@ from .command_line import CommandLine
 from .frame_sequence import FrameSequence
 from .missing_images import reporting_sequence_gaps
 from .render_calls import skips_existing
+from .set_timer import timing_set
 from .shared_files import FileStates, files_on_disk, opened_files
 from .timing import timing_denoising, timing_preparation
 
@@ -57,7 +58,7 @@ class RenderSession:
         self._file_is_open = file_is_open
         self._files: FileStates = {}
         self._opened: list[FileVersion] = []
-        self._set_timer = SetTimer()
+        self.costs = Costs()
         self._sequence: FrameSequence | None = None
         self._image: ImageSession | None = None
         self._holds: HeldFrames | None = None
@@ -90,6 +91,7 @@ class RenderSession:
     async def render(self, request: RenderRequest) -> int:
         """Render the frames of a request; return how many did not exist already."""
         sequence = await self._open_file(request)
+        self.costs.begin_request()
         if request["files_may_change"]:
             print_lines(f"{lines.OPENED_FILES}{json.dumps(self._opened)}")
         if request["frames_before"]:
@@ -144,8 +146,7 @@ class RenderSession:
         self._forget_holds()
         may_change = request["files_may_change"]
         self._opened = opened_files(request["file"]) if may_change else []
-        self._set_timer = SetTimer()
-        self._sequence = FrameSequence(bpy.context.scene, files_may_change=may_change)
+        self._sequence = FrameSequence(bpy.context.scene, self.costs, files_may_change=may_change)
         return self._sequence
 
     def _holds_for(
@@ -158,7 +159,7 @@ class RenderSession:
             from ..holds.held_frames import HeldFrames  # a single frame should not wait for it
 
             self._forget_holds()
-            self._holds = HeldFrames(order, scene, lambda: self._set_timer.pass_cost(scene))
+            self._holds = HeldFrames(order, scene, self.costs)
         if sequence.needs_earlier_frames:
             self._holds.give_up("a simulation or a script may depend on earlier frames")
         self._holds.order = order
@@ -177,7 +178,7 @@ class RenderSession:
         if passes is not None and self._passes is None:
             from ..raw_passes.frame_passes import FramePasses  # most job types have none
 
-            self._passes = FramePasses(scene, sequence, self._opened)
+            self._passes = FramePasses(scene, sequence, self.costs, self._opened)
         is_named = passes is not None and bool(passes["names"])
         if self._passes is not None and not is_named:
             await self._passes.use_own_engine()
@@ -228,34 +229,80 @@ class RenderSession:
             frames = [frame for frame in request["frames"] if not skips_existing(scene, frame)]
         needs_own_calls = request["in_safe_mode"] or (keeps_files and _claims_files(scene))
         stays_open = open_animation.can_stay_open(scene) and not needs_own_calls
-        rendered, passes = 0, self._passes
+        rendered, frame_s = 0, 0.0
         for frame in frames:
+            is_ready = not stays_open or sequence.is_ready_for(frame)
+            extra_s = self._interruption_before(frame, request, holds, is_ready=is_ready)
+            if batch is not None and not batch.has_time_for(frame_s + extra_s):
+                break
+            began_s = time.perf_counter()
             is_saved = holds is not None and await self._copy(sequence, frame, batch, holds)
             if not is_saved:
                 is_finished_again = await self._prepare(sequence, frame, request, batch, holds)
+                is_saved = await self._render_frame(
+                    scene,
+                    sequence,
+                    frame,
+                    request,
+                    stays_open=stays_open,
+                    is_reused=is_finished_again,
+                )
                 rendered += not is_finished_again
-                began_s = time.perf_counter()
-                is_ready = not stays_open or sequence.is_ready_for(frame)
-                is_timed = not (sequence.needs_earlier_frames or is_finished_again)
-                with self._set_timer.timing() if is_timed else nullcontext():
-                    is_saved = await sequence.render(frame, stays_open=stays_open)
-                seconds = time.perf_counter() - began_s
-                if is_saved:
-                    if passes is not None:
-                        passes.note_saved(frame, request["raw_passes"], seconds)
-                    save_preview(scene, frame)
+                frame_s = sequence.last_frame_s if is_ready else self.costs.steady_s
                 if is_saved and not is_finished_again:
-                    await self._offer_for_holds(sequence, frame, seconds, batch, holds)
-                if batch is not None and frame == frames[0] and not is_ready:
+                    await self._offer_for_holds(sequence, frame, batch, holds)
+            elif not extra_s:
+                self.costs.reused_s = time.perf_counter() - began_s
+            if batch is not None:
+                if not is_saved:
+                    break
+                if extra_s or not is_ready:
                     batch.restart_clock()
-            if batch is not None and is_saved:
                 _print_keys(holds, [frame])
                 batch.end_frame()
-            if batch is not None and not (is_saved and batch.goes_on):
-                break
         if batch is None:  # a frame may get its key after a later one
             _print_keys(holds, frames)
         return rendered
+
+    def _interruption_before(
+        self, frame: int, request: RenderRequest, holds: HeldFrames | None, *, is_ready: bool
+    ) -> float:
+        """Return what a frame may take in addition: the node ends a Blender that stalls a batch."""
+        if holds is not None and holds.has_picture(frame):
+            interrupts = holds.wants_miniatures(frame)
+        else:
+            passes = self._passes
+            changes_passes = passes is not None and passes.may_interrupt(
+                frame, request["raw_passes"]
+            )
+            interrupts = changes_passes or not is_ready
+        return interrupts * self.costs.interruption_s
+
+    async def _render_frame(
+        self,
+        scene: Any,
+        sequence: FrameSequence,
+        frame: int,
+        request: RenderRequest,
+        *,
+        stays_open: bool,
+        is_reused: bool,
+    ) -> bool:
+        """Render a frame or finish it again, and note its cost; return whether it was saved."""
+        costs = self.costs
+        is_steady = sequence.is_ready_for(frame) if stays_open else sequence.has_begun
+        is_timed = not (sequence.needs_earlier_frames or is_reused)
+        with timing_set(scene, costs) if is_timed else nullcontext():
+            if not await sequence.render(frame, stays_open=stays_open):
+                return False
+        if not is_reused:
+            costs.add_frame(sequence.last_frame_s, is_steady=is_steady)
+        elif is_steady:
+            costs.reused_s = sequence.last_frame_s
+        if self._passes is not None:
+            self._passes.note_saved(frame, request["raw_passes"])
+        save_preview(scene, frame)
+        return True
 
     async def _copy(
         self, sequence: FrameSequence, frame: int, batch: Batch | None, holds: HeldFrames
@@ -286,7 +333,6 @@ class RenderSession:
         self,
         sequence: FrameSequence,
         frame: int,
-        seconds: float,
         batch: Batch | None,
         holds: HeldFrames | None,
     ) -> None:
@@ -294,7 +340,9 @@ class RenderSession:
         if holds is None:
             return
         flush_output()
-        if holds.add_render(frame, seconds):
+        costs = self.costs
+        has_time = batch is None or batch.has_time_for(costs.interruption_s + costs.first_key_s)
+        if holds.add_render(frame, min(sequence.last_frame_s, costs.frame_s), has_time=has_time):
             await self._make_keys(sequence, frame, batch, holds)
         holds.end_render()
 

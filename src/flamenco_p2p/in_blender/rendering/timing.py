@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -11,9 +10,9 @@ from typing import Any, NamedTuple
 import bpy
 
 from ..console import print_lines
+from ..costs import Costs
 from ..handlers import handling
 from ..protocol import lines
-from ..protocol.frames import JumpFacts
 from .earlier_frames import goes_on_from_frame_to_frame
 
 # Cycles reports one of these steps before it finishes a view layer.
@@ -88,13 +87,14 @@ def timing_denoising(scene: Any, *, is_wanted: bool) -> Iterator[None]:
 
 
 class JumpTimer:
-    """Times what the frames that were left out before a frame cost, and prints it after `with`."""
+    """Times what the frames that were left out before a frame cost."""
 
-    def __init__(self, scene: Any) -> None:
+    def __init__(self, scene: Any, costs: Costs) -> None:
         self._scene = scene
+        self._costs = costs
         self._began_s = time.perf_counter()
-        self._evaluating_s = 0.0  # for all of these frames
-        self._facts = JumpFacts(frame_s=0.0, restart_s=0.0, in_frame_s=0.0)
+        self._evaluating_s = 0.0  # of other calls, for all of these frames
+        self._in_frame_s = 0.0
         self._handlers = ExitStack()
 
     def __enter__(self) -> JumpTimer:
@@ -102,25 +102,32 @@ class JumpTimer:
 
     def __exit__(self, *_: object) -> None:
         self._handlers.close()
-        if any(self._facts.values()):
-            print_lines(f"{lines.JUMP}{json.dumps(self._facts)}")
+        if self._in_frame_s:
+            print_lines(f"{lines.FAST_FORWARD}{self._in_frame_s:.6f}")
+
+    @property
+    def frame_s(self) -> float:
+        """The time since the start, without that of the earlier frames."""
+        return time.perf_counter() - self._began_s - self._evaluating_s - self._in_frame_s
 
     def note_fast_forward(self, frames: int, seconds: float) -> None:
         """Note that the picture has evaluated earlier frames before its own."""
-        self._facts["frame_s"] = seconds / frames
-        self._facts["in_frame_s"] = seconds
+        self._costs.left_out_s = seconds / frames
+        self._in_frame_s = seconds
 
     def note_played(self, frames: int, frame_s: float) -> None:
         """Note that other calls have evaluated earlier frames."""
-        self._facts["frame_s"] = frame_s
+        self._costs.left_out_s = frame_s
         self._evaluating_s = frames * frame_s
 
     def time_restart(self) -> None:
         """Time the new call, until it is as far as an open one would have been."""
+        is_ready = False
 
         def note_ready(*_: Any) -> None:
-            seconds = time.perf_counter() - self._began_s - self._evaluating_s
-            self._facts["restart_s"] = self._facts["restart_s"] or max(seconds, 0.0)
+            nonlocal is_ready
+            if not is_ready:
+                is_ready, self._costs.restart_s = True, max(self.frame_s, 0.0)
 
         handlers = bpy.app.handlers
         keeps_scene = goes_on_from_frame_to_frame(self._scene)

@@ -34,7 +34,7 @@ from flamenco_p2p.farm.jobs import Assignment, FrameProgress, Job, PassOrder
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S
-from flamenco_p2p.rules.frames.holds import Lane
+from flamenco_p2p.rules.plan.runs import Lane, Position
 from flamenco_p2p.wire.tasks import TaskUpdate
 
 RESERVED_S: Final = 12.0
@@ -42,15 +42,13 @@ RESERVED_S: Final = 12.0
 REPORT_S: Final = 10.0
 """How long a lost batch waits for its worker to report the finished frames."""
 
-QueuePosition = tuple[int, int]  # (-priority, number): the smallest is given out first
-
 
 class Candidate(NamedTuple):
     """A task that was taken out of the index. `again`: the worker has failed it before."""
 
     job: JobId
     type: str
-    position: QueuePosition
+    position: Position
     again: bool = False
 
     @property

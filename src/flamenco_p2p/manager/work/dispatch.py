@@ -23,7 +23,7 @@ from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.work.claims import Claim, Range, Stage
 from flamenco_p2p.manager.work.comparisons import Comparison, Comparisons
-from flamenco_p2p.manager.work.frame_segments import FrameSegments
+from flamenco_p2p.manager.work.frame_plans import FramePlans
 from flamenco_p2p.manager.work.held_frames import HeldFrames
 from flamenco_p2p.manager.work.images import Images
 from flamenco_p2p.manager.work.lost_attempts import LostAttempts
@@ -68,7 +68,7 @@ class Dispatch(ManagerPart):
     _second_attempts: SecondAttempts
     _comparisons: Comparisons
     _held_frames: HeldFrames
-    _frame_segments: FrameSegments
+    _frame_plans: FramePlans
     _lost: LostAttempts
     _choosing: asyncio.Lock
     # The batch sizes that workers have asked for tell how quick each one is.
@@ -191,9 +191,11 @@ class Dispatch(ManagerPart):
             case Comparison() as comparison:
                 self._comparisons.report(comparison, update)
             case Claim() as lease:
-                self._frame_segments.report(lease, update)
+                has_left_frames = self._frame_plans.report(lease, update)
                 await self._held_frames.report(lease, update)
                 await self._updates.report(lease, update, request)
+                if has_left_frames and not lease.is_beside:  # they come before the next batch
+                    self._claims.withdraw_reserved(worker)
             case None:
                 await self._updates.report_without_lease(worker, task, update, request)
 
@@ -428,8 +430,9 @@ class Dispatch(ManagerPart):
         """Add those of the next tasks to a claim and its assignment that `following` accepts."""
         if size < 2 or first.checkout is None or await self._reads.level() < BATCHES:
             return first
-        queue = self._ready_tasks.queue_of(claim.task.job)
-        taken = await queue.take_following(first.task.no, first.type, size - 1) if queue else []
+        if (queue := self._ready_tasks.queue_of(claim.task.job)) is None:
+            return first
+        taken = await queue.take_following(claim.lane, first.task.no, first.type, size - 1)
         frames: list[int] = []
         try:
             keys = [claim.task, *(one.task for one in taken)]
@@ -437,8 +440,6 @@ class Dispatch(ManagerPart):
             if claim.stage is not Stage.ENDED:
                 frames = following(first.commands, (commands for _, _, commands in tasks))
                 self._claims.add_batch(claim, taken[: len(frames)])
-                if queue:
-                    queue.own_holds(claim)
         finally:
             for one in taken[len(frames) :]:
                 self._ready_tasks.put_back(one)

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 
 from msgspec import UNSET
 
+from flamenco_p2p import clock
 from flamenco_p2p.farm.holds import HoldFinding, HoldOrder, HoldReport
 from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.jobs import Assignment
@@ -19,13 +20,14 @@ from flamenco_p2p.manager.work.claims import Claim, Extra
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.work.task_queue import Queue
 from flamenco_p2p.rules.frames.holds import hold_order
+from flamenco_p2p.rules.plan.runs import Reason
 from flamenco_p2p.wire.tasks import TaskUpdate
 
 
 @dataclass(eq=False)
 class HeldFrames(ManagerPart):
     _ready_tasks: ReadyTasks
-    finished: dict[JobId, int] = field(default_factory=dict)  # see `HoldOwners.count_finished`
+    finished: dict[JobId, int] = field(default_factory=dict)  # see `Holds.count_finished`
 
     def order_for(self, worker: WorkerId, assignment: Assignment) -> HoldOrder | None:
         """Return what a worker may copy. Second attempts and comparisons are always rendered."""
@@ -47,18 +49,20 @@ class HeldFrames(ManagerPart):
         if report.found > holds.known and queue.job.hold_finding is not HoldFinding.DIFFERS:
             holds.learn(report, await self._history.untried_frame_tasks(queue.job))
             for claim in (lease, *self._claims_of(queue)):
-                queue.own_holds(claim)
+                for task in (claim.task, *claim.batch):
+                    copies = holds.copies_for(claim.worker, task.no)
+                    queue.frames.own(claim.lane, Reason.HOLD, copies, clock.steady_s())
+        did_copy = holds.does_copy(lease.worker)
         holds.add_result(lease.worker, lease.task.no, report)
+        if did_copy and not holds.does_copy(lease.worker):  # it would render them all alone
+            queue.frames.forget(Reason.HOLD, worker=lease.worker)
+            self._wake_ups.wake(WORK_AVAILABLE)
 
     async def check(self, _now_ms: int) -> None:
-        """Give others the holds of workers that have left their job."""
-        finished = self.finished = {}
-        for queue in map(self._ready_tasks.queue_of, self._live_state.jobs):
-            if queue is not None and queue.holds.known:
-                finished[queue.job.id] = queue.holds.count_finished()
-                queue.holds.release_idle({claim.lane for claim in self._claims_of(queue)})
-                if queue.release_unowned():
-                    self._wake_ups.wake(WORK_AVAILABLE)
+        queues = filter(None, map(self._ready_tasks.queue_of, self._live_state.jobs))
+        self.finished = {
+            one.job.id: one.holds.count_finished() for one in queues if one.holds.known
+        }
 
     def _claims_of(self, queue: Queue) -> list[Claim]:
         claims = (one for one in self._claims if not isinstance(one, Extra))

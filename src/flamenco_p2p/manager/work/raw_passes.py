@@ -6,6 +6,7 @@ finds the same ones.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from dataclasses import dataclass
 
 from msgspec import UNSET, structs
@@ -21,6 +22,7 @@ from flamenco_p2p.manager.work.task_queue import Queue
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames import raw_passes as rules
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
+from flamenco_p2p.rules.plan.runs import Lane, Position, Reason
 from flamenco_p2p.store.reads.kept import KeptReads
 
 
@@ -54,25 +56,41 @@ class RawPasses(ManagerPart):
         is_retry = claim.chosen is None or claim.chosen.again  # the passes may be the cause
         names, checked = [], []
         tasks = () if is_retry else (assignment.task.no, *(one.task for one in assignment.batch))
+        owners = queue.passes or rules.PassOwners()
         for task in tasks:
-            owned = queue.passes.frame_of(task, claim.worker)
+            owned = owners.frame_of(task, claim.worker)
             if owned is None or not owned.name:
                 continue
             names.append((owned.frame, owned.name))
             plan = spec.check_plan
-            if plan and (queue.passes.is_first_check(task) or owned.frame in plan.finished_again):
+            if plan and (owners.is_first_check(task) or owned.frame in plan.finished_again):
                 checked.append(owned.frame)
         submitted = (spec.shared_files or ()) if names else ()
         return PassOrder(names=tuple(names), submitted=submitted, checked=tuple(checked))
 
     async def find_owners(self, queue: Queue) -> None:
         """Give a queue its owners, before any of its tasks is chosen."""
-        if not queue.knows_owners:
-            queue.passes = rules.PassOwners(await self._owned_tasks(queue.job))
-            queue.knows_owners = True
-            self.await_owners(queue)
+        if queue.passes is not None:
+            return
+        owned = await self._owned_tasks(queue.job)
+        queue.passes = rules.PassOwners({task[1]: frame for task, frame in owned})
+        groups = defaultdict[tuple[WorkerId, Reason], list[Position]](list)
+        for task, frame in owned:
+            groups[frame.worker, Reason.RAW_PASSES if frame.name else Reason.CHECK].append(task)
+        for (worker, reason), tasks in groups.items():
+            queue.frames.own(Lane(worker), reason, tasks, clock.steady_s())
+            if not self._workers.can_work_on(worker, queue.job):
+                queue.frames.dissolve(Lane(worker))
+        self.forget_useless(queue)
 
-    async def _owned_tasks(self, job: Job) -> list[tuple[tuple[int, int], rules.OwnedFrame]]:
+    def forget_useless(self, queue: Queue) -> None:
+        """Give all machines the frames whose passes no longer count."""
+        has_passes = rules.may_finish_again(queue.job) and self._settings.now.raw_passes
+        if queue.passes and queue.job.spec.finish_again and not has_passes:
+            queue.passes = rules.PassOwners()
+            queue.frames.forget(Reason.RAW_PASSES, Reason.CHECK)
+
+    async def _owned_tasks(self, job: Job) -> list[tuple[Position, rules.OwnedFrame]]:
         frames = await self._frames_with_passes(job) | await self._checked_frames(job)
         tasks = await self._history.untried_frame_tasks(job) if frames else ()
         return [(at, frames[some[0]]) for some, at in tasks if len(some) == 1 and some[0] in frames]
@@ -103,18 +121,3 @@ class RawPasses(ManagerPart):
                 if owned and ended_ms <= source.until_ms:
                     frames[frame] = owned._replace(frame=frame)
         return frames
-
-    def await_owners(self, queue: Queue) -> None:
-        """Leave tasks only to owners that can work on them now."""
-        if not queue.passes:
-            return
-        job, state = queue.job, self._live_state
-        has_passes = rules.may_finish_again(job) and self._settings.now.raw_passes
-        is_wanted = has_passes or not job.spec.finish_again  # the owners only have checks then
-        awake = map(state.worker, state.awake_workers() if is_wanted else ())
-        claims = (one for one in self._claims if one.task.job == job.id)
-        queue.passes.await_owners(
-            clock.steady_s(),
-            present={one.id for one in awake if self._workers.takes(one, job)},
-            busy={one.worker for one in claims if one.suspended_ms is None},
-        )

@@ -18,15 +18,17 @@ from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.work.claims import Candidate, Claim, Range
+from flamenco_p2p.manager.work.exclusions import Exclusions
 from flamenco_p2p.manager.work.frame_gates import FrameGates
 from flamenco_p2p.manager.work.images import Images
 from flamenco_p2p.manager.work.raw_passes import RawPasses
 from flamenco_p2p.manager.work.task_queue import Queue
 from flamenco_p2p.manager.workers.availability import CapableWorkers
-from flamenco_p2p.rules.frames.holds import HoldOwners, Lane, has_same_holds
+from flamenco_p2p.rules.frames.holds import Holds, has_same_holds
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.jobs.final_video import can_make
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable
+from flamenco_p2p.rules.plan.runs import Lane, Reason
 from flamenco_p2p.store.reads.farm import RejectionReason
 
 
@@ -58,7 +60,8 @@ class ReadyTasks(ManagerPart):
         queues: Iterable[Queue] = self.queues_for(worker)
         lane = Lane(worker.id, is_beside=job is not None)
         last = self._queues.get(self._last_jobs.get(worker.id, JobId(b"")))
-        if last and last.can_copy(lane):  # another job would close the Blender with the picture
+        # Another job would close the Blender with the picture.
+        if last and await last.can_copy(lane):
             queues = sorted(queues, key=lambda one: one is not last)
         if failed:
             queues = sorted(queues, key=lambda one: one.job.id in failed)
@@ -75,9 +78,9 @@ class ReadyTasks(ManagerPart):
             ]
             await self._raw_passes.find_owners(queue)
             is_doubted = any(queue.doubted.values())
-            chosen = await self._repeated(queue, worker, types) if is_doubted else None
+            chosen = await self._repeated(queue, lane, types) if is_doubted else None
             chosen = chosen or await queue.take(lane, types)
-            chosen = chosen or await self._repeated(queue, worker, types)
+            chosen = chosen or await self._repeated(queue, lane, types)
             if chosen is None or await self._leaves_to_others(worker, queue, chosen):
                 continue
             self._fair_queue.choose(worker.id, chosen.task, queue.job)
@@ -87,7 +90,6 @@ class ReadyTasks(ManagerPart):
             purpose = Range if is_image else Claim
             claim = purpose(worker.id, chosen.task, clock.fresh_attempt_id(), chosen=chosen)
             claim.is_beside, self._last_jobs[worker.id] = lane.is_beside, chosen.job
-            queue.own_holds(claim)
             self._claims.add(claim)
             return claim
         return None
@@ -102,7 +104,7 @@ class ReadyTasks(ManagerPart):
                 is_left = chosen.task.no == FINAL_VIDEO_TASK and not can_make(worker, self._nodes())
         finally:
             if is_left:
-                queue.windows[chosen.type].add(chosen.position)
+                queue.admit(chosen.type, [chosen.position])
         return is_left
 
     async def _update_gates(self, queue: Queue) -> bool:
@@ -114,31 +116,17 @@ class ReadyTasks(ManagerPart):
             queue.try_gates_again(None)
         return True
 
-    async def check_pass_owners(self, _now_ms: int) -> None:
-        """Give others the frames of machines that have raw passes, but do not work on their job."""
-        for queue in self._queues.values():
-            if queue.job.spec.finish_again or queue.job.spec.check_plan:
-                self._raw_passes.await_owners(queue)
-                if queue.release_unowned():
-                    self._wake_ups.wake(WORK_AVAILABLE)
-
     def queue_of(self, job: JobId) -> Queue | None:
         """Return the ready tasks of a job; None if it gets no workers."""
         return self._queues.get(job)
 
-    async def _repeated(
-        self, queue: Queue, worker: Worker, types: Collection[str]
-    ) -> Candidate | None:
+    async def _repeated(self, queue: Queue, lane: Lane, types: Collection[str]) -> Candidate | None:
         """Take out a task that this worker has failed and may try again."""
-        for one in queue.failed_by(worker.id, types):
+        for one in queue.exclusions.failed_by(lane.worker, types):
             found = await self._reads.task(one.task)
-            if (
-                found is not None
-                and await self._workers.may_repeat(worker.id, *found)
-                and not self._claims.is_taken(one.task)
-                and queue.windows[one.type].remove(one.position)
-            ):
-                return one._replace(again=True)
+            may_repeat = found is not None and await self._workers.may_repeat(lane.worker, *found)
+            if may_repeat and (taken := queue.take_failed(lane, one)):
+                return taken
         return None
 
     def queues_for(self, worker: Worker) -> Iterator[Queue]:
@@ -155,7 +143,7 @@ class ReadyTasks(ManagerPart):
         """Return a task that was taken out but not assigned."""
         self._fair_queue.give_up(chosen.task)
         if (queue := self._queues.get(chosen.job)) is not None:
-            queue.windows[chosen.type].add(chosen.position)
+            queue.admit(chosen.type, [chosen.position])
         self._wake_ups.wake(WORK_AVAILABLE)  # workers that asked meanwhile have missed it
 
     async def reject(self, chosen: Candidate, worker: WorkerId) -> RejectionReason:
@@ -169,7 +157,7 @@ class ReadyTasks(ManagerPart):
             else:
                 self._claims.put_back(chosen)  # another term may have begun meanwhile
         if (queue := self.queue_of(chosen.job)) is not None:
-            queue.exclude(chosen, worker, reason)
+            queue.exclusions.exclude(chosen, worker, reason)
         return reason
 
     async def has_variables(self, worker: Worker, chosen: Candidate) -> bool:
@@ -179,7 +167,7 @@ class ReadyTasks(ManagerPart):
         first task of a type is read, as it may name a variable that does not exist.
         """
         queue, this = self.queue_of(chosen.job), (chosen.type, worker.platform)
-        fitting = queue.fitting_types if queue else set()
+        fitting = queue.exclusions.fitting_types if queue else set()
         if this in fitting and not self._settings.variables.has_gaps(worker.platform):
             return True
         found = await self._reads.task(chosen.task)
@@ -190,7 +178,7 @@ class ReadyTasks(ManagerPart):
         variable = f"{{{missing[0]}}}"
         has_others = await self._reads.has_ready_task_without(chosen.job, chosen.type, variable)
         if queue := self.queue_of(chosen.job):
-            queue.pass_over(chosen, worker.id, whole_type=not has_others)
+            queue.exclusions.pass_over(chosen, worker.id, whole_type=not has_others)
         return False
 
     # --- events
@@ -208,7 +196,7 @@ class ReadyTasks(ManagerPart):
             case events.JobChanged(job=job, refresh_tasks=refresh):
                 self._update_job(job)
                 if refresh and (queue := self._queues.get(job.id)) is not None:
-                    queue.clear_exclusions()
+                    queue.exclusions = Exclusions()
             case events.JobRemoved(job=job_id):
                 self._queues.pop(job_id, None)
             case events.TaskChanged(key=key, status=status):
@@ -218,7 +206,7 @@ class ReadyTasks(ManagerPart):
                 self._queues[job_id].add_ready(tasks)
             case events.SettingsChanged():  # variables may have other values
                 for queue in self._queues.values():
-                    queue.clear_exclusions()
+                    queue.exclusions = Exclusions()
             case _:
                 pass
 
@@ -236,8 +224,8 @@ class ReadyTasks(ManagerPart):
         else:
             before, queue.job = queue.job, job
             if queue.holds.known and not has_same_holds(before, job):
-                queue.holds = HoldOwners()
-                queue.release_unowned()
+                queue.holds = Holds()
+                queue.frames.forget(Reason.HOLD)
 
 
 def _begins_anew(before: Job, job: Job) -> bool:

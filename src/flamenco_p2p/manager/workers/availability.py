@@ -59,6 +59,11 @@ class CapableWorkers(ManagerPart):
         good = {one for one in there if not self.probation.streak_of(one).is_long}
         return good or {one for one in there if not self.is_at_fault(one, job, task_type)}
 
+    def can_work_on(self, worker_id: WorkerId, job: Job) -> bool:
+        """Return whether a worker is awake, and takes a job."""
+        state = self._live_state
+        return worker_id in state.awake_workers() and self.takes(state.worker(worker_id), job)
+
     def takes(self, worker: Worker, job: Job) -> bool:
         """Return whether a worker renders for a job's owner now, and can get its files."""
         return self._live_state.renders(worker.id, job) and self.files.can_access_files(job, worker)

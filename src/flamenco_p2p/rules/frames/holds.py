@@ -1,38 +1,29 @@
-"""Decide which frames may be copies, which Blender gets the rest of a hold, and what people read.
+"""Decide which frames may be copies, which tasks show the same picture, and what people read.
 
-Only the Blender that has rendered a frame of a hold has its picture, so it *owns* the other tasks
-of the hold, and its repeats in a loop. This only saves time: each Blender finds out for itself what
-it may copy.
+Only the Blender that has rendered a frame of a hold has its picture, so the other tasks of the hold
+join its run (`rules/plan`). Each Blender finds out for itself what it may copy.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence, Set
+from collections.abc import Iterable, Sequence
 from functools import lru_cache
-from typing import Final, NamedTuple
+from typing import Final
 
 import msgspec
 
 from flamenco_p2p.farm.holds import HoldFinding, HoldOrder, HoldReport, HoldSummary, Spans
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.in_blender.protocol.frames import KEPT_HOLDS
 from flamenco_p2p.rules.frames.frame_grammar import read_ranges
+from flamenco_p2p.rules.plan.runs import Position
 
 JOB_TYPES: Final = ("simple-blender-render", "bake-then-render")  # they render frames of a scene
 _MOST_MISSES: Final = 3
 
-Position = tuple[int, int]  # of a task in the queue; it ends with its number
 _Hold = frozenset[int]  # the pictures of a task, each named by its first frame
-
-
-class Lane(NamedTuple):
-    """A worker's first Blender, or those that render beside it."""
-
-    worker: WorkerId
-    is_beside: bool = False
 
 
 def first_epoch(requeued: int, restarted: int) -> int:
@@ -86,16 +77,14 @@ class _Pictures:
         return self._spans[at][0] if at >= 0 and frame <= self._spans[at][1] else frame
 
 
-class HoldOwners:
-    """The unfinished tasks in the holds of a job, and their owners. `known`: its held frames."""
+class Holds:
+    """The unfinished tasks in the holds of a job. `known`: its held frames."""
 
     def __init__(self) -> None:
         self.known = 0
         self._has_all = False  # held frames, each as a task
         self._hold_of: dict[int, _Hold] = {}  # by task
         self._tasks: dict[_Hold, dict[int, Position]] = {}  # in the order of their frames
-        self._owned: dict[Lane, list[_Hold]] = {}  # the oldest first
-        self._idle: Set[Lane] = set()
         self._rendered: set[tuple[WorkerId, _Hold]] = set()
         self._misses = Counter[WorkerId]()  # needless renders in a row
 
@@ -110,8 +99,9 @@ class HoldOwners:
             if hold := pictures.of(frames):
                 self._hold_of[position[1]] = hold
                 self._tasks.setdefault(hold, {})[position[1]] = position
-        for owned in self._owned.values():  # an earlier frame of a picture may have been found
-            owned[:] = map(pictures.of, owned)
+
+    def __contains__(self, task: int) -> bool:
+        return task in self._hold_of
 
     def remove(self, task: int) -> None:
         if task in self._hold_of:
@@ -122,39 +112,21 @@ class HoldOwners:
         left = sum(len(tasks) - 1 for tasks in self._tasks.values() if tasks)
         return self.known - left if self._has_all else 0
 
-    def tasks_with(self, task: int) -> Iterable[Position]:
-        """Return the tasks of a task's hold."""
-        return self._tasks[self._hold_of[task]].values() if task in self._hold_of else ()
+    def copies_for(self, worker: WorkerId, task: int) -> list[Position]:
+        """Return the tasks of a task's hold, unless the worker would render them all."""
+        if task not in self or not self.does_copy(worker):
+            return []
+        return [*self._tasks[self._hold_of[task]].values()]
 
-    def tasks_of(self, lane: Lane) -> Iterator[Position]:
-        for hold in self._owned.get(lane, ()):
-            yield from self._tasks.get(hold, {}).values()
-
-    def is_owned(self, task: int) -> bool:
-        hold = self._hold_of.get(task)
-        return hold is not None and any(hold in owned for owned in self._owned.values())
-
-    def own(self, lane: Lane, task: int) -> None:
-        """Note that a Blender renders a task."""
-        is_free = task in self._hold_of and not self.is_owned(task)
-        if is_free and self._misses[lane.worker] < _MOST_MISSES:
-            self._owned[lane] = [*self._owned.get(lane, ()), self._hold_of[task]][-KEPT_HOLDS:]
+    def does_copy(self, worker: WorkerId) -> bool:
+        return self._misses[worker] < _MOST_MISSES
 
     def add_result(self, worker: WorkerId, task: int, report: HoldReport) -> None:
-        """Take the holds from a worker that does not copy: it would render them all alone."""
         if report.copied or report.finding is HoldFinding.CHECKED:
             self._misses[worker] = 0
         elif (hold := self._hold_of.get(task)) is not None:
             self._misses[worker] += (worker, hold) in self._rendered
             self._rendered.add((worker, hold))
-        if self._misses[worker] >= _MOST_MISSES:
-            self._owned = {lane: one for lane, one in self._owned.items() if lane.worker != worker}
-
-    def release_idle(self, busy: Set[Lane]) -> None:
-        """Take the holds from Blenders that had no task at the last call either."""
-        for lane in self._idle - busy:
-            self._owned.pop(lane, None)
-        self._idle = self._owned.keys() - busy
 
 
 def rendered_share(job: Job, finished: int) -> float:

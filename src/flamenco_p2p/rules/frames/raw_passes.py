@@ -8,18 +8,17 @@ machine owns the check of a picture that it has made, as another device would ad
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Set
+from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.jobs import FIRST_EPOCH, Job
 from flamenco_p2p.farm.kept import FinishedFrame
 from flamenco_p2p.farm.raw_passes import MOST_PASS_SOURCES, PassSource
-from flamenco_p2p.rules.frames.frame_ranges import format_frames
-from flamenco_p2p.rules.frames.holds import Position
+from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames
 
 JOB_TYPES: Final = ("simple-blender-render",)  # only their frames have keys in later versions
-PATIENCE_S: Final = 3.0  # for an owner that is there, but has no task of the job
 
 
 class OwnedFrame(NamedTuple):
@@ -52,21 +51,25 @@ def may_finish_again(job: Job) -> bool:
     return bool(plan and plan.overrides == job.spec.overrides and job.epoch == FIRST_EPOCH)
 
 
+def count_rendered_instead(job: Job, finished_again: int) -> int:
+    """Return how many frames with raw passes a completed job has rendered, besides its checks."""
+    plan, checks = job.spec.finish_again, job.spec.check_plan
+    if not (plan and may_finish_again(job) and job.status is JobStatus.COMPLETED):
+        return 0
+    planned = sum(len(listed_frames(source.frames)) for source in plan.sources)
+    checked = 1 + len(checks.finished_again) if checks else 0
+    return max(0, planned - checked - finished_again)
+
+
 class PassOwners:
     """The unfinished tasks of a job for which some machine has raw passes, or made a picture."""
 
-    def __init__(self, tasks: Iterable[tuple[Position, OwnedFrame]] = ()) -> None:
-        self._frames: dict[int, OwnedFrame] = {}  # by task
-        self._tasks: dict[WorkerId, dict[int, Position]] = defaultdict(dict)
-        for position, owned in sorted(tasks, key=lambda task: task[1].frame):
-            self._frames[position[1]] = owned
-            self._tasks[owned.worker][position[1]] = position
-        self._seen_s: dict[WorkerId, float] = {}  # when each owner last had a task of the job
-        self._awaited: Set[WorkerId] = frozenset()
+    def __init__(self, frames: Mapping[int, OwnedFrame] | None = None) -> None:
+        self._frames = dict(frames or {})  # by task
         self._first_check: int | None = None  # a task
 
     def __bool__(self) -> bool:
-        return any(self._tasks.values())
+        return bool(self._frames)
 
     def frame_of(self, task: int, worker: WorkerId) -> OwnedFrame | None:
         owned = self._frames.get(task)
@@ -83,21 +86,5 @@ class PassOwners:
         if task == self._first_check:
             self._first_check = None
 
-    def tasks_of(self, worker: WorkerId) -> Iterable[Position]:
-        return self._tasks.get(worker, {}).values()
-
-    def is_owned(self, task: int) -> bool:
-        """Return whether other machines leave a task to its owner."""
-        return task in self._frames and self._frames[task].worker in self._awaited
-
     def remove(self, task: int) -> None:
-        if owned := self._frames.pop(task, None):
-            del self._tasks[owned.worker][task]
-
-    def await_owners(self, now_s: float, *, present: Set[WorkerId], busy: Set[WorkerId]) -> None:
-        """Note which workers could take tasks of the job, and which ones have some."""
-        for worker in self._tasks:
-            if worker in busy or worker not in self._seen_s:
-                self._seen_s[worker] = now_s
-        recent = {one for one, seen_s in self._seen_s.items() if now_s - seen_s < PATIENCE_S}
-        self._awaited = recent & present
+        self._frames.pop(task, None)

@@ -41,6 +41,7 @@ from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import count_noun, end_sentence
 from flamenco_p2p.rules.errors import ADDON_ERRORS, cause_in, needs_new_file, remedy_for, unrepeated
 from flamenco_p2p.rules.frames.kept import kept_notice
+from flamenco_p2p.rules.frames.raw_passes import count_rendered_instead
 from flamenco_p2p.rules.jobs.awaited_transfers import (
     delivered_summary,
     late_results_notice,
@@ -59,7 +60,12 @@ _MAY_REPAIR: Final = (*SCHEDULABLE, JobStatus.FAILED)  # a repair would resume t
 _USUAL: Final = {WorkerCode.OFFLINE, WorkerCode.BUSY, WorkerCode.RUNNING, WorkerCode.FREE}
 _NAMED_IF_IN_USE: Final = {WorkerCode.IN_USE, WorkerCode.OFFLINE, WorkerCode.ASLEEP}
 _QUOTING_PYTHON: Final = (SCRIPT, SCRIPT_TO_RUN, *ADDON_ERRORS)
-_SETTLED: Final = (codes.KEPT, codes.FINISHED_AGAIN, codes.FINAL_VIDEO)  # nothing is left to do
+_SETTLED: Final = (
+    codes.KEPT,
+    codes.FINISHED_AGAIN,
+    codes.RENDERED_INSTEAD,
+    codes.FINAL_VIDEO,
+)  # nothing is left to do
 _WAYS_OUT: Final = {
     Code.HELD_UP: Action(ActionKind.CONTINUE, "Continue anyway"),
     Code.AFTER: Action(ActionKind.START_NOW, "Start now"),
@@ -346,6 +352,9 @@ def _results(facts: JobFacts) -> Iterator[JobNotice]:
         yield shown(kept_notice(kept), Topic.OTHER, Severity.INFO, *offers)
     if facts.finished_again:
         notice = Notice(codes.FINISHED_AGAIN, {"frames": count_noun(facts.finished_again, "frame")})
+        yield shown(notice, Topic.OTHER, Severity.INFO)
+    if rendered := count_rendered_instead(facts.job, facts.finished_again):
+        notice = Notice(codes.RENDERED_INSTEAD, {"frames": count_noun(rendered, "frame")})
         yield shown(notice, Topic.OTHER, Severity.INFO)
     if facts.holds:
         yield shown(said(facts.holds.sentence, codes.HOLDS), Topic.OTHER, Severity.INFO)

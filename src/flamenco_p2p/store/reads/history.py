@@ -24,12 +24,13 @@ from flamenco_p2p.farm.statuses import JobStatus, TaskState
 from flamenco_p2p.farm.verdicts import Verdict
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
 from flamenco_p2p.rules.frames.frame_state import FrameState, earlier_results
-from flamenco_p2p.rules.frames.holds import JOB_TYPES, Position, first_epoch
+from flamenco_p2p.rules.frames.holds import JOB_TYPES, first_epoch
 from flamenco_p2p.rules.jobs.estimates import PHASES, TaskDuration, split_phases
 from flamenco_p2p.rules.jobs.job_summary import task_groups
 from flamenco_p2p.rules.jobs.retry_policy import FailedTry, FailureInARow
 from flamenco_p2p.rules.jobs.status import task_status
 from flamenco_p2p.rules.jobs.waiting_reasons import Dependency, TaskFacts
+from flamenco_p2p.rules.plan.runs import Position
 from flamenco_p2p.rules.queue.shares import HISTORY_S, SLOT_S, Ledger, PastWork, account_of, recount
 from flamenco_p2p.rules.queue.waiting import FrameGate, Unfinished
 from flamenco_p2p.rules.released_sentences import SENTENCES, separate_remarks, stored_completion

@@ -88,10 +88,19 @@ class KeySearch:
 
     def raw_passes(self) -> dict[int, tuple[str, FinishedFrame]]:
         """Return the frames that a machine has raw passes for, each with its job and old frame."""
+        return self._same_renders(lambda one: one.has_raw_passes)
+
+    def lacking_raw_passes(self) -> set[int]:
+        """Return the frames that could be finished again if their raw passes had been saved."""
+        return self._same_renders(lambda _: True).keys() - self._found()
+
+    def _same_renders(
+        self, counts: Callable[[FinishedFrame], bool]
+    ) -> dict[int, tuple[str, FinishedFrame]]:
         versions = self._versions if self._can_finish_again else ()
-        with_passes = {
+        finished = {
             version.source.job_id: {
-                one.frame: one for one in version.finished.frames if one.has_raw_passes
+                one.frame: one for one in version.finished.frames if counts(one)
             }
             for version in versions
         }
@@ -99,13 +108,13 @@ class KeySearch:
             version.source.job_id: {
                 frame: keys.of_render
                 for frame, keys in self._keys_of(version).items()
-                if frame in with_passes[version.source.job_id]
+                if frame in finished[version.source.job_id]
             }
             for version in versions
         }
         own = {frame: keys.of_render for frame, keys in self.keys.items()}
         found = rules.known_pictures(own, earlier, may_move=own)
-        return {frame: (job, with_passes[job][old]) for frame, (job, old) in found.items()}
+        return {frame: (job, finished[job][old]) for frame, (job, old) in found.items()}
 
     def compared_frames(self, job_id: str) -> dict[int, bool]:
         """Return the frames that have a key now and in an earlier job, and whether it is equal."""

@@ -13,6 +13,7 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.in_blender.protocol.frames import (
     END_BATCH,
@@ -71,6 +72,7 @@ class ResidentBlender:
         self.early = EarlyBlender(on_start, on_end)
         self.pid = 0  # of the newest Blender
         self.cost: FrameCost | None = None  # of its last frame
+        self.record: BlenderCosts | None = None  # that came with its last answer
         self.used_bytes = 0  # of memory; 0 while it is closed
         self.room_for_more = 0  # how many more Blenders like it fit into the memory
         self.idle_cores = math.inf
@@ -123,7 +125,7 @@ class ResidentBlender:
             await self._close_idle()
             self._memory = FrameMemory()
             self.warnings_of_file = []
-        self.cost = None
+        self.cost = self.record = None
         blender = (
             self._take()
             or self.early.take(setup)
@@ -143,7 +145,7 @@ class ResidentBlender:
         if status is not None:
             return status
         self._idle, self.cost, self.draws = blender, blender.cost, blender.draws
-        self.card_assists = blender.card_assists
+        self.card_assists, self.record = blender.card_assists, blender.record
         # These outlive the worker's task. The next frame ends the second one, but not the first.
         if self._measuring is None or self._measuring.done():
             self._measuring = asyncio.create_task(self._measure(blender.pid))  # noqa: TID251
@@ -209,6 +211,7 @@ class OpenBlender:
         self.setup = setup
         self.pid = 0
         self.cost: FrameCost | None = None  # of the last frame, except the first: it takes longer
+        self.record: BlenderCosts | None = None
         self.can_reopen = False  # opening its file again would leave nothing of its frames
         self.has_rendered = self.draws = self.card_assists = self.uses_card = False
         self._on_start = on_start
@@ -287,6 +290,7 @@ class OpenBlender:
         else:
             self.cost, self._first_request = None, (took_s, answer.frames)
         self.has_rendered = True
+        self.record = None if answer.costs is None else BlenderCosts(**answer.costs)
         self.can_reopen, self.draws = answer.can_reopen, answer.draws
         self.card_assists = answer.card_assists
         # The driver keeps memory for as long as Blender runs.
@@ -368,11 +372,11 @@ def _cost_per_frame(answer: RenderAnswer, first_s: float, first_frames: int) -> 
     """Return what a frame took, from Blender's answer; None if all frames existed already."""
     if not (frames := answer.frames):
         return None
-    seconds = answer.seconds / frames
+    seconds = answer.frame_s or answer.seconds / frames
     start_s = max(0.0, first_s - first_frames * seconds)
     if answer.needs_earlier_frames:  # a new Blender would evaluate all of them
         start_s = math.inf
-    processor_s = answer.processor_s / frames
+    processor_s = seconds * answer.processor_s / max(answer.seconds, 1e-6)
     return FrameCost(seconds, processor_s, answer.cards, answer.draws, start_s, answer.card_assists)
 
 

@@ -30,7 +30,6 @@ from flamenco_p2p.in_blender.protocol.frames import (
     GAVE_UP_STATUS,
     NO_REQUESTS_STATUS,
     CheckFailure,
-    JumpFacts,
     RenderRequest,
 )
 from flamenco_p2p.in_blender.results.staging import unstaged
@@ -294,6 +293,7 @@ class BlenderRun:
                 raise OpenBlenderFailed("It has ended, so that it saves no wrong frame.")
             self._check_key_pass()
             context.measured(resident.cost)
+            context.costs = resident.record
         return was_started, status
 
     async def _enter_safe_mode(self) -> None:
@@ -386,9 +386,9 @@ class BlenderRun:
             failure = msgspec.json.decode(line.removeprefix(lines.CHECK_FAILED), type=CheckFailure)
             await self._context.log(f"The check of frame {failure['frame']} has failed.")
             await self._report_failed_check(failure["changes"])
-        elif line.startswith(lines.JUMP):
-            jump = msgspec.json.decode(line.removeprefix(lines.JUMP), type=JumpFacts)
-            self._context.stopwatch.add_jump(jump)
+        elif line.startswith(lines.FAST_FORWARD):
+            seconds = msgspec.json.decode(line.removeprefix(lines.FAST_FORWARD), type=float)
+            self._context.stopwatch.leave_out(seconds)
         else:
             return False
         return True

@@ -20,6 +20,7 @@ from flamenco_p2p.farm.devices import OVERRIDABLE, DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import TaskFileProvider, TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
+from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.farm.jobs import FrameProgress, PassOrder
 from flamenco_p2p.farm.notices import Notice, Value, errors, remarks, said
 from flamenco_p2p.farm.raw_passes import PassReport
@@ -124,6 +125,7 @@ class CommandContext:
         self.programs, self.required_blender = setup.programs, setup.required_blender
         self.device_need, self.card = setup.device_need, setup.card
         self.oom_score_adjust, self.measured = setup.oom_score_adjust, setup.measured
+        self.costs: BlenderCosts | None = None  # of the open Blender, after these frames
         self.resident_blender, self.shared_card = setup.slot.resident_blender, setup.shared_card
         self.on_start, self.on_end = setup.slot.add, setup.slot.remove  # with a process id
         self.stopwatch, self.job_id = stopwatch, setup.job_id

@@ -98,6 +98,10 @@ class Batch(Purpose, CommandContext):
     def has_copies(self) -> bool:
         return any(frame.holds.copied for frame in self._finished)
 
+    @property
+    def has_left_frames(self) -> bool:
+        return self.run.programs_have_ended and len(self._finished) <= len(self._task.batch)
+
     async def execute(self) -> CommandFailed | None:
         (command,) = await self._files.prepare(self._task.commands, self.run.report_activity)
         self.folders = self._files.folders
@@ -144,8 +148,9 @@ class Batch(Purpose, CommandContext):
             if frame.task is not None
         ]
         await self._reports.report_files(first.files)
+        costs = None if self.run.was_suspended else self.costs
         await self._reports.completed(
-            first.result(peak_bytes), batch=batch, reads=self.reads, jump=first.stopwatch.jump
+            first.result(peak_bytes), batch=batch, reads=self.reads, costs=costs
         )
         await self.run.previews.until_read()  # the files are deleted next
 

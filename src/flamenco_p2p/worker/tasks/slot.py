@@ -10,8 +10,7 @@ from typing import Literal
 
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.completion import TaskTimes
-from flamenco_p2p.farm.job_reports import JumpCost, Preparation
-from flamenco_p2p.in_blender.protocol.frames import JumpFacts
+from flamenco_p2p.farm.job_reports import Preparation
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
 from flamenco_p2p.worker.process import ProcessRegistry
@@ -78,15 +77,13 @@ class TaskStopwatch:
     `is_complete`: whether all frames are measured. Programs of other job types, and a Blender with
     `--quiet`, may render without saying so. `last_frame_s`: how long the last frame took, with
     saving it. `between_frames_s`: the time before it that Blender's clock leaves out, as of the
-    file's handlers. `preparation`: of that frame, if Blender has told. `jump`: the cost of
-    the last frames that Blender has left out.
+    file's handlers. `preparation`: of that frame, if Blender has told.
     """
 
     def __init__(self, *, is_assigned: bool = True) -> None:
         self.is_complete = True
         self.last_frame_s = self.between_frames_s = self._frame_ended_s = 0.0
         self.preparation: Preparation | None = None
-        self.jump: JumpCost | None = None
         self._first_sample_s: float | None = None
         self._denoising_s = 0.0
         self._assigned_s = steady_s() if is_assigned else math.inf
@@ -161,10 +158,9 @@ class TaskStopwatch:
         self._seconds["rendering"] += rendering_s
         self._seconds["saving"] += saving_s
 
-    def add_jump(self, facts: JumpFacts) -> None:
-        """Note what it has cost to leave out frames before the one that was added last."""
-        self.jump = JumpCost(max(0.0, facts["frame_s"]), max(0.0, facts["restart_s"]))
-        self._seconds["rendering"] = max(0.001, self._seconds["rendering"] - facts["in_frame_s"])
+    def leave_out(self, seconds: float) -> None:
+        """Note that the last frame has spent some of its time on earlier ones."""
+        self._seconds["rendering"] = max(0.001, self._seconds["rendering"] - max(0.0, seconds))
 
     def result(self) -> TaskTimes | None:
         return TaskTimes(**self._seconds) if self.is_complete else None

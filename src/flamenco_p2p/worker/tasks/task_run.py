@@ -85,6 +85,11 @@ class Purpose:
     def has_copies(self) -> bool:
         return self.run.commands.holds.copied > 0
 
+    @property
+    def has_left_frames(self) -> bool:
+        """Whether its programs have ended before the last task of a batch."""
+        return False
+
     async def execute(self) -> CommandFailed | None:
         """Run the programs; return why they have failed, or None. Raises `Refused`."""
         return await self.run.commands.execute(await self.run.prepare(self.run.task.commands))
@@ -117,7 +122,7 @@ class Purpose:
             raw_passes=commands.raw_passes,
             opened=() if commands.skipped_frames else commands.opened,  # another Blender made those
             preparation=run.stopwatch.preparation,
-            jump=run.stopwatch.jump,
+            costs=None if run.was_suspended else commands.costs,
         )
 
     async def report_failure(self, why: CommandFailed) -> None:

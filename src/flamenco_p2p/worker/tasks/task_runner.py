@@ -144,6 +144,8 @@ class TaskRunner:
         if self.frames_at_once.watches_card:
             self._watches_card.set()
         if run.slot is self.slot:
+            if run.purpose.has_left_frames:  # Blender would have to go back for them
+                self.drop_reserved()
             if reserved := self._reserved():
                 reserved.has_turn.set()
             self._post(state_machine.ProgramsEnded(run.task.uuid))
@@ -241,9 +243,10 @@ class TaskRunner:
         self.drop_reserved()
         is_copied = task.checkout is not None and self._options.file_provider is not None
         only_renders = all(one.name == "blender-render" for one in task.commands)
-        if is_copied and only_renders and self._present is not None:
+        before = self._present
+        if is_copied and only_renders and before and not before.purpose.has_left_frames:
             run = self._new_run(ReservedRun, task, self.slot)
-            self._hold(run, self._group.create_task(self._run_reserved(run, self._present)))
+            self._hold(run, self._group.create_task(self._run_reserved(run, before)))
 
     async def _run_reserved(self, run: ReservedRun, before: TaskRun) -> bool:
         if before.programs_have_ended:

@@ -113,7 +113,7 @@ async def test_a_frame_of_the_processor_tells_whether_a_card_has_assisted(
     machine.save(edits, renderer)
     for frame in (1, 2):
         await machine.render(frame)
-    cost = machine.context.costs[-1]
+    cost = machine.context.measurements[-1]
     assert (cost.cards, cost.draws, cost.card_assists) == (0, False, assists)
 
 

@@ -534,7 +534,7 @@ async def test_blender_tells_what_a_further_one_would_cost(
     file = scenes / name / "scene.blend"
     for frame in (1, 2):
         await run_command("blender-render", render(file, tmp_path, frame), context)
-    cost = context.costs[-1]
+    cost = context.measurements[-1]
     assert (cost.draws, math.isinf(cost.start_s)) == (False, needs_earlier)
 
 

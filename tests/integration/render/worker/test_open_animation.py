@@ -119,7 +119,8 @@ async def test_frames_in_a_row_cost_what_they_cost_blender_alone(shot: Shot, par
     assert 0 < shot.count(EVALUATED) <= evaluations + 2
     assert len(shot.context.started) == 1
     assert not shot.count("Evaluating") + shot.count("bpy.app.handlers")
-    assert shot.context.stopwatch.jump is None
+    assert shot.context.costs.left_out_s == shot.context.costs.restart_s == 0
+    assert shot.context.costs.frame_s > 0
 
 
 @pytest.mark.parametrize("parts", ["heavy", "heavy cycles persistent", "script"])
@@ -239,15 +240,16 @@ def test_earlier_frames_of_a_scene_with_freestyle_do_not_crash(program: BlenderP
 async def test_a_simulated_jump_is_timed_apart_from_its_frame(shot: Shot) -> None:
     shot.make("sparks")
     await shot.render([1, 12])
-    assert shot.context.stopwatch.jump.frame_s > 0 == shot.context.stopwatch.jump.restart_s
+    assert shot.context.costs.left_out_s > 0 == shot.context.costs.restart_s
+    assert shot.context.costs.frame_s == 0  # none was steady
     await shot.render([13])
-    assert shot.context.stopwatch.jump is None
+    assert shot.context.costs.frame_s > 0
 
 
 async def test_a_jump_that_needs_a_new_call_is_timed(shot: Shot) -> None:
     shot.make("cycles sparks")
     await shot.render([1, 5])
-    assert min(shot.context.stopwatch.jump.frame_s, shot.context.stopwatch.jump.restart_s) > 0
+    assert min(shot.context.costs.left_out_s, shot.context.costs.restart_s) > 0
 
 
 async def test_a_blender_that_is_killed_in_its_animation_loses_no_frame(shot: Shot) -> None:

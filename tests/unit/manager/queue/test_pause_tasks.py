@@ -8,7 +8,7 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code, JobState
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
-from flamenco_p2p.manager.work.task_queue import WINDOW
+from flamenco_p2p.manager.work.task_window import WINDOW
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.notices import TEST_FRAMES_READY
 

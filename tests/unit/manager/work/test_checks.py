@@ -12,6 +12,7 @@ from flamenco_p2p.farm.jobs import FinishAgain
 from flamenco_p2p.farm.raw_passes import PassReport, PassSource
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.rules.frames.checks import failure_notice
+from flamenco_p2p.rules.plan.runs import PATIENCE_S
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import Task
 from tests.unit.manager.work.test_reservations import CHECKOUT, HOME
@@ -78,6 +79,24 @@ async def test_the_first_frame_with_raw_passes_and_the_planned_ones_are_checked(
     assert checked == [2, 3]
 
 
+async def test_nothing_is_left_to_a_machine_that_is_away(farm, rendered):
+    earlier, anna, berta = rendered
+    await farm.manager.worker_sessions.sign_off(anna, clock.fresh_request_id())
+    await new_look(farm, earlier, CheckPlan())
+    assert [task.no for task in await farm.does_all(berta)] == [2, 4, 1, 3]
+
+
+async def test_a_machine_that_takes_no_task_loses_its_frames_until_it_returns(farm, rendered, wait):
+    earlier, anna, berta = rendered
+    await new_look(farm, earlier, CheckPlan())
+    assert [task.no for task in await farm.does_all(berta)] == [2, 4]
+    wait(round(PATIENCE_S))
+    await farm.manager.frame_plans.check(0)
+    assert (await farm.gets(berta)).no == 1
+    task, order = await next_order(farm, anna)
+    assert (task.no, len(order.names)) == (3, 1)
+
+
 async def test_another_frame_is_checked_if_the_first_one_fails(farm, rendered):
     earlier, anna, berta = rendered
     await new_look(farm, earlier, CheckPlan())
@@ -98,7 +117,7 @@ async def test_a_failed_check_ends_the_use_of_raw_passes_on_all_machines(farm, r
     finished, _ = await next_order(farm, berta)
     await completes(farm, anna, check, notices=(failure_notice([]),))
     await completes(farm, berta, finished, raw_passes=passes_of(finished, finished_again=1))
-    await farm.manager.ready_tasks.check_pass_owners(clock.now_ms())
+    await farm.manager.frame_plans.check(clock.now_ms())
     orders = {}
     for _ in range(3):
         task, order = await next_order(farm, berta)

@@ -14,7 +14,8 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.holds import HoldFinding, HoldOrder, HoldReport
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.rules.frames.holds import HoldOwners, Lane, rendered_share
+from flamenco_p2p.rules.frames.holds import Holds, rendered_share
+from flamenco_p2p.rules.plan.runs import PATIENCE_S
 from flamenco_p2p.store.reads.history import TaskHistory
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
@@ -31,7 +32,7 @@ COPY = HoldReport(copied=1, saved_s=5700)
 @pytest.fixture
 async def workers(farm: SmallFarm, monkeypatch: pytest.MonkeyPatch) -> tuple[WorkerId, WorkerId]:
     """Their job has every fourth frame first."""
-    monkeypatch.setattr("flamenco_p2p.manager.work.task_queue.WINDOW", 5)
+    monkeypatch.setattr("flamenco_p2p.manager.work.task_window.WINDOW", 5)
     farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
     farm.manager.workers.files.check_nodes(clock.steady_s())
     tasks = (
@@ -80,13 +81,11 @@ async def test_the_repeats_of_a_loop_go_to_the_machine_with_their_picture(
     assert attempt.completion.holds == HoldReport(found=18)  # as older members store it
 
 
-def test_chunks_with_the_same_pictures_keep_their_owner_when_more_is_found() -> None:
-    owners, anna = HoldOwners(), Lane(WorkerId(b"anna"))
+def test_chunks_with_the_same_pictures_are_one_hold() -> None:
+    holds = Holds()
     chunks = [([*range(first, first + 3)], (0, first)) for first in range(1, FRAMES, 3)]
-    owners.learn(HoldReport(found=3, repeats=((13, 7), (14, 8), (15, 9))), chunks)
-    owners.own(anna, 7)
-    owners.learn(LOOP, chunks)
-    assert [no for _, no in owners.tasks_of(anna)] == [1, 7, 13, 19]
+    holds.learn(LOOP, chunks)
+    assert [no for _, no in holds.copies_for(WorkerId(b"anna"), 7)] == [1, 7, 13, 19]
 
 
 async def test_each_blender_of_a_machine_and_each_batch_gets_whole_holds(
@@ -125,17 +124,18 @@ async def test_a_hold_is_finished_before_a_more_urgent_job(farm: SmallFarm, work
 
 @pytest.mark.parametrize("renders", [False, True], ids=["leaves", "never copies"])
 async def test_others_get_a_hold_that_its_owner_does_not_copy(
-    farm: SmallFarm, workers, *, renders: bool
+    farm: SmallFarm, workers, wait, *, renders: bool
 ) -> None:
     anna, berta = workers
     await does(farm, anna, STILL)
-    await farm.manager.held_frames.check(0)
+    await farm.manager.frame_plans.check(0)
     assert await farm.gets(berta) is None
     if renders:
         for _ in range(3):
             await does(farm, anna)
         await farm.gets(anna)
-    await farm.manager.held_frames.check(0)
+    wait(round(PATIENCE_S))
+    await farm.manager.frame_plans.check(0)
     assert await farm.gets(berta) is not None
 
 

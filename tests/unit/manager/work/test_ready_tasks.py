@@ -17,7 +17,7 @@ from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.farm.statuses import DesiredState, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender
-from flamenco_p2p.manager.work import task_queue
+from flamenco_p2p.manager.work import task_window
 from flamenco_p2p.store.reads.farm import FarmReads
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once, small_farm
 
@@ -308,9 +308,9 @@ async def test_a_choice_that_fails_half_way_loses_no_task(tmp_path: Path) -> Non
 async def test_many_tasks_that_become_ready_at_once_are_loaded_a_window_at_a_time(
     farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(task_queue, "WINDOW", 4)
+    monkeypatch.setattr(task_window, "WINDOW", 4)
     job = await farm.job(Task(), Task(priority=10), *[Task(after=[1])] * 20)
     worker = await farm.worker()
     await farm.completes(worker, await farm.gets(worker))
-    assert sum(map(len, farm.manager.ready_tasks.queue_of(job).windows.values())) <= 4
+    assert sum(map(len, farm.manager.ready_tasks.queue_of(job).runs.values())) <= 4
     assert [task.no for task in await farm.does_all(worker)] == [*range(3, 23), 2]

@@ -1,31 +1,18 @@
-"""A frame's task goes to the machine with its raw passes, but never waits long for it."""
+"""Which machine has the raw passes of a frame, and from which job they are."""
 
 from flamenco_p2p.farm.kept import FinishedFrame
 from flamenco_p2p.farm.raw_passes import MOST_PASS_SOURCES, PassSource
-from flamenco_p2p.rules.frames.raw_passes import PATIENCE_S, OwnedFrame, PassOwners, pass_sources
+from flamenco_p2p.rules.frames.raw_passes import OwnedFrame, PassOwners, pass_sources
 
 ANNA, BERT = b"anna", b"bert"
 
 
 def owners():
-    return PassOwners([((0, 1), OwnedFrame(ANNA, 1, "a")), ((0, 2), OwnedFrame(BERT, 2, "b"))])
+    return PassOwners({1: OwnedFrame(ANNA, 1, "a"), 2: OwnedFrame(BERT, 2, "b")})
 
 
 def test_only_the_owner_is_told_the_name_of_the_passes():
     assert [owners().frame_of(1, one) for one in (ANNA, BERT)] == [OwnedFrame(ANNA, 1, "a"), None]
-
-
-def test_nothing_is_left_to_a_machine_that_is_away():
-    passes = owners()
-    passes.await_owners(0, present={ANNA}, busy=set())
-    assert (passes.is_owned(1), passes.is_owned(2)) == (True, False)
-
-
-def test_a_machine_that_takes_no_task_of_the_job_loses_its_frames():
-    passes = owners()
-    passes.await_owners(0, present={ANNA, BERT}, busy=set())
-    passes.await_owners(PATIENCE_S, present={ANNA, BERT}, busy={BERT})
-    assert (passes.is_owned(1), passes.is_owned(2)) == (False, True)
 
 
 def earlier(frame):

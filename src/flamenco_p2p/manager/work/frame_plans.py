@@ -1,0 +1,68 @@
+"""Tells the plans of jobs what workers report, and who is still at work; see `rules/plan`.
+
+Plans are only in memory. A new manager gives out frames in order until it has reports.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import dataclass
+from functools import partial
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.completion import TaskTimes
+from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.farm.job_reports import BlenderCosts
+from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.manager.context import ManagerPart
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE
+from flamenco_p2p.manager.work.claims import Claim, Extra, Range, Stage
+from flamenco_p2p.manager.work.raw_passes import RawPasses
+from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
+from flamenco_p2p.manager.workers.availability import CapableWorkers
+from flamenco_p2p.rules.plan.runs import Lane
+from flamenco_p2p.wire.tasks import TaskUpdate
+
+
+@dataclass(eq=False)
+class FramePlans(ManagerPart):
+    _workers: CapableWorkers
+    _ready_tasks: ReadyTasks
+    _raw_passes: RawPasses
+
+    def report(self, lease: Claim, update: TaskUpdate) -> bool:
+        """Learn from a report; return whether its batch has ended before its last frame."""
+        queue = self._ready_tasks.queue_of(lease.task.job)
+        is_result = update.task_status is TaskStatus.COMPLETED and not isinstance(lease, Range)
+        if queue is None or not is_result:
+            return False
+        runs, now_s = queue.frames, clock.steady_s()
+        if update.times or update.costs:
+            times, frames = update.times or TaskTimes(), max(1, lease.steps_total)
+            runs.add_report(lease.lane, _costs_of(update), times, frames, now_s)
+        reported = {one.task for one in update.batch}
+        left = [one.position for key, one in lease.batch.items() if key.no not in reported]
+        runs.keep(lease.lane, left, now_s)
+        return bool(left)
+
+    async def check(self, _now_ms: int) -> None:
+        """Let idle workers ask again: a run may have lost its Blender, or that may be slow."""
+        at_work = defaultdict[JobId, dict[Lane, set[int]]](dict)
+        for claim in self._claims:
+            is_working = claim.stage is not Stage.LOST and claim.suspended_ms is None
+            if is_working and not isinstance(claim, Extra):
+                tasks = at_work[claim.task.job].setdefault(claim.lane, set())
+                tasks.update(one.no for one in (claim.task, *claim.batch))
+        for queue in filter(None, map(self._ready_tasks.queue_of, self._live_state.jobs)):
+            if any(queue.frames.by_lane.values()):
+                self._wake_ups.wake(WORK_AVAILABLE)
+            self._raw_passes.forget_useless(queue)
+            can_work = partial(self._workers.can_work_on, job=queue.job)
+            queue.frames.follow(clock.steady_s(), at_work[queue.job.id], can_work)
+
+
+def _costs_of(update: TaskUpdate) -> BlenderCosts:
+    """Workers of 0.4.0 report only the cost of a jump."""
+    if update.jump:
+        return BlenderCosts(left_out_s=update.jump.frame_s, restart_s=update.jump.restart_s)
+    return update.costs or BlenderCosts()

@@ -1,0 +1,84 @@
+"""Choose the next task of one job for one Blender."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from typing import NamedTuple
+
+from flamenco_p2p.rules.plan.runs import Choice, Lane, Position, Run, Runs, Tasks
+from flamenco_p2p.rules.plan.takeover import far_end_for
+
+
+class Wishes(NamedTuple):
+    """What counts more than costs. Priorities are part of each task's position.
+
+    Tasks that wait for a gate or for approval are not among the waiting ones.
+    """
+
+    tests: Sequence[Position] = ()  # the job only pauses after them
+    # While no task has succeeded: failed ones, of which one must fail again to blame the scene.
+    doubted: Collection[int] | None = None
+
+
+def choose(runs: Runs, lane: Lane, wishes: Wishes, now_s: float) -> Choice | None:
+    """Return the first of these that there is. None: the others end before it could help."""
+    own = runs.by_lane[lane]
+    return (
+        _test_frame(runs, own, wishes.tests)
+        or _first_of(own.reused, own.reused, own)  # its pictures and raw passes
+        or _proof_of_doubt(runs.pool, own, wishes.doubted)
+        or _next_to_render(runs, own, own.last)
+        or far_end_for(runs, lane, now_s)
+    )
+
+
+def choose_following(runs: Runs, lane: Lane, after: int) -> Choice | None:
+    """Return the task that a Blender gets next anyway, if it can join a batch after another one."""
+    own = runs.by_lane[lane]
+    choice = _first_of(own.reused, own.reused, own) or _next_to_render(runs, own, after)
+    if choice is None or choice.task[1] <= after:
+        return None
+    return None if runs.are_turns_costly and choice.task[1] > after + 1 else choice
+
+
+def _test_frame(runs: Runs, own: Run, tests: Sequence[Position]) -> Choice | None:
+    for task in tests:
+        for source in (runs.pool, *own.parts):
+            if task in source and task[1] not in own.barred:
+                return Choice(task, source, is_asked_for=True)
+    return None
+
+
+def _proof_of_doubt(pool: Tasks, own: Run, doubted: Collection[int] | None) -> Choice | None:
+    """Return a doubted task, or else the last: early frames may fail for reasons of their own."""
+    if doubted is None or (choice := _first_of(pool, pool, own)) is None:
+        return None
+    if choice.task[1] not in doubted:
+        choice = _first_of(pool, reversed(pool.ordered), own) or choice
+    return choice._replace(is_asked_for=True)
+
+
+def _next_to_render(runs: Runs, own: Run, last: int) -> Choice | None:
+    """Return the first task of its run or the pool. If going back is costly, those ahead lead."""
+    if not runs.is_going_back_costly(own):
+        last = 0
+
+    def order(choice: Choice) -> tuple[int, bool, int]:
+        priority, no = choice.task
+        return priority, no <= last, no
+
+    heads = []
+    for source in filter(None, (own.checks, own.row, runs.pool)):
+        tasks = source.ordered
+        ahead = range(source.index((tasks[0][0], last + 1)), len(tasks))
+        heads.append(_first_of(source, tasks, own))
+        heads.append(_first_of(source, map(tasks.__getitem__, ahead), own))
+    choice = min(filter(None, heads), key=order, default=None)
+    if choice and choice.source is runs.pool and runs.are_turns_costly:
+        return choice._replace(length=runs.pool.count_in_row(choice.task))
+    return choice
+
+
+def _first_of(source: Tasks, tasks: Iterable[Position], own: Run) -> Choice | None:
+    task = next((one for one in tasks if one[1] not in own.barred), None)
+    return None if task is None else Choice(task, source)

@@ -1,0 +1,342 @@
+"""The waiting tasks of a job: those that cost one Blender less are its *run*, the rest the *pool*.
+
+Holds, raw passes and frames in a row differ only in why a task costs less.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, insort
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from operator import itemgetter
+from typing import Final, NamedTuple
+
+from flamenco_p2p.farm.completion import TaskTimes
+from flamenco_p2p.farm.ids import WorkerId
+from flamenco_p2p.farm.job_reports import BlenderCosts
+from flamenco_p2p.rules.plan.pace import NOTICEABLE_S, UNKNOWN_PACE, Pace, measured_pace
+
+PATIENCE_S: Final = 3.0  # for a Blender that has a run, but takes no task of it
+_FEW: Final = 50  # tasks, which are quicker to remove one by one
+
+Position = tuple[int, int]  # of a task in the queue: (-priority, number)
+
+
+class Lane(NamedTuple):
+    """A worker's first Blender, or those that render beside it."""
+
+    worker: WorkerId
+    is_beside: bool = False
+
+
+class Reason(Enum):
+    """Why a task belongs to one Blender."""
+
+    HOLD = auto()  # it has the picture
+    RAW_PASSES = auto()  # its machine has them
+    CHECK = auto()  # it has made the earlier picture, and another device would add its own noise
+    ROW = auto()  # the task follows its last one
+
+
+class Tasks:
+    """Tasks in the order of the queue, or of their numbers."""
+
+    def __init__(self, *, by_number: bool = False) -> None:
+        self._key: Callable[[Position], tuple[int, int]] = (
+            itemgetter(1, 0) if by_number else itemgetter(0, 1)
+        )
+        self.ordered: list[Position] = []
+
+    def __len__(self) -> int:
+        return len(self.ordered)
+
+    def __iter__(self) -> Iterator[Position]:
+        return iter(self.ordered)
+
+    def __contains__(self, task: Position) -> bool:
+        at = self.index(task)
+        return self.ordered[at : at + 1] == [task]
+
+    def index(self, task: Position) -> int:
+        """Return where a task is, or would be."""
+        return bisect_left(self.ordered, self._key(task), key=self._key)
+
+    def count_in_row(self, task: Position) -> int:
+        """Return how many tasks follow each other without a gap, from this one on."""
+        at, (priority, no) = self.index(task), task
+
+        def is_after_gap(count: int) -> bool:
+            return self.ordered[at + count] != (priority, no + count)
+
+        return bisect_left(range(len(self) - at), True, key=is_after_gap)
+
+    def add(self, tasks: Collection[Position]) -> None:
+        if len(tasks) > _FEW:
+            self.ordered = sorted({*self.ordered, *tasks}, key=self._key)
+            return
+        for task in tasks:
+            if task not in self:
+                insort(self.ordered, task, key=self._key)
+
+    def cut(self, first: Position, count: int = 1) -> list[Position]:
+        """Take out some tasks, from one on."""
+        at = self.index(first)
+        taken = self.ordered[at : at + count]
+        del self.ordered[at : at + count]
+        return taken
+
+    def take_out(self, tasks: Collection[Position]) -> list[Position]:
+        """Take out those of some tasks that are here."""
+        if len(tasks) <= _FEW:
+            return [self.cut(task)[0] for task in tasks if task in self]
+        wanted = {*tasks}
+        taken = [task for task in self.ordered if task in wanted]
+        self.ordered = [task for task in self.ordered if task not in wanted]
+        return taken
+
+
+class _Given(NamedTuple):
+    seconds: float  # as expected
+    is_rendered: bool
+
+
+@dataclass(eq=False)
+class Run:
+    """One Blender's waiting tasks, and where it is."""
+
+    seen_s: float  # when it last had a task, or asked without having a run
+    reused: Tasks = field(default_factory=lambda: Tasks(by_number=True))  # it need not render them
+    checks: Tasks = field(default_factory=Tasks)
+    row: Tasks = field(default_factory=Tasks)
+    pace: Pace = UNKNOWN_PACE
+    is_present: bool = True
+    barred: Collection[int] = ()  # its worker has failed them, or cannot run them
+    given: dict[int, _Given] = field(default_factory=dict)  # its unfinished tasks, in their order
+    given_since_s: float = 0.0
+    finished: int = 0  # the last task that it has rendered
+
+    def __bool__(self) -> bool:
+        return any(self.parts)
+
+    @property
+    def parts(self) -> tuple[Tasks, Tasks, Tasks]:
+        return self.reused, self.checks, self.row
+
+    def part_for(self, reason: Reason) -> Tasks:
+        return {Reason.ROW: self.row, Reason.CHECK: self.checks}.get(reason, self.reused)
+
+    @property
+    def last(self) -> int:
+        """The task at which its animation stands after the given ones; 0 if it has none."""
+        rendered = (no for no in reversed(self.given) if self.given[no].is_rendered)
+        return next(rendered, self.finished)
+
+    def delay_s(self, now_s: float) -> float:
+        """Return how long the given tasks will still take: if they are late, as long again."""
+        expected_s = sum(one.seconds for one in self.given.values())
+        return abs(self.given_since_s + expected_s - now_s) if self.given else 0.0
+
+
+class Choice(NamedTuple):
+    """A task in `source`. `length`: with those after it, which become the Blender's run."""
+
+    task: Position
+    source: Tasks
+    length: int = 1
+    is_asked_for: bool = False  # people wait for this very task
+
+
+class _Owner(NamedTuple):
+    lane: Lane
+    reason: Reason
+    task: Position
+
+
+class Runs:
+    """The waiting tasks of one type in one job. `are_turns_costly`: see `Pace`."""
+
+    def __init__(self) -> None:
+        self.pool = Tasks()
+        self.by_lane: dict[Lane, Run] = {}
+        self.are_turns_costly = False
+        self._newest_pace = UNKNOWN_PACE
+        self._owners: dict[int, _Owner] = {}  # also of tasks that are not waiting now
+        self._given_to: dict[int, Run] = {}
+
+    def __len__(self) -> int:
+        return len(self.pool) + sum(
+            len(part) for run in self.by_lane.values() for part in run.parts
+        )
+
+    def pace_of(self, run: Run) -> Pace | None:
+        """Return a Blender's pace, completed by the newest; None while no Blender has rendered."""
+        return run.pace.completed_by(self._newest_pace).usable()
+
+    def is_going_back_costly(self, run: Run) -> bool:
+        pace = self.pace_of(run)
+        return self.are_turns_costly or (pace is not None and pace.back_s >= NOTICEABLE_S)
+
+    def reason_for(self, task: Position) -> Reason | None:
+        owner = self._owners.get(task[1])
+        return None if owner is None else owner.reason
+
+    # --- tasks come and go
+
+    def add(self, tasks: Iterable[Position]) -> None:
+        """Add waiting tasks, each to the run of its owner if that is there."""
+        places: dict[Tasks, list[Position]] = {}
+        for task in tasks:
+            self.end_attempt(task[1])
+            owner = self._owners.get(task[1])
+            is_awaited = owner is not None and self.by_lane[owner.lane].is_present
+            place = (
+                self.by_lane[owner.lane].part_for(owner.reason) if owner and is_awaited else None
+            )
+            places.setdefault(self.pool if place is None else place, []).append(task)
+        for place, some in places.items():
+            place.add(some)
+
+    def clear(self) -> None:
+        """Forget which tasks wait, but not their owners."""
+        for part in (self.pool, *(part for run in self.by_lane.values() for part in run.parts)):
+            part.ordered.clear()
+
+    def give(
+        self, lane: Lane, choice: Choice, now_s: float, hold: Sequence[Position] = ()
+    ) -> Position:
+        """Take out a chosen task, and return it, or the first one of its `hold`.
+
+        The frames of a batch must ascend, so a Blender enters a hold at its beginning.
+        """
+        run, task = self.by_lane[lane], choice.task
+        is_rendered = choice.source is not run.reused
+        if is_rendered and choice.source is not run.checks:
+            run.row.add(taken := choice.source.cut(task, choice.length))
+            for one in taken:
+                self._owners.pop(one[1], None)
+            held = self.own(lane, Reason.HOLD, hold, now_s)
+            task = task if choice.is_asked_for else min((task, *held), key=itemgetter(1))
+        for part in run.parts:
+            part.take_out([task])
+        seconds = 0.0
+        if pace := self.pace_of(run):
+            rendering_s = pace.seconds_to(task[1], run.last) + pace.task_s
+            seconds = rendering_s if is_rendered else pace.reused_s
+        if not run.given:
+            run.given_since_s = now_s
+        self.end_attempt(task[1])
+        run.given[task[1]], run.seen_s = _Given(seconds, is_rendered), now_s
+        self._given_to[task[1]] = run
+        return task
+
+    def end_attempt(self, no: int) -> None:
+        """Note that a task is no longer with the Blender that was given it."""
+        if (run := self._given_to.pop(no, None)) is not None:
+            del run.given[no]
+
+    def complete(self, no: int, now_s: float) -> None:
+        if (run := self._given_to.get(no)) is not None:
+            run.given_since_s = now_s
+            run.finished = no if run.given[no].is_rendered else run.finished
+        self.end_attempt(no)
+
+    # --- owners
+
+    def own(
+        self, lane: Lane, reason: Reason, tasks: Collection[Position], now_s: float
+    ) -> list[Position]:
+        """Give a Blender tasks that have no owner yet; return those that were waiting."""
+        run = self._run_of(lane, now_s)
+        free = [task for task in tasks if task[1] not in self._owners]
+        self._owners |= {task[1]: _Owner(lane, reason, task) for task in free}
+        self.add(waiting := self.pool.take_out(free) + run.row.take_out(free))
+        return waiting
+
+    def keep(self, lane: Lane, tasks: Collection[Position], now_s: float) -> None:
+        """Leave a Blender what its batch has not reached, unless others can go back for it."""
+        if self.is_going_back_costly(self._run_of(lane, now_s)):
+            self.own(lane, Reason.ROW, tasks, now_s)
+
+    def disown(self, no: int) -> None:
+        self._owners.pop(no, None)
+
+    def forget(self, *reasons: Reason, worker: WorkerId | None = None) -> None:
+        """Return the tasks to the pool that are owned for some reasons, by one worker or by any."""
+        for lane, run in self.by_lane.items():
+            if worker in (None, lane.worker):
+                tasks = self._owned_by(lane, reasons)
+                for task in tasks:
+                    self.disown(task[1])
+                self.pool.add([one for part in run.parts for one in part.take_out(tasks)])
+
+    def _owned_by(self, lane: Lane, reasons: Collection[Reason]) -> list[Position]:
+        owners = self._owners.values()
+        return [one.task for one in owners if one.lane == lane and one.reason in reasons]
+
+    # --- Blenders come and go
+
+    def meet(self, lane: Lane, now_s: float, barred: Collection[int]) -> None:
+        """Bring the runs up to date for a Blender that asks."""
+        run = self._run_of(lane, now_s)
+        run.barred = barred
+        if barred:
+            self.pool.add(run.row.take_out([task for task in run.row if task[1] in barred]))
+        if not run:
+            run.seen_s = now_s
+        if not run.is_present:
+            run.is_present = True
+            owned = self._owned_by(lane, {*Reason})
+            self.add(self.pool.take_out([task for task in owned if task[1] not in barred]))
+        if self.are_turns_costly:
+            for other in self.by_lane.values():
+                self._continue_row(other)
+
+    def _continue_row(self, run: Run) -> None:
+        end = run.row.ordered[-1][1] if run.row else run.last
+        if self.pool and run.is_present and end and end + 1 not in run.barred:
+            following = self.pool.ordered[0][0], end + 1
+            if count := self.pool.count_in_row(following):
+                run.row.add(self.pool.cut(following, count))
+
+    def _run_of(self, lane: Lane, now_s: float) -> Run:
+        if lane not in self.by_lane:
+            self.by_lane[lane] = Run(now_s)
+        return self.by_lane[lane]
+
+    def add_report(
+        self, lane: Lane, costs: BlenderCosts, times: TaskTimes, frames: int, now_s: float
+    ) -> None:
+        """Learn from a completed task of some `frames`."""
+        known = self._run_of(lane, now_s).pace
+        self.set_pace(lane, measured_pace(known, costs, times, frames=frames), now_s)
+
+    def set_pace(self, lane: Lane, pace: Pace, now_s: float) -> None:
+        self._run_of(lane, now_s).pace = pace
+        self._newest_pace = pace.completed_by(self._newest_pace)
+        if usable := self._newest_pace.usable():
+            self.are_turns_costly |= usable.are_turns_costly(len(self.by_lane))
+
+    def follow(
+        self, now_s: float, at_work: Mapping[Lane, Set[int]], can_work: Callable[[WorkerId], bool]
+    ) -> None:
+        """Note which tasks the Blenders have now; dissolve the runs of those that have left."""
+        for lane, run in self.by_lane.items():
+            for no in run.given.keys() - at_work.get(lane, ()):
+                self.end_attempt(no)
+            if lane in at_work:
+                run.seen_s = now_s
+            if run.is_present and (
+                now_s - run.seen_s >= PATIENCE_S or (run and not can_work(lane.worker))
+            ):
+                self.dissolve(lane)
+
+    def dissolve(self, lane: Lane) -> None:
+        """Put a run into the pool. A machine that returns still has its passes and its checks."""
+        run = self.by_lane[lane]
+        run.is_present = False
+        for task in self._owned_by(lane, (Reason.HOLD, Reason.ROW)):
+            self.disown(task[1])
+        for part in run.parts:
+            self.pool.add(part.ordered)
+            part.ordered = []

@@ -1,0 +1,1 @@
+"""One job on a real manager in virtual time, with Blenders that only have costs."""
