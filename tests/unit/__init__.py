@@ -1,1 +1,1 @@
-"""Tests of single rules and modules. They need no Blender, and no other program."""
+"""Tests of single rules and modules. They need no Blender; a few call tools of the system."""
