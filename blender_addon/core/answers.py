@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 from typing import Any, NamedTuple, TypeVar
 
 from flamenco_p2p.farm.notices import jobs as codes
+from flamenco_p2p.farm.text import job_title
 from flamenco_p2p.rules.jobs.plain_views import ALMOST_FULL, view_of
-from flamenco_p2p.submit.following import FINAL_STATUSES, job_title
+from flamenco_p2p.submit.following import FINAL_STATUSES
 
 PAUSE_TASK_TYPE = "pause"  # the task that waits for approval
 NO_CONNECTION = "disconnected"  # the state of unfinished jobs while no node answers
@@ -138,6 +139,20 @@ class JobVersion:
 
 
 @dataclass(frozen=True)
+class FolderContents:
+    """What a job's folder has, as the node has read it. `job_id`: the version that is in it.
+
+    `action`: what the folder needs first. `offers`: what the artist can do besides.
+    """
+
+    job_id: str = ""
+    notices: tuple[Notice, ...] = ()
+    action: Action = Action()
+    offers: tuple[Action, ...] = ()
+    is_being_read: bool = False
+
+
+@dataclass(frozen=True)
 class Job:
     id: str
     name: str
@@ -164,12 +179,15 @@ class Job:
     folder: str = ""  # where its frames arrive; "" if unknown or on another machine
     picture: Picture | None = None
     speed_ups: Mapping[str, float] = field(default_factory=dict)  # factors, by `SPEED_UPS`
-    lost_results: str = ""  # says what has become of them in its folder, or why that is unknown
+    in_folder: FolderContents = FolderContents()
+    unchecked: str = ""  # says why its files could not be compared
     is_outdated: bool = False  # its files have changed since it was submitted
     as_version: JobVersion = JobVersion()
     done_by: str = ""
-    version: int = 0  # among the jobs of its name; 0: it is the only one
+    version: int = 0  # among the jobs of its shot; 0: it is the only one
     scene: str = ""  # if those jobs render several
+    origin: str = ""  # if a split farm has given its number twice
+    shot: str = ""  # the shot that it continues under another name
     is_test: bool = False  # its test frames are being rendered
     deadline: Deadline = Deadline()
     ended: str = ""  # when; it changes if frames are rendered again
@@ -181,7 +199,7 @@ class Job:
 
     @property
     def title(self) -> str:
-        return job_title(self.name, self.version, self.scene)
+        return job_title(self.name, self.version, self.scene, self.origin)
 
     @property
     def share(self) -> float:
@@ -256,6 +274,7 @@ class ExistingOutput(NamedTuple):
     existing: list[str]  # the names of files in an output folder
     others: list[str]  # those of them that the farm has not made
     keeps_others: bool = True  # when results replace them; older nodes drop them
+    retouched: Sequence[str] = ()  # those of the others that stay unless their pictures change
 
 
 @dataclass(frozen=True)
@@ -440,6 +459,16 @@ def read_changed_frames(raw: Json) -> ChangedFrames:
 
 def read_job_version(raw: Json) -> JobVersion:
     return _read(JobVersion, raw)
+
+
+def read_folder_contents(raw: Json) -> FolderContents:
+    return _read(
+        FolderContents,
+        raw,
+        notices=tuple(map(_read_notice, raw.get("notices") or ())),
+        action=_read(Action, raw.get("action") or {}),
+        offers=tuple(_read(Action, one) for one in raw.get("offers") or ()),
+    )
 
 
 def _read_problems(raw: Json) -> tuple[Problem, ...]:

@@ -149,10 +149,15 @@ class FarmClient:
         return self._json("GET", f"{_P2P}/jobs/{job_id}/files")
 
     def with_changes(self, job: answers.Job) -> answers.Job:
-        """Return a job with what has become of its files, and of the results in its folder."""
+        """Return a job with whether its files have changed since it was submitted."""
         found = self._json("GET", f"{_P2P}/jobs/{job.id}/changes")
-        lost = f"In its folder, {found['lost_results']}." if found.get("lost_results") else ""
-        return replace(job, lost_results=lost, is_outdated=bool(found.get("causes")))
+        return replace(job, unchecked="", is_outdated=bool(found.get("causes")))
+
+    def folder_contents(self, job_id: str) -> answers.FolderContents:
+        """Return within a second; a large folder is read on meanwhile."""
+        return answers.read_folder_contents(
+            self._json("GET", f"{_P2P}/jobs/{job_id}/folder-contents?wait=1")
+        )
 
     def job_version(self, job_id: str) -> answers.JobVersion:
         return answers.read_job_version(self._json("GET", f"{_P2P}/jobs/{job_id}/version"))
@@ -238,8 +243,12 @@ class FarmClient:
         """
         with suppress(NotFound):  # without a time limit, as files may have to be read
             found = self._json("POST", f"{_P2P}/existing-output", wanted, timeout_s=None)
-            keeps_others = bool(found.get("keeps_others"))
-            return answers.ExistingOutput([*found["existing"]], [*found["others"]], keeps_others)
+            return answers.ExistingOutput(
+                existing=[*found["existing"]],
+                others=[*found["others"]],
+                keeps_others=bool(found.get("keeps_others")),
+                retouched=[*found.get("retouched", ())],
+            )
         return answers.ExistingOutput([], [])  # an older node delivers new frames beside old ones
 
     def changed_frames(self, body: Mapping[str, Any]) -> answers.ChangedFrames:

@@ -89,6 +89,7 @@ def job_notes(job: Job, *, is_submitting: bool = False) -> list[Notice]:
     notes = [
         replace(one, line=due) if due and one.code == codes.DEADLINE else one
         for one in job.notices
+        if not (job.in_folder.job_id and one.code == codes.FINAL_VIDEO)  # the folder tells better
         if one.topic != "speed-up" and not (is_submitting and one.code == codes.MISSING_JOBS)
     ]
     if job.has_ended and job.undelivered and not job.about("delivery"):
@@ -97,8 +98,8 @@ def job_notes(job: Job, *, is_submitting: bool = False) -> list[Notice]:
     if job.awaits_approval and job.is_outdated:
         text = "The scene has changed since this test."
         notes.append(Notice(topic="waiting", severity="warning", details=text))
-    if job.lost_results:
-        notes.append(Notice(severity="warning", details=job.lost_results))
+    if job.unchecked:
+        notes.append(Notice(severity="warning", details=job.unchecked))
     return sorted(
         notes, key=lambda one: (one.severity != "error", one.topic != "waiting", not one.is_problem)
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import PurePath
 
-from flamenco_p2p.rules.frames.keys import is_same_shot
+from flamenco_p2p.rules.frames.keys import is_later_save, is_same_shot
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, NewJob
 
 from .answers import Job
@@ -52,6 +52,30 @@ def is_of_shot(job: Job, blendfile: str, scene: str) -> bool:
     return is_of_scene(job, other, scene) and are_versions(other, blendfile)
 
 
+def main_job(jobs: Sequence[Job], blendfile: str, scene: str, submitted: str) -> Job | None:
+    """Return the job that the panel is about. `jobs`: the newest first.
+
+    That is the newest one of the open shot, or the one that was just `submitted` from this Blender.
+    Without either, it is one that still renders or needs the artist.
+    """
+    own = [
+        one for one in jobs if any(is_of_scene(at, blendfile, scene) for at in one.members or [one])
+    ]
+    shots, stem = {one.shot or one.name for one in own}, PurePath(blendfile).stem
+
+    def is_of_open_shot(job: Job) -> bool:
+        names = job.name, job.shot or job.name
+        is_continued = names[1] in shots or any(is_later_save(stem, one) for one in names)
+        return job in own or (is_continued and is_of_shot(job, blendfile, scene))
+
+    def was_submitted(job: Job) -> bool:
+        return any(one.id == submitted for one in (job, *job.members))
+
+    wanted = (one for one in jobs if was_submitted(one) or is_of_open_shot(one))
+    busy = (one for one in jobs if not one.has_ended or one.needs_answer or one.undelivered)
+    return next(wanted, None) or next(busy, None)
+
+
 def replaced_tests(jobs: Sequence[Job], new: NewJob) -> list[Job]:
     """Return the waiting tests that a new job replaces; an image or a script replaces none."""
     if new.job_type in (IMAGE_JOB_TYPE, "single-image-render", SCRIPT_JOB_TYPE):
@@ -83,5 +107,5 @@ def _scene_of(job: Job | NewJob) -> tuple[object, ...]:
 
 def earlier_versions(jobs: Sequence[Job]) -> list[Job]:
     """Return the ended jobs that have a later version of their scene and type. Newest first."""
-    series = [(_scene_of(job), job.type, not job.members) for job in jobs]
+    series = [(job.shot or job.name, _scene_of(job)[1:], job.type, not job.members) for job in jobs]
     return [job for at, job in enumerate(jobs) if job.has_ended and series[at] in series[:at]]

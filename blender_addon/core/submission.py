@@ -19,6 +19,7 @@ from typing import Any
 from flamenco_p2p.in_blender.results.protection import protect_all
 from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.in_blender.submission.scene_output import SceneOutput
+from flamenco_p2p.rules.files.retouches import retouches_text
 from flamenco_p2p.rules.frames.output_files import (
     OutputFiles,
     output_files,
@@ -59,13 +60,20 @@ class NeedsConsent(FarmError):
 class FramesExist(FarmError):
     """The job would replace files that the farm did not make. The artist has to agree."""
 
-    def __init__(self, paths: Sequence[str], noun: str, of_farm: int) -> None:
-        folders = [Path(one).parent for one in paths]
-        place = os.path.commonpath([one for one in folders if one.anchor == folders[0].anchor])
-        more = f", and {of_farm:,} more of earlier jobs" if of_farm else ""
-        kept = "Files that the farm has not made are kept, with the ending .old."
-        super().__init__(f"{counted(len(paths), noun)} in {place} would be replaced{more}. {kept}")
+    def __init__(self, paths: Sequence[str], noun: str, of_farm: int, retouches: str = "") -> None:
+        """`paths`: without the files that `retouches` names."""
+        super().__init__(f"{retouches} {_replacing_text(paths, noun, of_farm)}".strip())
         self.paths, self.of_farm = paths, of_farm
+
+
+def _replacing_text(paths: Sequence[str], noun: str, of_farm: int) -> str:
+    if not paths:
+        return ""
+    folders = [Path(one).parent for one in paths]
+    place = os.path.commonpath([one for one in folders if one.anchor == folders[0].anchor])
+    more = f", and {of_farm:,} more of earlier jobs" if of_farm else ""
+    kept = "Files that the farm has not made are kept, with the ending .old."
+    return f"{counted(len(paths), noun)} in {place} would be replaced{more}. {kept}"
 
 
 class NoFrameMissing(FarmError):
@@ -250,11 +258,18 @@ def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
         request = replace(request, settings=settings) if existing else request
         files, paths = files_of(output, settings), {}
     passes = [*map(output.name_of, files.passes)]
-    found, others, keeps_others = look(names=[*paths], replace=request.replace, passes=passes)
+    seen = look(names=[*paths], replace=request.replace, passes=passes)
+    found, others, keeps_others = seen.existing, seen.others, seen.keeps_others
     if others and not request.replace:
-        noun = "frame" if not output.video and all(one in paths for one in others) else "file"
-        of_farm = len({*found} - {*others})
-        raise FramesExist([str(Path(output.folder, one)) for one in others], noun, of_farm)
+        foreign = [one for one in others if one not in seen.retouched]
+        noun = "frame" if not output.video and all(one in paths for one in foreign) else "file"
+        frames = {output.name_of(path): frame for path, frame in files.frames.items()}
+        raise FramesExist(
+            [str(Path(output.folder, one)) for one in foreign],
+            noun,
+            len({*found} - {*others}),
+            retouches_text(seen.retouched, frames),
+        )
     if found and not request.replace and "overwrite" not in request.settings:
         # The job's type lacks that setting, so its results replace only what is released.
         look(names=[*paths], replace=True, passes=passes)
@@ -313,7 +328,8 @@ def _existing_output_here(
     writer = Writer.for_shared(folder)
     if overwrites or not names:
         others = [name for name in existing if not writer.is_farms(Path(paths[name]))]
-        return answers.ExistingOutput(existing, others)
+        retouched = [name for name in others if writer.is_retouch(Path(paths[name]))]
+        return answers.ExistingOutput(existing, others, retouched=retouched)
     for name in existing if replace else ():
         writer.set_aside(Path(paths[name]))
     return answers.ExistingOutput(existing, existing)

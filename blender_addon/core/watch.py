@@ -40,6 +40,7 @@ from .job_types import JobType, load_job_types, read_job_types, save_job_types
 from .network_obstacle import NetworkObstacle, read_obstacle
 from .open_folder import frames_folder
 from .own_node import Setup, read_setup
+from .remedies import main_job
 from .remote_node import RESULTS_FOLDER, Results
 from .set_rows import grouped, pictured, set_row, with_expected_jobs
 from .when_done import Plan, read_plans
@@ -47,7 +48,7 @@ from .when_done import Plan, read_plans
 VIEWED_FOR_S = 3.0  # the panel counts as visible for this long after it was drawn
 VIEWED_PAUSE_S, HIDDEN_PAUSE_S = 1.0, 2.0
 SLOW_REFRESH_EVERY_S = 15.0  # for job types, tags and graphics cards
-RESULTS_EVERY_S = 4.0  # how often the newest job's files and results are looked at
+RESULTS_EVERY_S = 4.0  # how often the main job's files and results are looked at
 SEARCH_EVERY_S = 60.0
 PICTURE_DELAY_S = 6.0  # a picture arrives later than its frame
 LOOKS_AT_OFFER_S = 600.0
@@ -81,6 +82,16 @@ class View:
     is_paused: bool = False  # the whole farm
     plans: tuple[Plan, ...] = ()  # for when the queue is done
     newer_addon: NewerAddon | None = None
+    main_id: str | None = None  # see `main_job`; None: the newest one
+
+    @property
+    def main(self) -> Job | None:
+        """The job that the panel is about."""
+        return next((one for one in self.jobs if self.main_id in (None, one.id)), None)
+
+    @property
+    def earlier_jobs(self) -> list[Job]:
+        return [one for one in self.jobs if one is not self.main]
 
     def job_type(self, name: str) -> JobType | None:
         return next((one for one in self.job_types if one.name == name), None)
@@ -127,6 +138,14 @@ class Watch:
         self._started = False
         self._is_away = False  # no node answered the last request
         self._last_submitted = ""
+        self._open_scene: tuple[str, str, str] | None = None  # the arguments of `show_scene`
+        self._folder_due_s = float("-inf")
+
+    def show_scene(self, blendfile: str, scene: str, submitted: str) -> None:
+        """Let the view be about the shot of a scene. `submitted`: the last job from its window."""
+        if self._open_scene != (blendfile, scene, submitted):
+            self._open_scene = blendfile, scene, submitted
+            self.compare_soon()
 
     def keep_fresh(self) -> None:
         """Keep the view up to date for now. The first call starts the thread."""
@@ -145,7 +164,7 @@ class Watch:
 
     def compare_soon(self) -> None:
         """Ask again what has become of the jobs' files, because a folder has changed."""
-        self._compared_ends = None
+        self._compared_ends, self._folder_due_s = None, float("-inf")
         self._wake.set()
 
     def expect_end_of(self, job_id: str) -> None:
@@ -229,9 +248,11 @@ class Watch:
                 save_job_types(self.cache_file, raw)
             tags, cards = client.tags(), client.cards(cluster)
             self._slow_refreshed_s = time.monotonic()
-        jobs = self._results.update(client, self._load_jobs(client, known))
+        jobs, main_id = self._load_jobs(client, known)
+        jobs = self._results.update(client, jobs)
         if client.node.is_here:
-            jobs = self._with_changes(client, jobs)
+            jobs = self._with_folder_contents(client, jobs, main_id)
+            jobs = self._with_changes(client, jobs, main_id)
         return View(
             node=client.node,
             looking=False,
@@ -240,6 +261,7 @@ class Watch:
             job_types=job_types,
             tags=tags,
             jobs=jobs,
+            main_id=main_id,
             cards=cards,
             setup=read_setup(self.blender),
             disconnected=str(cluster.get("disconnected") or ""),
@@ -250,25 +272,54 @@ class Watch:
             newer_addon=self._newer_addon,
         )
 
-    def _load_jobs(self, client: FarmClient, before: View) -> tuple[Job, ...]:
-        """Return the artist's newest jobs and the unfinished ones, newest first."""
+    def _load_jobs(self, client: FarmClient, before: View) -> tuple[tuple[Job, ...], str]:
+        """Return the artist's newest jobs and the unfinished ones, and the id of the main one."""
         rows = grouped(client.newest_jobs(self.submitter, MAX_UNFINISHED_JOBS), MAX_UNFINISHED_JOBS)
+        main_id = self._main_among([set_row(row) if row[0].set_id else row[0] for row in rows])
         # An older job that ends stays until the next submission, or nobody would see its end.
         is_same = bool(rows and before.jobs) and rows[0][0].id == before.jobs[0].id
         rows[MAX_JOBS:] = [
             row
             for row in rows[MAX_JOBS:]
-            if any(map(_matters, row)) or (is_same and before.job(row[0].id))
+            if any(map(_matters, row))
+            or row[0].id == main_id
+            or (is_same and before.job(row[0].id))
         ]
-        jobs = [_row(client, row, before.job(row[0].id), newest=row is rows[0]) for row in rows]
+        jobs = [
+            _row(client, row, before.job(row[0].id), is_main=row[0].id == main_id) for row in rows
+        ]
         if time.monotonic() - self._offer_seen_s < LOOKS_AT_OFFER_S:
             jobs = [_with_same_offer(job, before.job(job.id)) for job in jobs]
         known = before.job(jobs[0].id) if jobs else None
         if jobs and self.is_submitting() and not (known and known.has_ended):  # else an older set
             jobs[0] = with_expected_jobs(jobs[0])
-        return tuple(jobs)
+        return tuple(jobs), main_id
 
-    def _with_changes(self, client: FarmClient, jobs: tuple[Job, ...]) -> tuple[Job, ...]:
+    def _main_among(self, jobs: list[Job]) -> str:
+        if self._open_scene is None:
+            return jobs[0].id if jobs else ""
+        main = main_job(jobs, *self._open_scene)
+        return main.id if main else ""
+
+    def _with_folder_contents(
+        self, client: FarmClient, jobs: tuple[Job, ...], main_id: str
+    ) -> tuple[Job, ...]:
+        """Ask what the main job's folder has, while the panel is visible."""
+        main, now_s = next((one for one in jobs if one.id == main_id), None), time.monotonic()
+        if main is None or main.members or not main.has_ended or main.undelivered:
+            self._folder_due_s = float("-inf")
+            return jobs
+        is_new = main.id != self.view.main_id
+        if now_s - self._viewed_s > VIEWED_FOR_S or not (is_new or now_s >= self._folder_due_s):
+            return jobs
+        with suppress(FarmError):  # the node is older, or the job has just been deleted
+            main = replace(main, in_folder=client.folder_contents(main.id))
+        self._folder_due_s = now_s + (0 if main.in_folder.is_being_read else RESULTS_EVERY_S)
+        return tuple(main if one.id == main_id else one for one in jobs)
+
+    def _with_changes(
+        self, client: FarmClient, jobs: tuple[Job, ...], main_id: str
+    ) -> tuple[Job, ...]:
         """The node looks at each file, so this is asked only for the panel, and rarely if slow."""
         began_s, found = time.monotonic(), [*jobs]
         ends = {one.id for one in jobs if one.has_ended and not one.undelivered}
@@ -277,7 +328,7 @@ class Watch:
             return jobs
         self._compared_ends = ends
         for at, job in enumerate(jobs):
-            if (at == 0 or job.awaits_approval) and _is_small(job):
+            if (job.id == main_id or job.awaits_approval) and _is_small(job):
                 found[at] = _compared(client, job)
         done = {one.id for one in jobs if one.status == "completed" and _is_small(one)}
         known, self._versions_asked = done & self._versions_asked, done
@@ -331,6 +382,7 @@ class Watch:
             job_types=self.view.job_types,
             tags=self.view.tags,
             jobs=tuple(map(_as_last_seen, self.view.jobs)),
+            main_id=self.view.main_id,
             is_frozen=isinstance(error, NodeNotResponding),
             setup=read_setup(self.blender),
             nearby_farms=nearby_farms,
@@ -376,7 +428,7 @@ def has_stopped(job: Job, known_job: Job | None) -> bool:
     return (job.has_ended and not known_job.has_ended) or (job.is_stuck and not known_job.is_stuck)
 
 
-def _row(client: FarmClient, jobs: list[Job], known: Job | None, *, newest: bool) -> Job:
+def _row(client: FarmClient, jobs: list[Job], known: Job | None, *, is_main: bool) -> Job:
     """Return a listed job or set with its whole view; that is requested only once after its end."""
     row = set_row(jobs) if jobs[0].set_id else jobs[0]
     same = known if known and known.listed == row.listed else None
@@ -385,13 +437,13 @@ def _row(client: FarmClient, jobs: list[Job], known: Job | None, *, newest: bool
             row = same
         else:
             whole = client.whole_set(row) if row.members else client.job(row.id)
-            lost = same.lost_results if same else ""
+            unchecked = same.unchecked if same else ""
             whole = replace(whole, is_outdated=known is not None and known.is_outdated)
             if known and whole.status == "completed":
-                whole = replace(whole, as_version=known.as_version)
-            row = with_folder(client, replace(whole, listed=row.listed, lost_results=lost))
+                whole = replace(whole, as_version=known.as_version, in_folder=known.in_folder)
+            row = with_folder(client, replace(whole, listed=row.listed, unchecked=unchecked))
     shown = replace(row, id=pictured(jobs).id)
-    return replace(row, picture=_picture(client, shown, known)) if newest else row
+    return replace(row, picture=_picture(client, shown, known)) if is_main else row
 
 
 def _is_small(job: Job) -> bool:
@@ -406,7 +458,7 @@ def _compared(client: FarmClient, job: Job) -> Job:
         return job
     except FarmError as error:
         if job.has_ended or job.awaits_approval:  # the artist relies on the check only then
-            return replace(job, lost_results=f"Its files were not checked. {error}")
+            return replace(job, unchecked=f"Its files were not checked. {error}")
         return job
 
 

@@ -24,7 +24,7 @@ from ..core.open_folder import open_folder
 from ..core.remedies import ALLOW_CPU, CANCEL, DISMISS, PAUSE, REPAIR, REQUEUE, RESUME, remedy_for
 from ..core.set_rows import first_late
 from . import versions, widgets
-from .new_version import is_open
+from .new_version import is_open, new_version
 from .session import session
 from .widgets import DIALOG_WIDTH, draw_button, draw_line, draw_text, show_message
 
@@ -40,7 +40,9 @@ WIDE = 260  # pixels; then there is room for text beside the picture
 CHANGE, SAMPLES = "flamenco_p2p.change_job", "flamenco_p2p.choose_samples"
 SUBMIT, FRAMES = "flamenco_p2p.submit_job", "frames"
 FINAL_VIDEO, MAKES_VIDEO = "flamenco_p2p.make_final_video", "make-final-video"
-OLD_FILES = "from the files as they were submitted. For a changed scene, press Render"
+FETCHES, RENDERS_FRAMES = "fetch-missing", "render-frames"
+MAX_PROBLEMS = 3  # lines
+OLD_FILES = "from the old scene, as it was submitted. For the present one, press Render"
 ACTIONS_BY_STATUS = {
     **dict.fromkeys(("active", "queued"), (PAUSE, CANCEL)),
     **dict.fromkeys(("pause-requested", "paused"), (RESUME, CANCEL)),
@@ -54,33 +56,34 @@ ACTIONS = {  # label, icon and tooltip
     ALLOW_CPU: ("Render on CPUs", "NONE", "Let machines without a suitable card render it, too"),
     DISMISS: ("Dismiss", "PANEL_CLOSE", "Dismiss the job's failure"),
     "continue": ("Continue Anyway", "NONE", "Do not wait for the job that holds this one up"),
-    FRAMES: ("Render Frames", "RENDER_ANIMATION", f"Render these frames {OLD_FILES}"),
+    FRAMES: ("Re-render Frames", "RENDER_ANIMATION", f"Render these frames {OLD_FILES}"),
 }
 
 
-def draw_newest(layout, width, job, left_out=()):
+def draw_main(layout, width, job, left_out=()):
     """Draw a job in rows that keep their places. `left_out`: topics that the panel has already."""
     row = layout
     if width >= WIDE:
         row = layout.split(factor=(PICTURE + 0.6) * widgets.UNIT / (width - widgets.MARGINS))
         row.template_icon(icon_value=widgets.picture_icon(), scale=PICTURE)
     column = row.column()
-    _draw_name(column, job, time_left_text(job))
+    is_current = new_version.is_current(bpy.context.scene, job)
+    _draw_name(column, job, "Up to date" if is_current else time_left_text(job))
     widgets.draw_progress(column, job_text(job), job.share)
     buttons = column.row(align=True)
     if job.as_version.is_replaced:
         versions.draw_revert(buttons, job)
     elif not _draw_remedy(buttons, job):
         _draw_results(buttons, job, with_folder=job.has_ended or not job.members)
-    if not job.as_version.is_replaced:
-        _draw_final_video(layout, job, job.offers)
+    _draw_folder_action(layout, job)
     notes = job_notes(job, is_submitting=session().submitting is not None)
+    notes, of_folder = [one for one in notes if one.topic not in left_out], job.in_folder.notices
     versions.draw_changes(layout, job)
-    if chosen := versions.chosen_instead(job):  # that is no reason for a warning
-        layout.label(text=f"The folder has {chosen.title}", icon="INFO", translate=False)
-    elif notes := [one for one in notes if one.topic not in left_out]:
+    for note in of_folder:
+        _draw_note(layout, note, note.text)
+    if notes and (notes[0].is_problem or not of_folder):
         _draw_notes(layout, notes)
-    elif job.as_version.changes:
+    elif job.as_version.changes or of_folder:
         return
     elif job.has_ended and job.ended:
         layout.label(text=f"Ended at {clock_text(job.ended)}", icon="TIME")
@@ -91,7 +94,7 @@ def draw_newest(layout, width, job, left_out=()):
 def draw_row(layout, job, *, is_replaced):
     """Draw a job in one line; unless it was submitted again, also what it needs."""
     notes = job_notes(job)
-    is_chosen = job.as_version.is_reverted_to
+    is_chosen = versions.is_in_folder(job)
     state = "In the folder" if is_chosen else short_job_text(job)
     _draw_name(layout, job, state, "\n".join(one.text for one in notes))
     versions.draw_changes(layout, job)
@@ -118,9 +121,33 @@ def _draw_name(layout, job, state, details=""):
 
 
 def _draw_notes(layout, notes):
-    first, details = notes[0], "\n".join(one.text for one in notes)
-    text = short_text(first.details, first.line)
-    draw_line(layout, text, "ERROR" if first.is_problem else "INFO", details)
+    """Draw the first note and further problems; the tooltip of the last line has the rest."""
+    shown = [notes[0], *(one for one in notes[1:] if one.is_problem)][:MAX_PROBLEMS]
+    for note in shown:
+        rest = [one for one in notes if one not in shown] if note is shown[-1] else []
+        _draw_note(layout, note, "\n".join(one.text for one in (note, *rest)))
+
+
+def _draw_note(layout, note, details):
+    icon = "ERROR" if note.is_problem else "INFO"
+    draw_line(layout, short_text(note.details, note.line), icon, details)
+
+
+def _draw_folder_action(layout, job):
+    """Draw what the folder needs first, or offers. That may concern another version of the job."""
+    folder = job.in_folder
+    action = next((one for one in (folder.action, *folder.offers) if one.kind), None)
+    if not folder.job_id:  # the node cannot tell
+        _draw_final_video(layout, job, () if job.as_version.is_replaced else job.offers)
+    elif action and action.kind == MAKES_VIDEO:
+        draw_button(layout, FINAL_VIDEO, action.label.title(), "FILE_MOVIE", job=folder.job_id)
+    elif action and action.kind == FETCHES:
+        draw_button(
+            layout, "flamenco_p2p.revert", action.label.title(), "IMPORT", job=folder.job_id
+        )
+    elif action and action.kind == RENDERS_FRAMES:
+        text = "Re-render Missing Frames"
+        draw_button(layout, CHANGE, text, job=folder.job_id, wish=FRAMES, frames=action.value)
 
 
 def _draw_remedy(layout, job):
@@ -129,7 +156,7 @@ def _draw_remedy(layout, job):
     if job.awaits_approval:
         draw_button(layout, "flamenco_p2p.show_test_frame", "Show Test", job=job.id)
         if job.is_outdated and is_open(job):  # that cancels the test; its menu has Resume
-            draw_button(layout, SUBMIT, "Render New Scene", missing_ok=False)
+            draw_button(layout, SUBMIT, "Render Present Scene", missing_ok=False)
         else:
             draw_button(layout, CHANGE, "Render All", job=job.id, wish=RESUME, is_remedy=True)
     elif change == REPAIR:
@@ -174,8 +201,8 @@ def draw_menu(layout, job):
     for wish in wishes:
         draw_button(layout, CHANGE, *ACTIONS[wish][:2], job=job.id, wish=wish)
     for notice in () if job.members else job.notices:
-        for action in (one for one in notice.actions if one.kind == "render-frames"):
-            text = f"Render {action.value} from the Job's Files"
+        for action in (one for one in notice.actions if one.kind == RENDERS_FRAMES):
+            text = f"Re-render {action.value} from the Old Scene"
             draw_button(layout, CHANGE, text, job=job.id, wish=FRAMES, frames=action.value)
 
 

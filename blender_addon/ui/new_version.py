@@ -87,6 +87,12 @@ class NewVersion:
             return "Render Changed Frames", {"changed_frames": True}
         return None
 
+    def is_current(self, scene, job):
+        """Return whether a job has rendered the scene as it is now."""
+        is_fresh = self._answered == _subject(scene) and not (job.is_outdated or self._only)
+        is_same = self._answer.is_current and self._answer.job_id == job.id
+        return is_fresh and is_same and not has_unsaved_changes()
+
     def tooltip(self, scene):
         """The node compares saved files, so its answer says nothing about later edits."""
         is_fresh = self._answered == _subject(scene) and not has_unsaved_changes()
@@ -140,7 +146,8 @@ def _is_saved_file_rendered():
 
 
 def _is_being_rendered():
-    job = next((with_edits(one) for one in session().watch.view.jobs[:1] if is_open(one)), None)
+    main = session().watch.view.main
+    job = with_edits(main) if main and is_open(main) else None
     return job and not (job.has_ended or job.awaits_approval or job.is_outdated)
 
 

@@ -23,7 +23,7 @@ from . import combinations, farm, job_settings, problem_report, widgets
 from .checks import Finding, checks
 from .job_request import TEST_FIRST
 from .job_settings import FRAMES, has_scene_output, shown_value, value_row
-from .jobs import CHANGE, SUBMIT, draw_newest, draw_row
+from .jobs import CHANGE, SUBMIT, draw_main, draw_row
 from .new_version import new_version, with_edits
 from .saved_file import saved_file
 from .scene_properties import chosen_conditions, draw_conditions
@@ -88,10 +88,10 @@ def draw(layout, width, scene):
     if view.node is not None and view.job_types:
         _draw_next_job(layout, width, scene)
         _draw_findings(layout.column(), width, scene)
-    for job in view.jobs[:1]:
+    if job := view.main:
         is_told = saved_file.blocked and job.name == scene.flamenco_p2p.job_name
         left_out = ("submission", "remark") if is_told else ()
-        draw_newest(layout.box().column(align=True), width, with_edits(job), left_out)
+        draw_main(layout.box().column(align=True), width, with_edits(job), left_out)
     farm.draw(layout, width, view)
     _draw_speed_up(layout, width, scene, view.jobs)
     if (old := superseded_job(view.jobs)) is not None:  # its late frames would lie among the new
@@ -304,25 +304,27 @@ def _draw_options(layout, scene):
 
 
 class FLAMENCO_P2P_PT_versions(Subpanel, bpy.types.Panel):
-    """Your jobs before the newest one. The farm's page lists all"""
+    """Earlier versions, and your jobs of other shots. The farm's page lists all"""
 
     bl_label = "Earlier Jobs"
 
     @classmethod
     def poll(cls, _context):
-        return bool(session().watch.view.jobs[1:])
+        return bool(session().watch.view.earlier_jobs)
 
     def draw_header_preset(self, _context):
-        jobs = session().watch.view.jobs
-        if any(one.needs_answer and one not in earlier_versions(jobs) for one in jobs[1:]):
+        view = session().watch.view
+        if any(
+            one.needs_answer and one not in earlier_versions(view.jobs) for one in view.earlier_jobs
+        ):
             self.layout.label(text="", icon="ERROR")
 
     def draw(self, _context):
-        jobs = session().watch.view.jobs
+        view = session().watch.view
         self.layout.operator_context = "INVOKE_DEFAULT"
-        for job in jobs[1:]:
+        for job in view.earlier_jobs:
             box = self.layout.box().column(align=True)
-            draw_row(box, with_edits(job), is_replaced=job in earlier_versions(jobs))
+            draw_row(box, with_edits(job), is_replaced=job in earlier_versions(view.jobs))
 
 
 class FLAMENCO_P2P_OT_open_panel(bpy.types.Operator):

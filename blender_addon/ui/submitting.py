@@ -333,7 +333,11 @@ class FLAMENCO_P2P_OT_replace_frames(Question, bpy.types.Operator):
     bl_options = {"INTERNAL"}
 
     def invoke(self, context, _event):
-        wording = {"confirm_text": "Replace"} if bpy.app.version >= (4, 1) else {}
+        wording = {"confirm_text": "Replace"}
+        if not getattr(session().submission_error, "paths", True):  # there are only retouches
+            wording = {"title": "Some Frames Are Retouched", "confirm_text": "Render"}
+        if bpy.app.version < (4, 1):
+            wording = {}
         return context.window_manager.invoke_props_dialog(self, width=DIALOG_WIDTH, **wording)
 
     def execute(self, _context):

@@ -37,7 +37,9 @@ _shown_errors = set()
 def panel_drawn():
     global _is_drawn, _drawn_s
     _is_drawn, _drawn_s = True, time.monotonic()
-    session().watch.keep_fresh()
+    current = session()
+    current.watch.show_scene(bpy.data.filepath, bpy.context.scene.name, current.job_of_file)
+    current.watch.keep_fresh()
 
 
 def panel_opens():
@@ -82,8 +84,8 @@ def _update():
     if is_visible:
         current.watch.keep_fresh()
         _check_scene(current)
-        jobs = current.watch.view.jobs
-        current.stale |= widgets.set_picture(jobs[0].picture if jobs else None)
+        main = current.watch.view.main
+        current.stale |= widgets.set_picture(main.picture if main else None)
     _redraw(current)
     return BUSY_S if busy else VISIBLE_S if is_visible else HIDDEN_S
 

@@ -11,11 +11,10 @@ from .session import session
 from .widgets import draw_button, draw_line, show_message
 
 
-def chosen_instead(job):
-    """Return the version to which the artist has gone back from this one, if it is listed."""
-    others = session().watch.view.jobs if job.as_version.is_replaced else ()
-    chosen = (one for one in others if one.as_version.is_reverted_to)
-    return next((one for one in chosen if one.folder == job.folder), None)
+def is_in_folder(job):
+    """Return whether the folder has this version, although the panel is about another job."""
+    main = session().watch.view.main
+    return job.as_version.is_reverted_to or bool(main and main.in_folder.job_id == job.id)
 
 
 def draw_changes(layout, job):

@@ -55,7 +55,8 @@ from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
 from flamenco_p2p.rules.firewalls.remedies import MDNS_PORT
 from flamenco_p2p.store.integrity_check import IntegrityCheck
-from flamenco_p2p.store.local import DigestCache, OutputFolders
+from flamenco_p2p.store.local.digests import DigestCache
+from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.store.reads.history import TaskHistory
 from flamenco_p2p.submit import job_sources
 from flamenco_p2p.submit.context import SubmissionContext
@@ -228,6 +229,7 @@ class _Node:
             shared_folders=lambda: self.settings.named_folders,
             keeps_raw_passes=lambda: self.settings.now.raw_passes,
             job_title=management.live_state.title, on_reverted=self._note_reverted,
+            to_local=lambda path: self.settings.variables.translate_path(os_name(), path),
         )  # fmt: skip
         self.transfers = TransferService(
             settings, self.blobs, self.output_folders, self.management.context.files,
@@ -267,6 +269,7 @@ class _Node:
                 shared_paths_differ=lambda: self.settings.variables.has_differing_folders(),
                 target=LocalUploadTarget(self.blobs, node, self.transfers.disk_cache),
                 add_retouches=self.output_folders.add_retouches,
+                retouches_among=self.output_folders.retouches_among,
                 register_output_folder=lambda output: {
                     "home": node,
                     "home_id": self.output_folders.add(output),

@@ -26,7 +26,7 @@ from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.files.blobs.workspaces import Workspaces, manifest_files
 from flamenco_p2p.files.raw_passes import RawPassFolder
 from flamenco_p2p.rules.files.placement import ExpectedJob
-from flamenco_p2p.store.local import DigestCache
+from flamenco_p2p.store.local.digests import DigestCache
 from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
 from flamenco_p2p.submit.file_upload import FileUpload, Progress

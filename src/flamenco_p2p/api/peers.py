@@ -281,7 +281,7 @@ async def store_folder_frames(
 ) -> wire.ResultFiles:
     if (checkout := (await farm.manager.job_control.job(job_id)).spec.checkout) is None:
         raise Unknown("The job's frames are in a shared folder.")
-    return wire.ResultFiles(await farm.transfers.folder_frames.store(job_id, checkout, body.files))
+    return wire.ResultFiles(await farm.transfers.folder_frames.store(job_id, checkout, body))
 
 
 async def view_shared_folder(request: web.Request, farm: Farm) -> wire.SharedFolder:

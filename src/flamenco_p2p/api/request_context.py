@@ -46,7 +46,7 @@ from flamenco_p2p.manager.files.artifact_sync import ArtifactSync
 from flamenco_p2p.manager.manager import Management, Manager
 from flamenco_p2p.manager.missing_nodes import MissingNodes
 from flamenco_p2p.routes import ROUTES, SUBMIT_JOB
-from flamenco_p2p.store.local import OutputFolders
+from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.submit.submissions import Submissions
 from flamenco_p2p.system.firewall.watch import FirewallWatch

@@ -9,6 +9,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 import click
+import msgspec
 from msgspec import Struct
 
 from flamenco_p2p import clock, routes
@@ -19,6 +20,7 @@ from flamenco_p2p.cli.options import farm_options
 from flamenco_p2p.cli.output import age_text, print_line, print_lines
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.folders import FolderContents
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.job_views import Topic
@@ -41,6 +43,7 @@ _NEED_ATTENTION: Final = (Topic.FAILURE, Topic.WAITING, Topic.DEADLINE, Topic.OT
 _STALE_AFTER_S: Final = 3.0
 _MAX_JOBS: Final = 200
 _MAX_SHOWN: Final = 10
+_MAX_FOLDERS: Final = 5
 _MAX_EXPLAINED: Final = 3  # the oldest waiting jobs
 _PROVISIONAL: Final = "The farm is provisional until a missing machine is back. It can render."
 _SEALED: Final = (
@@ -79,6 +82,7 @@ class _Status(Struct):
     slow_jobs: list[Job]
     sets: list[_Set]
     failing_workers: list[WorkerSummary]
+    folders: list[FolderContents]
 
 
 @click.command()
@@ -113,6 +117,8 @@ def status() -> None:
     for job in farm.slow_jobs:
         offer = summary.notice_lines(job.id, view_of(job), Topic.SPEED_UP)
         print_line(" ".join((f"{summary.label(job)}:", *offer)))
+    for folder in farm.folders:
+        print_line(f"{folder.folder}: {' '.join(summary.folder_lines(folder))}")
     print_lines(*map(summary.trouble_line, farm.failing_workers), *status_lines(farm.cluster))
     if has_unit_of_root():
         print_line(f"{RUNS_AS_ROOT} {GIVE_OWN_USER}")
@@ -149,7 +155,20 @@ async def _collect_status(farm: FarmClient) -> AnyJson:
         "slow_jobs": _one_per_set(select(waiting, Job, summary.offers_speed_up))[:_MAX_SHOWN],
         "sets": await _sets_of(farm, waiting + select(failed, Job, _needs_attention)),
         "failing_workers": select(listed, WorkerSummary, summary.trouble_line),
+        "folders": msgspec.to_builtins(await _folders_of_shots(farm)),
     }
+
+
+async def _folders_of_shots(farm: FarmClient) -> list[FolderContents]:
+    """Return the folders of the last shots, if there is something to say about them."""
+    query: dict[str, str | int] = {"status": "completed", "order": "newest", "limit": _MAX_JOBS}
+    newest: dict[object, Job] = {}
+    for job in as_record(await farm.jobs(query), list[Job]):
+        if not job.set:
+            newest.setdefault((job.summary.shot or job.name, job.metadata.get("project")), job)
+    last = [*newest.values()][:_MAX_FOLDERS]
+    found = [await summary.folder_of(farm, job.id, wait=1) for job in last]
+    return [one for one in found if one.folder and one.notices]
 
 
 async def _failing_jobs(farm: FarmClient, jobs: list[AnyJson]) -> list[AnyJson]:

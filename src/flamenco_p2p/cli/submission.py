@@ -41,7 +41,7 @@ from flamenco_p2p.cli.set_submission import (
     report_set,
     without_repetition,
 )
-from flamenco_p2p.cli.summary import notice_lines, why_waiting
+from flamenco_p2p.cli.summary import folder_lines, folder_of, notice_lines, why_waiting
 from flamenco_p2p.cli.tables import console
 from flamenco_p2p.cli.target import TargetNode, node_options, target_node
 from flamenco_p2p.client import answers
@@ -646,4 +646,7 @@ def _print_outcome(node: TargetNode, submitted: Submitted, job: JobProgress, too
     if job.status in ("completed", "failed"):
         with suppress(FarmError):  # these are only remarks
             for line in notice_lines(job.id, call_node(node, whole_view, submitted.job)):
+                print_note(line)
+            contents = call_node(node, folder_of, job.id)
+            for line in folder_lines(contents) if contents.retouched or contents.set_aside else ():
                 print_note(line)

@@ -9,9 +9,11 @@ from typing import Final
 
 from msgspec import structs
 
+from flamenco_p2p import routes
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.activity import Cause
+from flamenco_p2p.farm.folders import FolderContents
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.job_views import Action, ActionKind, JobView, Severity, Topic
@@ -36,6 +38,7 @@ _COMMANDS: Final = {
     ActionKind.REQUEUE: "To continue it, with what failed: flamenco-p2p requeue {job}",
     ActionKind.ACCEPT_SAMPLES: "To accept: flamenco-p2p done-by {job} --samples {value}",
     ActionKind.RENDER_FRAMES: "To render that again: flamenco-p2p frames {job} {value}",
+    ActionKind.FETCH_MISSING: "To fetch what is missing: flamenco-p2p revert {job}",
     ActionKind.SWITCH_ON: "To use it for the rest: flamenco-p2p override {job} {value}=true",
     ActionKind.SWITCH_OFF: "To switch it off: flamenco-p2p override {job} {value}=false",
 }
@@ -99,6 +102,25 @@ def notice_lines(id_: str, view: JobView, *topics: Topic) -> list[str]:
     if view.action and (not topics or Topic.FAILURE in topics):
         lines.append(command_line(id_, view.action))
     return [*dict.fromkeys(filter(None, reversed(lines)))][::-1]  # a command follows all causes
+
+
+async def folder_of(farm: FarmClient, job_id: str, **query: int) -> FolderContents:
+    """Return what a job's folder has; nothing if the node cannot tell, or is too old."""
+    with suppress(FarmSaid):
+        return await farm.call(routes.FETCH_JOB_FOLDER, job_id, query=query)
+    return FolderContents()
+
+
+def folder_lines(folder: FolderContents) -> list[str]:
+    """Return the notices of a folder, each with its commands."""
+    lines = []
+    for one in folder.notices:
+        lines.append(f"{one.details} {one.remedy}".rstrip())
+        for action in one.actions:
+            remake = f"To make it again: flamenco-p2p final-video {short_id(action.jobs[0])}"
+            is_video = action.kind == ActionKind.MAKE_FINAL_VIDEO
+            lines.append(remake if is_video else command_line(folder.job_id, action))
+    return lines
 
 
 def command_line(id_: str, action: Action) -> str:

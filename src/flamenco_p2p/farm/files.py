@@ -76,7 +76,7 @@ class Retouches(NamedTuple):
     `in_place`: those that have the name of a new job's result, by their paths below its folder.
     """
 
-    blobs: Collection[Blob]
+    found_at: Mapping[Blob, str]
     in_place: Mapping[str, Blob]
 
 

@@ -113,10 +113,11 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     Persistent Data gains, if a frame had the same pixels with it; `gpu_denoising`: what
     denoising on the graphics card gains. `waits_for`: other jobs or a
     time, in a sentence; `is_held_up`: these will not end by themselves. `holds_up`: the jobs that
-    wait for this one in vain, in a sentence. `version`: its number among the jobs of its name and
-    project, if there are several; `scene`: its scene, if they render several. `is_test`: its test
-    frames are being rendered. `warnings`: how many it had at its submission. `has_deleted_tag`:
-    only machines that had it render the job.
+    wait for this one in vain, in a sentence. `version`: its number among the jobs of its shot, if
+    there were several; `scene`: its scene, if they render several; `origin`: what tells it from a
+    job with the same number; `shot`: the name of its shot, if that is not its own. `is_test`: its
+    test frames are being rendered. `warnings`: how many it had at its submission.
+    `has_deleted_tag`: only machines that had it render the job.
     """
 
     state: JobState
@@ -142,6 +143,8 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     deadline: Deadline | None = None
     warnings: int = 0
     has_deleted_tag: bool = False
+    origin: str = ""
+    shot: str = ""
 
 
 class Code(StrEnum):

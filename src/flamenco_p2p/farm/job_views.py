@@ -60,6 +60,7 @@ class ActionKind(StrEnum):
     RENDER_AGAIN = "render-again"  # on the artist's machine, from the files as they are now
     OPEN_FOLDER = "open-folder"  # elsewhere: download
     MAKE_FINAL_VIDEO = "make-final-video"
+    FETCH_MISSING = "fetch-missing"  # into their own folder, as going back to the job does
 
 
 class Action(Struct, frozen=True, omit_defaults=True):

@@ -181,6 +181,16 @@ class JobSpec(Struct, frozen=True, kw_only=True):
     shared_files: tuple[OpenedFile, ...] | UnsetType = UNSET  # its .blend and libraries
     finish_again: FinishAgain | UnsetType = UNSET
     check_plan: CheckPlan | UnsetType = UNSET
+    shot: str | UnsetType = UNSET  # the shot that it continues under another name
+
+    @property
+    def shot_name(self) -> str:
+        """The jobs of a project that have the same one are versions of each other."""
+        return self.shot or self.name
+
+    @property
+    def project(self) -> str:
+        return self.metadata.get("project", "")
 
     @property
     def blender_of_frames(self) -> BlenderNeed | None:
@@ -204,6 +214,20 @@ class JobSpec(Struct, frozen=True, kw_only=True):
             return need
         features = {*need.features, *need.secondary}
         return structs.replace(need, features=tuple(sorted(features)))
+
+
+class ShotVersion(Struct, frozen=True, gc=False):
+    """A job as a version of its shot. `number`: the stored one; 0 if it has none."""
+
+    job: JobId
+    name: str
+    project: str
+    shot: str
+    number: int
+    created_ms: int
+    scene: str = ""
+    output_path: str = ""
+    submitter: str = ""
 
 
 class Tally(Struct, frozen=True, kw_only=True):
@@ -275,6 +299,7 @@ class Job(Struct, frozen=True, kw_only=True):
     held_frames: int = 0  # that workers have found, finished or not
     undivided: bool = False  # its images have slices, but Blender renders each in one piece
     outlook: DeadlineOutlook | None = None
+    version: int | None = None  # its stored number within its shot
 
     @property
     def is_deleted(self) -> bool:

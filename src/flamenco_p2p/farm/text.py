@@ -113,3 +113,9 @@ def end_sentence(text: str) -> str:
 def is_or_has(state: str) -> str:
     """Return a state with its verb: "is paused", "has failed"."""
     return f"{'has' if state.endswith('failed') else 'is'} {state}"
+
+
+def job_title(name: str, version: int, scene: str = "", origin: str = "") -> str:
+    """Return "shot010 v2", or "shot010 v2 (Night)". `version`: 0 for the only job of its shot."""
+    details = ", ".join(filter(None, (scene, origin)))
+    return name + f" v{version}" * bool(version) + f" ({details})" * bool(details)

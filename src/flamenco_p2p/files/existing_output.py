@@ -64,7 +64,8 @@ def existing_output(
         unrecorded = _unrecorded(folder, names, delivered, records.contents)
         of_jobs = _to_release(wanted, delivered) if by_node else delivered
         records.release(folder, unrecorded, of_jobs)
-    return ExistingOutput(existing=names, others=others, keeps_others=True)
+    retouched = [name for name in drives.each(others) if writer.place(folder / name).picture]
+    return ExistingOutput(existing=names, others=others, keeps_others=True, retouched=retouched)
 
 
 def _unrecorded(

@@ -6,14 +6,12 @@ The check notices interrupted writes; it does not judge the picture. Everything 
 from __future__ import annotations
 
 import errno
-import hashlib
 import logging
-import os
 import re
 import shutil
 import struct
 import zlib
-from collections.abc import Container, Iterable
+from collections.abc import Iterable
 from enum import Enum
 from functools import partial
 from importlib.util import find_spec
@@ -25,11 +23,10 @@ from PIL import Image, UnidentifiedImageError
 
 from flamenco_p2p.in_blender.formats.image_metadata import (
     EXR_MULTIPART,
-    JPEG_METADATA,
     Change,
     edited_header,
-    exr_name,
 )
+from flamenco_p2p.in_blender.formats.pixel_digests import EXR_MAGIC, exr_header, png_digest
 from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.system import disk
 
@@ -53,12 +50,10 @@ _SIZES: Final = {
 _HDR_SIZE: Final = re.compile(rb"\n\n-Y ([0-9]+) \+X ([0-9]+)\n")
 _HDR_CODED: Final = range(8, 32768)  # widths with run-length encoding
 _PNG_MAGIC: Final = b"\x89PNG\r\n\x1a\n"
-_EXR_MAGIC: Final = b"\x76\x2f\x31\x01"
 _EXR_ROWS: Final = (1, 1, 1, 16, 32, 16, 32, 32, 32, 256)  # per chunk, by compression method
 _EXR_TILED, _EXR_DEEP = 0x200, 0x800
 
 _LABEL: Final = b"File "
-_PNG_METADATA: Final = (b"tEXt", b"zTXt", b"iTXt", b"tIME", b"eXIf")
 
 
 class ImageState(Enum):
@@ -87,7 +82,7 @@ def _check(path: Path) -> ImageState:
         head = file.read(4)
         if not head:
             return ImageState.BROKEN
-        if head == _EXR_MAGIC:
+        if head == EXR_MAGIC:
             return _check_exr(file, path.stat().st_size)
         if head in _SIZES:
             return _check_size(file, *_SIZES[head])
@@ -167,7 +162,7 @@ def _check_exr(file: BinaryIO, size: int) -> ImageState:
     try:
         flags = _number(file)
         chunks = 0
-        while (header := _exr_header(file)) or not chunks:
+        while (header := exr_header(file)) or not chunks:
             if file.tell() >= size:  # cut off within the headers
                 return ImageState.BROKEN
             count = _exr_chunks(header, tiled=bool(flags & _EXR_TILED))
@@ -185,15 +180,6 @@ def _check_exr(file: BinaryIO, size: int) -> ImageState:
         return ImageState.WHOLE if file.tell() + 4 + _number(file) <= size else ImageState.BROKEN
     except (struct.error, KeyError, IndexError):
         return ImageState.BROKEN
-
-
-def _exr_header(file: BinaryIO) -> dict[bytes, bytes]:
-    """Return the attributes of one part; empty after the last part."""
-    attributes = {}
-    while name := exr_name(file):
-        exr_name(file)  # its type
-        attributes[name] = file.read(int.from_bytes(file.read(4), "little"))
-    return attributes
 
 
 def _exr_chunks(header: dict[bytes, bytes], *, tiled: bool) -> int | None:
@@ -257,58 +243,10 @@ def _copy(path: Path, part: Path, change: Change) -> bool:
     return True
 
 
-def pixel_digest(path: Path) -> bytes:
-    """Return a digest without the metadata, which has the date and the render time.
-
-    Formats other than PNG, JPEG and OpenEXR count as a whole. Raises `OSError`.
-    """
-    with path.open("rb") as file:
-        start = file.read(8)
-        if start.startswith(b"\x89PNG"):
-            return _png_digest(file, _PNG_METADATA)[0]
-        if start.startswith(_EXR_MAGIC):
-            _skip_exr_headers(file, int.from_bytes(start[4:], "little"))
-        elif start.startswith(b"\xff\xd8"):
-            _skip_jpeg_metadata(file)
-        else:
-            file.seek(0)
-        return hashlib.file_digest(file, "sha256").digest()
-
-
 def are_equal_pictures(one: Path, other: Path) -> bool:
     """Return whether two files are complete PNGs that differ only in what Blender stamps."""
     with one.open("rb") as first, other.open("rb") as second:
         if not first.read(8) == second.read(8) == _PNG_MAGIC:
             return False
-        digest, is_complete = _png_digest(first, [b"tEXt"])
-        return is_complete and _png_digest(second, [b"tEXt"]) == (digest, True)
-
-
-def _png_digest(file: BinaryIO, ignored: Container[bytes]) -> tuple[bytes, bool]:
-    """Return the digest of the remaining chunks, and whether the file is complete."""
-    digest, kind, left = hashlib.sha256(), b"", 0
-    while len(head := file.read(8)) == 8:
-        kind, left = head[4:], int.from_bytes(head[:4]) + 4  # with its checksum
-        if kind in ignored:
-            file.seek(left, os.SEEK_CUR)
-            continue
-        digest.update(head)
-        while left and (piece := file.read(min(left, disk.PIECE_BYTES))):
-            digest.update(piece)
-            left -= len(piece)
-    return digest.digest(), kind == b"IEND" and not left
-
-
-def _skip_jpeg_metadata(file: BinaryIO) -> None:
-    file.seek(2)
-    while len(head := file.read(4)) == 4 and head[1] in JPEG_METADATA:
-        file.seek(max(0, int.from_bytes(head[2:], "big") - 2), os.SEEK_CUR)
-
-
-def _skip_exr_headers(file: BinaryIO, flags: int) -> None:
-    """Go to the pixels: behind the headers, and behind the positions of their blocks."""
-    while _exr_header(file) and flags & EXR_MULTIPART:
-        pass
-    first = os.fstat(file.fileno()).st_size
-    while file.tell() < first and (position := file.read(8)):
-        first = min(first, int.from_bytes(position, "little"))
+        digest, is_complete = png_digest(first, [b"tEXt"])
+        return is_complete and png_digest(second, [b"tEXt"]) == (digest, True)

@@ -1,9 +1,9 @@
 """Deliver results into an artist's output folder, one file at a time.
 
 Each file is written under a temporary name, checked and flushed; then the writer puts it in place.
-This module only chooses its name. A result takes its own name from files of the same job, and from
-those that a submission has released; otherwise it is put beside the other file. Nothing is written
-outside the folder, nor under the mount point of a disk that is gone.
+This module only chooses its name. A result takes its own name from files of the same job, from
+those that a submission has released, and from retouches of both; otherwise it is put beside the
+other file. Nothing is written outside the folder, nor under the mount point of a disk that is gone.
 
 Everything here blocks, and belongs in `drives.run`.
 """
@@ -117,8 +117,11 @@ def require_mounted(folder: Path, disk: Path | None) -> None:
 class ContentRecords(Ledger, Protocol):
     """What this node knows of the contents of files."""
 
-    def is_retouch(self, digest: str) -> bool:
-        """Return whether a person has made a file that a job has kept as its result."""
+    def picture_under(self, digest: str) -> str | None:
+        """Return the picture under a retouch that a job has kept as its result; "" if unknown.
+
+        None: the file is no retouch.
+        """
 
     def content_at(self, folder: Path, path: str, version: Version) -> Blob | None:
         """Return what this node has written to a path, if the file is still in this state."""
@@ -242,10 +245,10 @@ def _deliver_as(
         target = subfolder / _alternative_name(name, number)
         place = f"{parent}/{target.name}" if parent else target.name
         version, written, backup = _version(target), None, None
-        known = _known_content(folder, place, records.contents)
+        known = known_content(folder, place, records.contents)
         existing = _existing_at(target, blob, own := records.delivered(folder, place), known)
-        if existing is _Existing.THEIRS and own and _is_empty(target):
-            existing = _Existing.OURS  # as after a failed copy: nothing is lost
+        if existing is _Existing.THEIRS and own and _stands_for_result(target, records.contents):
+            existing = _Existing.OURS
         if existing is _Existing.THEIRS and rights and not records.is_of_others(folder, place):
             # The records lack later deliveries if they were restored from a backup.
             is_older = not number and _is_older(version, rights.until_ms)
@@ -368,11 +371,14 @@ def _alternative_name(name: str, number: int) -> str:
 
 def content_of(folder: Path, path: str, records: ContentRecords) -> Blob:
     """Return the content of a file or link; a file is only read if it may have changed."""
-    return _known_content(folder, path, records) or _read_content(folder / path)
+    return known_content(folder, path, records) or _read_content(folder / path)
 
 
-def _known_content(folder: Path, path: str, records: ContentRecords) -> Blob | None:
-    """Without the mark, a disk's times may be too coarse to show a change."""
+def known_content(folder: Path, path: str, records: ContentRecords) -> Blob | None:
+    """Return the content of a file without reading it, if it is as this node has written it.
+
+    Without the mark, a disk's times may be too coarse to show a change.
+    """
     version = _version(folder / path)
     is_marked = version is not None and has_output_mark(str(folder / path))
     return records.content_at(folder, path, version) if version and is_marked else None
@@ -412,9 +418,11 @@ def _is_older(version: Version | None, at_ms: int) -> bool:
     return version.mtime_ns // 10**6 < at_ms
 
 
-def _is_empty(target: Path) -> bool:
+def _stands_for_result(target: Path, records: ContentRecords) -> bool:
+    """Return whether a file is a retouch of a result, or empty as after a failed copy."""
     status = target.lstat()
-    return stat.S_ISREG(status.st_mode) and not status.st_size
+    is_empty = stat.S_ISREG(status.st_mode) and not status.st_size
+    return is_empty or Writer(records, drives.progress).is_retouch(target)
 
 
 def _is_result(target: Path, source: str, blob: Blob, earlier: Collection[Blob]) -> bool:
@@ -456,10 +464,10 @@ def _copy_beside(target: Path, part: str, source: str, blob: Blob) -> Iterator[P
 def _put_in_place(
     copy: Path, target: Path, blob: Blob, records: ContentRecords
 ) -> tuple[Path | None, Version | None]:
-    """Return the backup of a file that has made room, and the state of the new one."""
+    """Return the backup of a file that has made room, and the state of the new one, if there."""
     inode = copy.lstat().st_ino
     backup = Writer(records, drives.progress).put_in_place(
-        copy, target, digest=blob.sha, is_retouch=records.is_retouch(blob.sha)
+        copy, target, digest=blob.sha, retouch_of=records.picture_under(blob.sha)
     )
     version = _version(target)
     return backup, version if version and version.inode == inode else None

@@ -75,12 +75,12 @@ def guard_shared_files() -> None:
     watched_files().guard_shared_files()
 
 
-def stage_outputs(name: str, outdated: Sequence[str]) -> None:
+def stage_outputs(name: str, outdated: Sequence[str], job: str) -> None:
     """Let a Blender that ends after its frames save through staging folders."""
     from .outputs import staged_paths
     from .scripts.script_files import watched_files
 
-    staged_paths.stage_outputs(name, outdated)
+    staged_paths.stage_outputs(name, outdated, job=job)
     watched_files().is_on = True  # the job's own scripts may follow
 
 

@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.store.local import OutputFolders
+from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.store.reads.farm import FarmReads
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ caches file hashes for this user. Loading it takes a while, so `node_submission`
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager, closing
 from functools import partial
 from pathlib import Path
@@ -16,14 +16,14 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
 from flamenco_p2p.data_folder import cache_folder
-from flamenco_p2p.farm.files import Retouches
+from flamenco_p2p.farm.files import Blob, Retouches
 from flamenco_p2p.files.existing_output import existing_output
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.library.lookup import connected_node
 from flamenco_p2p.library.results import download_history
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.rules.files.transfer_mode import choose_transfer_mode
-from flamenco_p2p.store.local import DigestCache
+from flamenco_p2p.store.local.digests import DigestCache
 from flamenco_p2p.submit import job_sources
 from flamenco_p2p.submit.changed_frames import ask
 from flamenco_p2p.submit.context import SubmissionContext
@@ -96,6 +96,7 @@ async def _local_context(target: TargetNode) -> AsyncIterator[SubmissionContext]
                     target=RemoteUploadTarget(farm),
                     register_output_folder=lambda _: {},
                     add_retouches=_add_retouches,
+                    retouches_among=_retouches_among,
                     digests=digests,
                     sources=cache_folder() / job_sources.FOLDER,
                     folder=folder,
@@ -108,6 +109,11 @@ async def _local_context(target: TargetNode) -> AsyncIterator[SubmissionContext]
 def _add_retouches(folder: Path, retouches: Retouches) -> None:
     with closing(download_history()) as records:
         records.add_retouches(folder, retouches)
+
+
+def _retouches_among(blobs: Iterable[Blob]) -> set[Blob]:
+    with closing(download_history()) as records:
+        return records.retouches_among(blobs)
 
 
 async def _shared_folders(farm: FarmClient) -> list[str]:

@@ -18,10 +18,9 @@ from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused, WrongNode
 from flamenco_p2p.farm.ids import short_id
-from flamenco_p2p.farm.text import count_noun, normalize_name
+from flamenco_p2p.farm.text import count_noun, job_title, normalize_name
 from flamenco_p2p.library.target import NodeNotResponding, NodeNotRunning, TargetNode
 from flamenco_p2p.rules.queue.typed_times import parse_deadline, parse_start_time
-from flamenco_p2p.submit.following import job_title
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.older_nodes import if_new
@@ -225,7 +224,7 @@ def title(named: _Named) -> str:
         return f"set {named.name}"
     if not isinstance(named, Job):
         return named.name
-    return job_title(named.name, named.summary.version, named.summary.scene)
+    return job_title(named.name, named.summary.version, named.summary.scene, named.summary.origin)
 
 
 def _titles(named: _Named) -> set[str]:

@@ -38,7 +38,7 @@ from flamenco_p2p.files.output_folder import (
 )
 from flamenco_p2p.library.members import NO_NODE_NOTICE
 from flamenco_p2p.library.target import Connectable
-from flamenco_p2p.store.local import OutputFolders
+from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.submit.following import FINAL_STATUSES
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import PIECE_BYTES, delete_file, lock, unlock, unused_path

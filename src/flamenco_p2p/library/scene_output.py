@@ -17,6 +17,7 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.files.protection import protect
 from flamenco_p2p.library.node_submission import find_existing_output
 from flamenco_p2p.library.target import TargetNode
+from flamenco_p2p.rules.files.retouches import retouches_text
 from flamenco_p2p.rules.files.transfer_mode import output_folder
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames, parse_frames
 from flamenco_p2p.rules.frames.output_files import output_files, without_existing
@@ -78,6 +79,8 @@ class OldFiles:
         self._passes = {*map(Path, files.passes)}
         self.paths = sorted(filter(_exists, (*map(Path, files.results), *self._passes)))
         self._noun = "file" if files.videos or files.passes else "frame"
+        self._frames = {Path(path).as_posix(): frame for path, frame in files.frames.items()}
+        self._retouched: list[Path] = []
 
     async def release(self, target: TargetNode, *, is_agreed: bool = False) -> list[Path]:
         """Return those that the farm did not make. If none, or as agreed, release all names."""
@@ -93,6 +96,7 @@ class OldFiles:
             replace=is_agreed,
         )
         found = await find_existing_output(target, wanted)
+        self._retouched = [folder / name for name in found.retouched]
         if found.existing and not found.others and "overwrite" not in self._settings:
             # The job's type lacks that setting, so its results replace only what is released.
             await find_existing_output(target, structs.replace(wanted, replace=True))
@@ -101,19 +105,32 @@ class OldFiles:
             await protect([folder / name for name in (*found.others, *sorted(unseen))])
         return sorted({folder / name for name in found.others})
 
+    def to_set_aside(self, others: Sequence[Path]) -> list[Path]:
+        """Return those of the other files that make room whatever their frames show."""
+        return [one for one in others if one not in self._retouched]
+
+    def _retouches_text(self) -> str:
+        return retouches_text([one.as_posix() for one in self._retouched], self._frames)
+
     def question(self, others: Sequence[Path]) -> str:
+        retouches = self._retouches_text()
+        if not (foreign := self.to_set_aside(others)):
+            return f"{retouches} Render?"
         count = _count_text(len(self.paths), self._noun)
-        return f"{count} there already, such as {others[0]}. Replace?"
+        return f"{retouches} {count} there already, such as {foreign[0]}. Replace?".lstrip()
 
     def note(self, others: int) -> str:
-        text = f"{_count_text(len(self.paths), self._noun)} replaced"
+        """`others`: how many files the farm has not made, with the retouches."""
+        replaced, others = len(self.paths) - len(self._retouched), others - len(self._retouched)
+        text = f"{_count_text(replaced, self._noun)} replaced"
         if self.paths and self._passes.issuperset(self.paths):  # not in the frames' folder, perhaps
             text += f", such as {self.paths[0]}"
-        if others == len(self.paths):
+        if others == replaced:
             text += "; the old files get names that end in “.old”"
         elif others:
             text += f"; {others:,} of the old files, not written by the farm, will end in “.old”"
-        return f"{text}."
+        retouches = self._retouches_text()
+        return f"{text}. {retouches}".rstrip() if replaced else retouches
 
 
 def _count_text(count: int, noun: str = "frame") -> str:

@@ -12,11 +12,13 @@ from typing import Final
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.files.blend_file import as_on_disk
+from flamenco_p2p.in_blender.results.marks import has_output_mark
 from flamenco_p2p.submit.blend.searches import path_key
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.errors import file_error_text
 
 _COPY: Final = re.compile(r"(?i)\.blend[0-9@]+$|\.flamenco\.blend$")
+_SAVED_VERSION: Final = re.compile(r"_v[0-9]+( \(farm( [0-9]+)?\))?\.blend$")
 _SKIPPED_FOLDER: Final = re.compile(r"[.$]|\d{4}-\d\d-\d\d_\d{6}$")  # hidden, or a job's results
 
 
@@ -49,7 +51,11 @@ def find_shots(paths: Sequence[Path]) -> dict[Path, bool]:
             if not in_folder or path_key(file) not in found:
                 found[path_key(file)] = file, in_folder
     # A shell puts backups into `shots/*`, too.
-    originals = {file: one for file, one in found.values() if not _COPY.search(file.name)}
+    originals = {
+        file: one
+        for file, one in found.values()
+        if not (_COPY.search(file.name) or _is_saved_version(file))
+    }
     return originals or dict(found.values())
 
 
@@ -67,7 +73,8 @@ def _files_of(path: Path) -> Iterator[tuple[Path, bool]]:
             is_node = {"node.json", "raft.db"} <= {*names}
             kept = () if is_node else sorted({*folders} - skipped)
             folders[:] = [one for one in kept if not _SKIPPED_FOLDER.match(one)]
-            yield from ((Path(parent, one), True) for one in sorted(names) if _is_shot(one))
+            files = (Path(parent, one) for one in sorted(names) if _is_shot(one))
+            yield from ((one, True) for one in files if not _is_saved_version(one))
 
 
 def _absolute(path: Path) -> Path:
@@ -77,6 +84,11 @@ def _absolute(path: Path) -> Path:
 
 def _is_shot(name: str) -> bool:
     return name.lower().endswith(".blend") and not (name.startswith(".") or _COPY.search(name))
+
+
+def _is_saved_version(file: Path) -> bool:
+    """Return whether `save-scene` has saved a file, and nobody has worked on it since."""
+    return bool(_SAVED_VERSION.search(file.name)) and has_output_mark(str(file))
 
 
 def _refuse_folder(error: OSError) -> None:

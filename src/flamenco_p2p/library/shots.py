@@ -35,7 +35,7 @@ from flamenco_p2p.library.target import local_node_token
 from flamenco_p2p.library.views import view_of
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_ROOT_SETTING
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
-from flamenco_p2p.store.local import DigestCache
+from flamenco_p2p.store.local.digests import DigestCache
 from flamenco_p2p.submit.blend.searches import folders_read, path_key, read_names
 from flamenco_p2p.submit.context import awaited_ids
 from flamenco_p2p.submit.job_settings import KeptBlenders

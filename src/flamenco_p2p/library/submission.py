@@ -244,7 +244,8 @@ class Submitter:
             self.ask(old.question(others), abort=True)
             await old.release(node, is_agreed=True)
         is_certain = others or not (planned.changes and planned.changes.is_estimate)
-        return others, old.note(len(others)) if old.paths and is_certain else ""
+        note = old.note(len(others)) if old.paths and is_certain else ""
+        return old.to_set_aside(others), note
 
     async def submit_files(self, wanted: SubmissionWanted, *, may_lack_files: bool) -> Submission:
         """Submit a .blend with its files; return the completed submission. Raises `Refused`.

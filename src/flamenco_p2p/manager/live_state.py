@@ -43,11 +43,11 @@ from flamenco_p2p.rules.jobs.job_summary import (
     headline,
     job_state,
     job_summary,
-    scene_name,
 )
 from flamenco_p2p.rules.jobs.job_views import JobFacts
 from flamenco_p2p.rules.jobs.repairs import Obstacle, obstacle
 from flamenco_p2p.rules.jobs.scheduling import can_work_on, is_schedulable
+from flamenco_p2p.rules.jobs.shots import shot_version
 from flamenco_p2p.rules.jobs.speed_ups import SETTINGS, scene_key, with_speed_ups
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.waiting_reasons import status_reason
@@ -116,7 +116,7 @@ class LiveState:
         self.jobs = {job.id: job for job in await self._reads.unfinished_jobs() if job.complete}
         self._failed = await FailureReads(self._reads).needing_attention()
         self.waiting_jobs.load(self.jobs.values(), await QueueReads(self._reads).ended_unfinished())
-        self.versions = JobVersions(await Lists(self._reads).job_names())
+        self.versions = JobVersions(await Lists(self._reads).shot_versions())
         self._states.clear()
         for job in self.jobs.values():
             self._count_state(job, 1)
@@ -275,8 +275,10 @@ class LiveState:
             summary = job_summary(current, machines, self._obstacle(current, machines))
             summary = with_speed_ups(summary, current, self.gains)
             if version := self.versions.number(job.id):
-                scene = self.versions.scene(job.id)
-                summary = structs.replace(summary, version=version, scene=scene)
+                scene, origin = self.versions.scene(job.id), self.versions.origin(job.id)
+                summary = structs.replace(
+                    summary, version=version, scene=scene, origin=origin, shot=job.spec.shot or ""
+                )
             if current.spec.worker_tag != job.spec.worker_tag:
                 summary = structs.replace(summary, has_deleted_tag=True)
             if job.conditions.done_by_ms:
@@ -407,7 +409,8 @@ class LiveState:
         | events.JobChanged
         | events.JobRemoved
         | events.TasksReady
-        | events.SettingsChanged,
+        | events.SettingsChanged
+        | events.LevelRaised,
     ) -> None:
         match event:
             case events.WorkerChanged(worker=worker):
@@ -431,6 +434,8 @@ class LiveState:
                     self._wake_ups.wake(WORK_AVAILABLE)
             case events.JobRemoved(job=job_id):
                 self._remove_job(job_id)
+            case events.LevelRaised(level=level):
+                self.versions.follow_level(level)
             case events.TasksReady() | events.SettingsChanged():  # which may end a pause
                 self._wake_ups.wake(WORK_AVAILABLE)
 
@@ -488,8 +493,7 @@ class LiveState:
 
     def _update_job(self, job: Job) -> None:
         if job.complete:
-            project = job.spec.metadata.get("project", "")
-            self.versions.add(job.id, job.spec.name, project, job.created_ms, scene_name(job))
+            self.versions.add(shot_version(job))
         if (before := self.jobs.get(job.id)) is not None:
             self._count_state(before, -1)
         if job.status is JobStatus.FAILED and not job.dismissed and not job.is_deleted:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 
+from flamenco_p2p.farm.folders import FolderContents
 from flamenco_p2p.farm.lock import Role
 from flamenco_p2p.wire import frame_explanations, job_versions, machines, shots, submissions
 from flamenco_p2p.wire.files import artifacts, peers, stalls, transferred_files, uploads
@@ -167,6 +168,12 @@ FETCH_JOB_VERSION = Route[None, job_versions.JobVersion](
     "GET", "/api/p2p/v1/jobs/{job_id}/version", "jobs.versions.fetch_job_version",
     "Get what changed in this version of a shot, and whether the caller can go back to it.",
     Role.LOOK, errors=(404,), limit_s=math.inf)  # two .blend files may have to be read
+FETCH_JOB_FOLDER = Route[None, FolderContents](
+    "GET", "/api/p2p/v1/jobs/{job_id}/folder-contents", "jobs.versions.fetch_job_folder",
+    "Read which version is in the job's output folder, what is retouched or missing there, and "
+    "whether its videos show these frames; only for the user of a machine that has the folder.",
+    Role.LOOK, errors=(404,), limit_s=math.inf,
+    query={"wait": "Answer after so many seconds, with the last answer if the folder is slow."})
 REVERT_TO_JOB = Route[None, job_versions.Reverted](
     "POST", "/api/p2p/v1/jobs/{job_id}/revert", "jobs.versions.revert_to_job",
     "Deliver a completed job's results again, in place of those of later jobs; only for the user "

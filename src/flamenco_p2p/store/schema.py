@@ -69,6 +69,7 @@ EPOCH = replace(INTEGER, default=1)
 TASK_STATE = Kind[TaskState]("INTEGER", 0, {int(one): one for one in TaskState}.__getitem__, int)
 SERIES = Kind[BlenderNeed | None]("TEXT", "", _parse_series, _format_series)  # "4.2+": or newer
 ROLE = Kind[TaskRole]("TEXT", "", lambda text: TaskRole(text or "other"), str)
+SHOT = Kind[str | UnsetType]("TEXT", "", lambda text: text or UNSET, lambda shot: shot or "")
 DEVICE = f.json_text(DeviceNeed, NO_DEVICE_NEED)
 CHOSEN: Kind[ChosenBlender | None] = f.json_text(ChosenBlender, None)
 NOTICE: Kind[Notice | None] = f.json_text(Notice, None)
@@ -166,6 +167,10 @@ class RemovedJobs(Table, table="removed_jobs"):
 
     job_id = f.key(JOB)
     hlc = f.merged(f.HLC, smallest)
+    _number = Group(greatest)  # that the job had, so that no other job gets it
+    version = _number.field(INTEGER, level=17)
+    shot = _number.field(TEXT, level=17)
+    project = _number.field(TEXT, level=17)
 
 
 class Jobs(Table, table="jobs"):
@@ -224,6 +229,8 @@ class Jobs(Table, table="jobs"):
         f.json_text(FinishAgain, UNSET), greatest, level=16
     )
     check_plan: CheckPlan | UnsetType = f.merged(f.json_text(CheckPlan, UNSET), greatest, level=17)
+    shot = f.merged(SHOT, greatest, level=17)
+    version = f.merged(f.optional(INTEGER), smallest, level=17)  # see `apply/versions`
     complete = f.merged(FLAG, greatest)  # all its tasks are stored
     delete_requested_ms = f.merged(f.optional(TIME), smallest)
     epoch = f.merged(EPOCH, greatest)  # the greatest one that is used in this job
@@ -460,6 +467,19 @@ CREATE INDEX tasks_judged ON tasks (job_id) WHERE verdicts <> '';
 CREATE INDEX attempts_with_reads
     ON attempts (job_id, iif(json_valid(completion), json_extract(completion, '$.reads'), NULL))
     WHERE iif(json_valid(completion), json_extract(completion, '$.reads'), NULL) IS NOT NULL;
+""",
+    17: """
+CREATE INDEX jobs_by_version ON jobs (iif(shot = '', name, shot), version);
+CREATE INDEX removed_versions ON removed_jobs (shot, project, version) WHERE version > 0;
+-- Jobs keep the numbers that were counted until now.
+UPDATE jobs SET version = counted.number
+  FROM (SELECT job_id, row_number() OVER (shot ORDER BY created_ms, job_id) AS number,
+               count(*) OVER shot AS versions
+          FROM jobs WHERE complete = 1
+        WINDOW shot AS (
+               PARTITION BY name, coalesce(json_extract(CAST(metadata AS TEXT), '$.project'), ''))
+       ) AS counted
+ WHERE jobs.job_id = counted.job_id AND versions > 1;
 """,
 }
 """What a level adds besides columns. A level that only allows new decisions has an empty script."""

@@ -33,7 +33,7 @@ from flamenco_p2p.rules.files.transfer_mode import (
     is_inside,
     with_forward_slashes,
 )
-from flamenco_p2p.store.local import DigestCache
+from flamenco_p2p.store.local.digests import DigestCache
 from flamenco_p2p.submit.blend.scan_messages import ANY_JOB, NeededFile
 from flamenco_p2p.submit.file_upload import FileUpload, OnStored, Progress
 from flamenco_p2p.submit.upload_targets import UploadTarget
@@ -56,6 +56,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     `head_start`: copies stored files to other machines while its context is open.
     `find_output_folder`: returns the folder of a `home_id`, if it is on this machine; it blocks.
     `add_retouches`: records them for the deliveries into a folder; it blocks.
+    `retouches_among`: returns the results that were recorded like that; it blocks.
     `sources`: the folder for `job_sources`. `outlasts`: it may work on once the job exists.
     `blob_path`: if files are stored on this machine. `fingerprinting`: see `fingerprints.keep`.
     `workspaces`: lays out such stored files. `blender_for_keys`: takes the artist's Blender and a
@@ -74,6 +75,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     head_start: HeadStart = lambda _: nullcontext(lambda _: None)
     find_output_folder: Callable[[str], Path | None] = lambda _: None
     add_retouches: Callable[[Path, Retouches], None] = lambda _folder, _retouches: None
+    retouches_among: Callable[[Iterable[Blob]], set[Blob]] = lambda _: set()
     sources: Path | None = None
     outlasts: bool = False
     blob_path: Callable[[Blob], str] | None = None

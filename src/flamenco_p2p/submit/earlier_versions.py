@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Sequence
-from contextlib import suppress
-from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.farm.kept import FinishedFrame
-from flamenco_p2p.rules.frames.keys import is_same_shot
 from flamenco_p2p.submit.job_sources import JobSource
 from flamenco_p2p.submit.out_of_date import Comparison, differing_keys, differing_settings
-from flamenco_p2p.system import drives
 from flamenco_p2p.wire.submissions import BlenderProfile
 
 BESIDES_PICTURES: Final = frozenset(
@@ -24,24 +19,12 @@ BESIDES_PICTURES: Final = frozenset(
     }
 )  # fmt: skip
 """Settings that choose the frames, their files and the video, or only describe the scene."""
-_FILE_NAME: Final = frozenset({"blendfile", "shown_file"})
-
-
-async def jobs_of_shot(comparison: Comparison, blendfile: str) -> list[JobSource]:
-    """Return the jobs of a file and of those beside it with another number, the newest first."""
-    paths = await drives.run(blendfile, _numbered_files, Path(blendfile))
-    return await asyncio.to_thread(comparison.sources.find, paths=[blendfile, *paths])
-
-
-def _numbered_files(path: Path) -> list[Path]:
-    with suppress(OSError):
-        return [one for one in path.parent.glob("*.blend") if is_same_shot(one.stem, path.stem)]
-    return []
+FILE_NAME: Final = frozenset({"blendfile", "shown_file"})
 
 
 def has_same_settings(old: JobSource, new: JobSource) -> bool:
     """What follows the scene may differ: that is a change of the file."""
-    chosen = {"scene", *old.recipe.settings, *new.recipe.settings} - BESIDES_PICTURES - _FILE_NAME
+    chosen = {"scene", *old.recipe.settings, *new.recipe.settings} - BESIDES_PICTURES - FILE_NAME
     return (
         old.job.get("type") == new.job.get("type")
         and old.recipe.labels == new.recipe.labels

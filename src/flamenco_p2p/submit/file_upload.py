@@ -27,7 +27,7 @@ from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blend_file import open_blend
 from flamenco_p2p.files.blobs.store import FileChanged
-from flamenco_p2p.store.local import DigestCache, FileVersion
+from flamenco_p2p.store.local.digests import DigestCache, FileVersion
 from flamenco_p2p.submit.blend.scan_messages import ByteEdit, NeededFile
 from flamenco_p2p.submit.upload_targets import UploadTarget
 from flamenco_p2p.system import drives

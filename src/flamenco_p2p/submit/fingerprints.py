@@ -22,7 +22,7 @@ import msgspec
 from msgspec import structs
 
 from flamenco_p2p import __version__, clock
-from flamenco_p2p.store.local import FileVersion
+from flamenco_p2p.store.local.digests import FileVersion
 from flamenco_p2p.submit.blend.fingerprint_messages import (
     BlendVersion,
     FingerprintOrder,

@@ -65,8 +65,3 @@ async def follow_submission(
         known = await retry(partial(progress, submission.id))
         submission = known or await retry(begin)
     return submission
-
-
-def job_title(name: str, version: int, scene: str = "") -> str:
-    """Return "shot010 v2", or "shot010 v2 (Night)". `version`: 0 for the only job of its name."""
-    return name + f" v{version}" * bool(version) + f" ({scene})" * bool(scene)

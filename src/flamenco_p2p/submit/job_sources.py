@@ -25,7 +25,7 @@ from flamenco_p2p.files.blobs.staging import sha256_of
 from flamenco_p2p.rules.files.awaited_results import saved_folders
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, local_path
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
-from flamenco_p2p.store.local import DigestCache, FileVersion
+from flamenco_p2p.store.local.digests import DigestCache, FileVersion
 from flamenco_p2p.submit.blend.scan_messages import Picture, ScanResult, Search
 from flamenco_p2p.submit.blend.searches import path_key
 from flamenco_p2p.submit.context import awaited_ids

@@ -32,6 +32,7 @@ from flamenco_p2p.files.check_copies import copies_folder, places_of_copies
 from flamenco_p2p.files.partial_files import partial_path
 from flamenco_p2p.files.video_frames import suits_video
 from flamenco_p2p.in_blender.formats.image_metadata import edited_header
+from flamenco_p2p.in_blender.formats.image_names import is_image
 from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
 from flamenco_p2p.in_blender.results.marks import has_output_mark
 from flamenco_p2p.in_blender.results.writer import Writer, version_of
@@ -43,7 +44,6 @@ from flamenco_p2p.rules.files.transfer_mode import (
     with_forward_slashes,
 )
 from flamenco_p2p.rules.frames import kept as rules
-from flamenco_p2p.rules.frames.blender_arguments import is_image
 from flamenco_p2p.rules.frames.checks import Doubts, checked_frames
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
@@ -112,7 +112,10 @@ class KeptFrameFiles:
             found |= await self._restamped(of_job, origins)
         checked: list[int] = []
         if keep.proved and is_check_wanted():
-            checked = checked_frames(frames, wanted, found.keys(), self._doubts)
+            # A render cannot be compared with a retouch, so the next frame takes its part.
+            retouched = {at for at, some in found.items() if any(one.is_retouched for one in some)}
+            others = [frame for frame in frames if frame not in retouched]
+            checked = checked_frames(others, wanted, found.keys() - retouched, self._doubts)
         kept = {frame: files for frame, files in found.items() if frame not in checked}
         if kept:
             files = (one for frame in checked for one in found[frame])
@@ -182,8 +185,20 @@ class KeptFrameFiles:
             return {at: [*filter(None, some)] for at, some in seen.items() if some and all(some)}
 
         found = await self._compared(await drives.run(folder or self._output, look_at_all))
+        found = await asyncio.to_thread(self._with_earlier_retouches, found)
         await asyncio.to_thread(self._record_retouches, found)
-        return await drives.run(self._output, self._usable, found)
+        return await drives.run(self._output, self._usable, found, origins)
+
+    def _with_earlier_retouches(
+        self, found: dict[int, list[_OldFile]]
+    ) -> dict[int, list[_OldFile]]:
+        """Mark the retouches that the earlier job has kept as its results. Blocks."""
+        blobs = (one.blob for some in found.values() for one in some if one.blob)
+        known = self._context.retouches_among(blobs)
+        return {
+            frame: [one._replace(is_retouched=True) if one.blob in known else one for one in some]
+            for frame, some in found.items()
+        }
 
     def _record_retouches(self, found: Mapping[int, list[_OldFile]]) -> None:
         """A retouch stays a person's file even as a result, and gives up its name. Blocks."""
@@ -194,7 +209,10 @@ class KeptFrameFiles:
                 for file, blob in blobs.items()
                 if _is_in_place(file)
             }
-            self._context.add_retouches(Path(self._output), Retouches(blobs.values(), in_place))
+            found_at = {
+                blob: os.fsdecode(file.source.path) for file, blob in blobs.items() if file.source
+            }
+            self._context.add_retouches(Path(self._output), Retouches(found_at, in_place))
 
     def _below_output(self, path: str) -> str:
         return path[len(with_forward_slashes(self._output).rstrip("/")) + 1 :]
@@ -265,19 +283,27 @@ class KeptFrameFiles:
             shutil.copyfileobj(source, target)
         return _OldFile(_present(str(copy)), None, file.target, is_restamped=True)
 
-    def _usable(self, found: dict[int, list[_OldFile]]) -> dict[int, list[_OldFile]]:
+    def _usable(
+        self, found: dict[int, list[_OldFile]], origins: Mapping[int, Origin]
+    ) -> dict[int, list[_OldFile]]:
         """Blocks."""
 
-        def is_usable(file: _OldFile) -> bool:
+        def is_usable(file: _OldFile, origin: Origin) -> bool:
+            if file.is_retouched and origin.earlier_frame != origin.frame:
+                return False  # a retouch belongs to one frame
             if file.source is None:
                 return bool(self._stored and file.blob and all(has_each([file.blob])))
             is_taken = not (self._stored or _is_in_place(file)) and os.path.lexists(file.target)
             # With the mark, the change is the result of another job.
-            is_wrong = self._keep.proved or has_output_mark(os.fsdecode(file.source.path))
-            return not (is_taken or (file.is_retouched and is_wrong))
+            is_wrong = file.is_retouched and has_output_mark(os.fsdecode(file.source.path))
+            return not (is_taken or is_wrong)
 
         has_each = self._context.target.has_each
-        return {at: some for at, some in drives.each(found.items()) if all(map(is_usable, some))}
+        return {
+            frame: some
+            for frame, some in drives.each(found.items())
+            if all(is_usable(one, origins[frame]) for one in some)
+        }
 
     def _place_in_farm(
         self, kept: Mapping[int, list[_OldFile]], compared: list[_OldFile]
@@ -343,7 +369,9 @@ def _shared_files(frame: FinishedFrame, targets: list[str]) -> list[_OldFile | N
     for path, target in zip(frame.paths, targets, strict=True):
         source, is_marked = _present(path), has_output_mark(path)
         is_late = source and source.mtime_ns // 10**6 > frame.ended_ms + _MARK_MS * is_marked
-        files.append(_OldFile(source, None, target, bool(is_late)) if source else None)
+        writer = Writer.for_shared(Path(path).parent, drives.progress) if not is_marked else None
+        is_retouched = bool(is_late or (writer and writer.is_retouch(Path(path))))
+        files.append(_OldFile(source, None, target, is_retouched) if source else None)
     return files
 
 
@@ -373,4 +401,4 @@ def _copy(file: _OldFile, target: Path) -> None:
     shutil.copyfile(source, part)
     disk.flush(part)
     is_farms = file.is_restamped or (writer.is_farms(source) and version_of(source) == copied)
-    writer.put_in_place(part, target, is_retouch=not is_farms)
+    writer.put_in_place(part, target, retouch_of=None if is_farms else writer.place(source).picture)

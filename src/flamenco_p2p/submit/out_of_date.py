@@ -26,9 +26,8 @@ from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.completion import Read
-from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK, parse_task_id
 from flamenco_p2p.farm.kept import FinishedFrames
-from flamenco_p2p.farm.text import is_or_has, join_names
+from flamenco_p2p.farm.text import is_or_has, job_title, join_names
 from flamenco_p2p.in_blender.protocol.scenes import Contents
 from flamenco_p2p.in_blender.submission.stored_variants import BadChoice
 from flamenco_p2p.rules.files.transfer_mode import (
@@ -39,15 +38,15 @@ from flamenco_p2p.rules.files.transfer_mode import (
 )
 from flamenco_p2p.rules.frames.blender_arguments import is_frame_of_video
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames, parse_frames
+from flamenco_p2p.rules.frames.keys import is_same_shot
 from flamenco_p2p.rules.frames.output_files import output_files
-from flamenco_p2p.store.local import FileVersion
+from flamenco_p2p.store.local.digests import FileVersion
 from flamenco_p2p.submit import fingerprints, variants
 from flamenco_p2p.submit.blend.fingerprint_messages import SceneChanges
 from flamenco_p2p.submit.blend.paths import files_below
 from flamenco_p2p.submit.blend.searches import changed_reads, new_files, path_key
 from flamenco_p2p.submit.context import awaited_ids
 from flamenco_p2p.submit.file_upload import changed_ms, is_settled, present_version
-from flamenco_p2p.submit.following import job_title
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
 from flamenco_p2p.submit.new_job import default_output_root
 from flamenco_p2p.system import drives
@@ -61,9 +60,9 @@ _WITHOUT_RESULT: Final = frozenset({"failed", "canceled", "deleted"})
 _SAVING_S: Final = 10.0  # results may arrive here after the end of their task or reader
 _ALWAYS_HASHED_BYTES: Final = 1024**2
 _NOT_RENDERED: Final = "not rendered from this path on this machine yet"
-_MISSING: Final = "results are missing"
+MISSING: Final = "results are missing"
 _SKIPPED_MISSING: Final = "skipped frames are missing or empty"
-_REPLACED: Final = "another job has replaced results"
+REPLACED: Final = "another job has replaced results"
 _SAME_AGAIN: Final = (
     "type", "priority", "metadata", "comment", "owner", "worker_tag", "blender", "device",
     "holds",
@@ -302,9 +301,28 @@ class Comparison:
         is_whole = bool(made) and await self.status(read.job_id) == "completed"
         return _AwaitedResults(_result_folders(read), await self._ended_s(source), made, is_whole)
 
+    async def jobs_of_numbered_files(self, blendfile: str) -> list[JobSource]:
+        """Return the jobs of a file and of those beside it with another number, newest first."""
+        paths = await drives.run(blendfile, _numbered_files, Path(blendfile))
+        return await asyncio.to_thread(self.sources.find, paths=[blendfile, *paths])
+
+    async def versions_of(self, source: JobSource) -> list[JobSource]:
+        """Return the jobs of a job's file, and those of its shot's other files, newest first."""
+        blendfile, shot = source.wanted.blendfile, await self.shot(source.job_id)
+        return [
+            one
+            for one in await self.jobs_of_numbered_files(blendfile)
+            if one.is_its_blend(blendfile) or (shot and await self.shot(one.job_id) == shot)
+        ]
+
+    async def shot(self, job_id: str) -> str:
+        """Return the name of a job's shot; "" if the job is removed."""
+        job = await self._job(job_id)
+        return (job.summary.shot or job.name) if job else ""
+
     async def newer(self, source: JobSource, *, only_completed: bool = False) -> JobSource | None:
         """Return the last job that renders the same as this one, if it is another one."""
-        for one in await asyncio.to_thread(self.sources.find, paths=[source.wanted.blendfile]):
+        for one in await self.versions_of(source):
             if one.job_id == source.job_id:
                 break
             scenes = {each.job["settings"].get("scene") for each in (source, one)} - {None, ""}
@@ -325,7 +343,7 @@ class Comparison:
         job = await self._job(job_id)
         if job is None:
             return "a deleted job"
-        return job_title(job.name, job.summary.version or 1, job.summary.scene)
+        return job_title(job.name, job.summary.version or 1, job.summary.scene, job.summary.origin)
 
     async def _job(self, job_id: str) -> Job | None:
         if job_id not in self._jobs:
@@ -416,25 +434,17 @@ class Comparison:
             if path_key(one.output_path) == path_key(source.output_path):  # it has rendered those
                 found = await self.of_job(one, source) or await self.other_frames(one, older)
                 # This job fills these gaps.
-                filled = {_REPLACED} if is_completed else {_REPLACED, _MISSING, _SKIPPED_MISSING}
+                filled = {REPLACED} if is_completed else {REPLACED, MISSING, _SKIPPED_MISSING}
                 return [cause for cause in found if cause not in filled]
         return []
 
-    async def of_delivered_results(self, source: JobSource) -> str:
-        """Say what has become of a completed job's results; "" in a shared folder.
-
-        There, their names are only predicted, and a script may have changed them.
-        """
-        is_known = bool(source.output) and await self.status(source.job_id) == "completed"
-        return await self._lost_results(source, in_detail=True) if is_known else ""
-
-    async def _lost_results(self, source: JobSource, *, in_detail: bool = False) -> str:
+    async def _lost_results(self, source: JobSource) -> str:
         """Say what has become of a completed job's results; "": they are there, or on their way."""
         folder = source.output or Path(source.output_path).parent
         if await drives.run(folder, _lacks_skipped_frames, source.job["settings"]):
             return _SKIPPED_MISSING
         if not source.output:
-            return _MISSING if await drives.run(folder, _missing_in_shared_folder, source) else ""
+            return MISSING if await drives.run(folder, _missing_in_shared_folder, source) else ""
         made = [as_record(one, MadeFile) async for one in self.farm.job_outputs(source.job_id)]
         newest = {one.path: one for one in sorted(made, key=lambda one: one.at)}
         frames = source.folders[0] if source.has_own_folder else Path(source.output_path).parent
@@ -446,15 +456,9 @@ class Comparison:
         ]
         if not any(map(is_frame_of_video, newest)):  # else the video is no preview
             kept = [one for one in kept if one.frame is not UNSET] or kept
-        if lost := await drives.run(folder, _lost_files, source.output, kept):
-            numbers = {one.frame for one in lost if in_detail and isinstance(one.frame, int)}
-            return f"{_MISSING}: {_named(numbers)}" if numbers else _MISSING
-        videos = [one for one in made if in_detail and _is_final_video(one)]
-        last = sorted(videos, key=lambda one: one.at)[-1:]
-        lost = await drives.run(folder, _lost_files, source.output, last) if last else []
-        if lost:
-            return "the final video is missing"
-        return _REPLACED if any(one.replaced for one in kept) else ""
+        if await drives.run(folder, _lost_files, source.output, kept):
+            return MISSING
+        return REPLACED if any(one.replaced for one in kept) else ""
 
     def _read_jobs(self, source: JobSource) -> list[JobSource]:
         """Return the jobs whose results a job reads. Blocks."""
@@ -530,6 +534,12 @@ class Comparison:
         )
 
 
+def _numbered_files(path: Path) -> list[Path]:
+    with suppress(OSError):
+        return [one for one in path.parent.glob("*.blend") if is_same_shot(one.stem, path.stem)]
+    return []
+
+
 def _named(frames: Collection[int]) -> str:
     return f"frame{'s' * (len(frames) > 1)} {join_names(format_frames(frames).split(','))}"
 
@@ -595,11 +605,6 @@ def fixed_outputs(settings: Mapping[str, Any]) -> list[str]:
         return []
     files = output_files(settings, parse_frames(str(frames)))
     return [*files.results, *files.passes]
-
-
-def _is_final_video(file: MadeFile) -> bool:
-    task = parse_task_id(file.task_id)
-    return task is not None and task.no == FINAL_VIDEO_TASK
 
 
 def _lost_files(folder: str, made: Sequence[MadeFile]) -> list[MadeFile]:

@@ -17,10 +17,10 @@ import msgspec
 from flamenco_p2p.farm.notices import changes as codes
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
-from flamenco_p2p.store.local import FileVersion
+from flamenco_p2p.store.local.digests import FileVersion
 from flamenco_p2p.submit import fingerprints
 from flamenco_p2p.submit.blend.fingerprint_messages import SceneChanges
-from flamenco_p2p.submit.earlier_versions import BESIDES_PICTURES, other_surroundings
+from flamenco_p2p.submit.earlier_versions import BESIDES_PICTURES, FILE_NAME, other_surroundings
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
 from flamenco_p2p.submit.out_of_date import Comparison, differing_keys, differing_settings
 from flamenco_p2p.system.disk import read_json, write_quickly
@@ -53,18 +53,20 @@ async def changes_in(comparison: Comparison, source: JobSource) -> str:
 
 
 async def _version_before(comparison: Comparison, source: JobSource) -> JobSource | None:
-    """Return the last earlier job of the same file, scene and combination that was completed."""
-    found = await asyncio.to_thread(comparison.sources.find, paths=[source.wanted.blendfile])
+    """Return the last earlier job of the same shot, scene and combination that was completed."""
+    found = await comparison.versions_of(source)
     earlier = [one for one in found if one.scanned_ms < source.scanned_ms]
+    series = await _series(comparison, source)
     for one in sorted(earlier, key=lambda one: -one.scanned_ms):
-        if _series(one) == _series(source) and await comparison.status(one.job_id) == "completed":
+        is_completed = await comparison.status(one.job_id) == "completed"
+        if is_completed and await _series(comparison, one) == series:
             return one
     return None
 
 
-def _series(source: JobSource) -> tuple[object, ...]:
-    job = source.job
-    return job.get("name"), job.get("type"), job["settings"].get("scene"), source.recipe.labels
+async def _series(comparison: Comparison, source: JobSource) -> tuple[object, ...]:
+    job, shot = source.job, await comparison.shot(source.job_id)
+    return shot, job.get("type"), job["settings"].get("scene"), source.recipe.labels
 
 
 async def _causes(sources: JobSources, old: JobSource, new: JobSource) -> list[str]:
@@ -98,6 +100,8 @@ def _view(source: JobSource) -> dict[str, object]:
 def _changed_files(old: JobSource, new: JobSource) -> set[bytes]:
     """Return the paths of the files that both jobs have, with other content."""
     before = {file.path: (file, sha) for file, sha in old.files}
+    if "" in old.blends and "" in new.blends:  # the .blend may have another name now
+        before[new.blends[""][0].path] = old.blends[""]
 
     def differs(file: FileVersion, sha: str) -> bool:
         earlier, earlier_sha = before[file.path]
@@ -110,7 +114,9 @@ def _changes_of_request(old: JobSource, new: JobSource, *, is_scene_changed: boo
     """Most settings follow the scene, so they are only named if that is the same."""
     if old.frames != new.frames and new.frames:
         yield f"frames {join_names(format_frames(new.frames).split(','))}"
-    settings = set() if is_scene_changed else differing_settings(old, new) - BESIDES_PICTURES
+    settings = (
+        set() if is_scene_changed else differing_settings(old, new) - BESIDES_PICTURES - FILE_NAME
+    )
     for key in (*differing_keys(old.overrides, new.overrides), *sorted(settings)):
         yield f"{key} changed"
     yield from other_surroundings(old, new)

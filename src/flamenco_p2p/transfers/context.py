@@ -10,7 +10,7 @@ from flamenco_p2p.farm.files import FileLocation
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import Workspaces
-from flamenco_p2p.store.local import OutputFolders
+from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.transfers.disk_cache import DiskCache
 from flamenco_p2p.transfers.download import Downloader

@@ -29,8 +29,13 @@ from flamenco_p2p.farm.ids import JobId, TaskKey, format_id, short_id
 from flamenco_p2p.farm.stalls import Purpose
 from flamenco_p2p.files import output_folder
 from flamenco_p2p.files.output_folder import delete_video_frames, find_delivered, has_video_frames
+from flamenco_p2p.in_blender.formats.image_names import is_image
+from flamenco_p2p.in_blender.results.marks import has_output_mark
+from flamenco_p2p.in_blender.results.places import Place
+from flamenco_p2p.in_blender.results.writer import picture_of
 from flamenco_p2p.rules.files.file_names import delivered_path
-from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES, is_image
+from flamenco_p2p.rules.files.transfer_mode import local_path
+from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES
 from flamenco_p2p.rules.frames.frame_state import IfTaken
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.rules.frames.output_files import is_video
@@ -505,6 +510,7 @@ class Delivery(TransferPart):
             if (own := self._jobs.get(job)) and own.overwrites and earlier is not None:
                 for path in output_folder.name_candidates(folder, file.path, self._platform):
                     records.take_over(folder, path, lambda job: self._is_superseded(job, own, file))
+            self._learn_picture(folder, file)
             delivered = output_folder.deliver_file(
                 folder, file.path, file.blob, self._blobs.path(file.blob), records, self._platform,
                 disk=disk, earlier=earlier,
@@ -527,6 +533,34 @@ class Delivery(TransferPart):
                 folder / file.path, delivered.path,
             )  # fmt: skip
         return delivered
+
+    def _learn_picture(self, folder: Path, file: OutputFile) -> None:
+        """Record the picture under a retouch, if an older version has delivered that picture."""
+        name = delivered_path(file.path, self._platform)
+        path, contents = folder / name, self._output_folders.contents
+        if not is_image(name) or not os.path.lexists(path) or has_output_mark(str(path)):
+            return
+        if contents.places(path.parent, [path.name]):
+            return
+        delivered = self._output_folders.delivered_as(folder, name)[name]
+        made = [one for one in delivered if contents.has_made(one.sha)]
+        if len(made) == 1 and self._blobs.has(made[0]):
+            contents.set_place(path, Place(picture_of(Path(self._blobs.path(made[0])))))
+
+    async def jobs_in_its_place(self, job: JobWithFiles) -> list[JobWithFiles]:
+        """Return the other jobs of this machine that have the same output path."""
+
+        def path_of(one: JobWithFiles) -> str:
+            folder = self._output_folders.folder(one.checkout.folder_id)
+            return local_path(one.output_path, str(folder)) if one.output_path and folder else ""
+
+        def find(jobs: Sequence[JobWithFiles]) -> list[JobWithFiles]:
+            own = path_of(job)
+            return [one for one in jobs if own and path_of(one) == own]
+
+        others = (one for one in await self._files.jobs_with_files() if one.job != job.job)
+        here = [one for one in others if one.checkout.submitting_node == self._node]
+        return await asyncio.to_thread(find, here)
 
     def _is_superseded(self, job: JobId, later: JobWithFiles, file: OutputFile) -> bool:
         """Return whether a job ranks below another one, or is deleted.

@@ -1,7 +1,7 @@
 """Finds the frames for a final video as they are in the output folder, with people's retouches.
 
-The machine that makes the video asks when it begins, so nothing about retouches is stored, and the
-request may come from any node. The machine with the folder stores the files as blobs.
+The machine that makes the video asks when it begins, so the request may come from any node. The
+machine with the folder stores the files as blobs, and records which retouches the video gets.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Checkout, OutputFile, ReportProgress
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.files import output_folder
-from flamenco_p2p.in_blender.results.writer import Writer
+from flamenco_p2p.in_blender.results.marks import has_output_mark
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.frames.frame_state import name_in_folder
 from flamenco_p2p.system import drives
@@ -49,7 +49,7 @@ class FolderFrames(TransferPart):
         self._peers = peers
 
     async def present(
-        self, job: JobId, results: Sequence[OutputFile], on_progress: ReportProgress
+        self, job: JobId, attempt: str, results: Sequence[OutputFile], on_progress: ReportProgress
     ) -> PresentFrames:
         """Return a job's results, each with the blob of its retouch if it has one."""
         jobs = await self._files.jobs_with_files()
@@ -60,26 +60,22 @@ class FolderFrames(TransferPart):
         try:
             for page in _pages(results):
                 await on_progress(f"Looking for retouched frames: {len(files)} of {len(results)}")
-                files += await self._ask(job, checkout, page)
+                files += await self._ask(job, checkout, ResultFiles(page, attempt))
         except (FarmError, OSError) as error:
             log.info("cannot compare frames with their output folder: %s", error)
             return PresentFrames([*files, *results[len(files) :]], is_compared=False)
         return PresentFrames(files, is_compared=True)
 
-    async def _ask(
-        self, job: JobId, checkout: Checkout, page: list[OutputFile]
-    ) -> list[OutputFile]:
+    async def _ask(self, job: JobId, checkout: Checkout, page: ResultFiles) -> list[OutputFile]:
         if checkout.submitting_node == self._node:
             return await self.store(job, checkout, page)
         peer = next((one for one in self._peers() if one.id == checkout.submitting_node), None)
         if peer is None:
             raise TemporarilyUnavailable("The machine with the folder is not connected.")
         route, url = routes.STORE_FOLDER_FRAMES, peer.url.rstrip("/")
-        return (await self._session.call(url, route, format_id(job), body=ResultFiles(page))).files
+        return (await self._session.call(url, route, format_id(job), body=page)).files
 
-    async def store(
-        self, job: JobId, checkout: Checkout, results: Sequence[OutputFile]
-    ) -> list[OutputFile]:
+    async def store(self, job: JobId, checkout: Checkout, page: ResultFiles) -> list[OutputFile]:
         """Store results as the folder here has them; return them. Raises `FarmError`, `OSError`."""
         folders = self._output_folders
         folder = await asyncio.to_thread(folders.claim_folder, checkout.folder_id, job)
@@ -88,7 +84,9 @@ class FolderFrames(TransferPart):
         disk = await asyncio.to_thread(folders.mount_point, checkout.folder_id)
         await drives.run(folder, output_folder.require_mounted, folder, disk)
         with self._disk_cache.keep_incoming():
-            return [await drives.run(folder, self._store, folder, one) for one in results]
+            found = [await drives.run(folder, self._store, folder, one) for one in page.files]
+        await asyncio.to_thread(folders.note_video_frames, job, page.attempt, page.files, found)
+        return found
 
     def _store(self, folder: Path, result: OutputFile) -> OutputFile:
         """A result stays as it is if its file is gone, or is another job's by now. Blocks."""
@@ -100,7 +98,8 @@ class FolderFrames(TransferPart):
             return result
         contents = self._output_folders.contents
         blob = output_folder.content_of(folder, name, contents)
-        if blob != result.blob and Writer(contents, drives.progress).is_farms(path):
+        is_delivered = blob in delivered[name] and contents.has_made(blob.sha)
+        if blob != result.blob and (is_delivered or has_output_mark(str(path))):
             return result
         if not self._blobs.touch_intact(blob):
             blob = self._blobs.put_file(str(path))

@@ -31,9 +31,9 @@ from flamenco_p2p.files.blobs.staging import StorageError, StorageFull
 from flamenco_p2p.files.blobs.store import FileChanged
 from flamenco_p2p.files.blobs.workspaces import InputMissing, manifest_files, put_manifest
 from flamenco_p2p.files.images import ImageState, check_image
+from flamenco_p2p.in_blender.formats.image_names import is_image
 from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, place_results, require_files
 from flamenco_p2p.rules.files.file_names import validate_file_path
-from flamenco_p2p.rules.frames.blender_arguments import is_image
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.rules.units import size_text
@@ -146,7 +146,7 @@ class LocalTaskFiles(TransferPart):
         await self._fetch_inputs(request, on_progress)
         inputs = await self._add_awaited_results(request, on_progress)
         if request.task.no == FINAL_VIDEO_TASK:
-            earlier = await self._fetch_present_frames(request.task, on_progress)
+            earlier = await self._fetch_present_frames(request.task, request.attempt, on_progress)
         else:
             earlier = EarlierResults(await self._fetch_earlier_results(request.task, on_progress))
         earlier_results = earlier.blobs
@@ -341,12 +341,14 @@ class LocalTaskFiles(TransferPart):
         return {path: blob for path, blob in results.items() if blob not in lost}
 
     async def _fetch_present_frames(
-        self, task: TaskKey, on_progress: ReportProgress
+        self, task: TaskKey, attempt: str, on_progress: ReportProgress
     ) -> EarlierResults:
         """Download the frames of a final video. It does not wait for lost ones, but says so."""
         made = {one.file.path: one.file for one in await self._files.dependency_outputs(task)}
         frames = [file for path, file in made.items() if not is_video(path)]
-        files, is_compared = await self._folder_frames.present(task.job, frames, on_progress)
+        files, is_compared = await self._folder_frames.present(
+            task.job, attempt, frames, on_progress
+        )
         missing = await self._blobs.in_thread(self._blobs.missing, [one.blob for one in files])
         nowhere = await self._downloader.unavailable([*missing])
         blobs = {one.path: one.blob for one in files if one.blob not in nowhere}

@@ -23,7 +23,6 @@ from flamenco_p2p.files import output_folder
 from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.files.reverting import LOST, Place, Standing, makes_room, standing
-from flamenco_p2p.rules.files.transfer_mode import local_path
 from flamenco_p2p.rules.frames.blender_arguments import is_frame_of_video
 from flamenco_p2p.rules.frames.frame_state import IfTaken
 from flamenco_p2p.rules.frames.image_slices import is_range_file
@@ -92,14 +91,18 @@ class Reverts(TransferPart):
             output_folder.require_mounted(folder, disk)
             return [self._look_at(folder, one, made[one.path]) for one in drives.each(files)]
 
-        unfinished = await asyncio.to_thread(self._output_folders.unfinished_reverts)
-        return Survey(job, folder, disk, await drives.run(folder, look), job_id in unfinished)
+        is_returning = await self.is_unfinished(job_id)
+        return Survey(job, folder, disk, await drives.run(folder, look), is_returning)
+
+    async def is_unfinished(self, job_id: JobId) -> bool:
+        """Return whether going back to a job has begun, and is not complete."""
+        return job_id in await asyncio.to_thread(self._output_folders.unfinished_reverts)
 
     async def obstacle(self, survey: Survey) -> Conflict | None:
         """Return why a job's results cannot return to its folder now, if they cannot."""
         if not survey.job.ended:
             return Conflict("Its results are still arriving.", remedy="Wait for them.")
-        for other in await self._jobs_in_its_place(survey):
+        for other in await self._delivery.jobs_in_its_place(survey.job):
             if not (other.ended or other.is_withdrawn):
                 return Conflict(
                     f"“{self._title(other.job, other.name)}” still saves to the same files.",
@@ -164,7 +167,7 @@ class Reverts(TransferPart):
 
     async def _is_overtaken(self, survey: Survey) -> bool:
         """Return whether the artist has deleted the job, or chosen another version since."""
-        jobs = [survey.job, *await self._jobs_in_its_place(survey)]
+        jobs = [survey.job, *await self._delivery.jobs_in_its_place(survey.job)]
         own, *others = await asyncio.to_thread(list, map(self._delivery.rank, jobs))
         return survey.job.is_withdrawn or any(other > own for other in others)
 
@@ -196,21 +199,6 @@ class Reverts(TransferPart):
     def _not_stored(self, blobs: Sequence[Blob]) -> list[Blob]:
         """Looking must not mark them as used, or an open page would keep them. Blocks."""
         return [blob for blob in {*blobs} if not self._blobs.has(blob)]
-
-    async def _jobs_in_its_place(self, survey: Survey) -> list[JobWithFiles]:
-        """Return the other jobs of this machine that have the same output path."""
-
-        def path_of(job: JobWithFiles) -> str:
-            folder = self._output_folders.folder(job.checkout.folder_id)
-            return local_path(job.output_path, str(folder)) if job.output_path and folder else ""
-
-        def find(jobs: Sequence[JobWithFiles]) -> list[JobWithFiles]:
-            own = path_of(survey.job)
-            return [one for one in jobs if own and path_of(one) == own]
-
-        others = (one for one in await self._files.jobs_with_files() if one.job != survey.job.job)
-        here = [one for one in others if one.checkout.submitting_node == self._node]
-        return await asyncio.to_thread(find, here)
 
     async def _fetch(self, survey: Survey) -> None:
         """Store the results that will return, and make room for those that they replace."""
@@ -276,9 +264,12 @@ class Reverts(TransferPart):
         try:
             if not target.is_file() or target.is_symlink():
                 return None
+            writer = Writer(self._output_folders.contents, drives.progress)
+            if place.recorded and writer.is_retouch(target):
+                return None  # the writer knows whether it stays
             found = output_folder.content_of(folder, result.name, self._output_folders.contents)
             if makes_room(found, result.file.blob, place, made, overwrites=survey.job.overwrites):
-                return Writer(None, drives.progress).set_aside(target)
+                return writer.set_aside(target)
             if found in made and not self._blobs.touch_intact(found):
                 self._blobs.put_file(str(target))
         except OSError as error:
@@ -289,7 +280,7 @@ class Reverts(TransferPart):
         """Return the results of later versions that this one has no file for, such as frames."""
         own = {one.file.path for one in survey.results}
         others = set[str]()
-        for job in await self._jobs_in_its_place(survey):
+        for job in await self._delivery.jobs_in_its_place(survey.job):
             if job.created_ms > survey.job.created_ms:
                 files, _ = await self._results_of(job.job)
                 others |= {one.path for one in files} - own

@@ -24,7 +24,7 @@ from flamenco_p2p.files.blobs.workspaces import Workspaces
 from flamenco_p2p.files.folders import RAW_PASSES
 from flamenco_p2p.files.raw_passes import RawPassFolder
 from flamenco_p2p.rules.units import size_text
-from flamenco_p2p.store.local import OutputFolders
+from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.background import repeat
@@ -34,6 +34,7 @@ from flamenco_p2p.transfers.delivery import Delivery
 from flamenco_p2p.transfers.disk_cache import DiskCache, LocationReporter
 from flamenco_p2p.transfers.download import Downloader
 from flamenco_p2p.transfers.file_locations import Peer
+from flamenco_p2p.transfers.folder_contents.service import FolderReader
 from flamenco_p2p.transfers.folder_frames import FolderFrames
 from flamenco_p2p.transfers.head_start import HeadStart
 from flamenco_p2p.transfers.local_task_files import LocalTaskFiles
@@ -64,6 +65,7 @@ class TransferSettings(Struct, frozen=True, kw_only=True):
     shared_folders: Callable[[], Mapping[str, str]] = dict  # by name, as paths here
     keeps_raw_passes: Callable[[], bool] = lambda: True
     on_reverted: Callable[[JobId], None] = lambda _: None  # see `Reverts`
+    to_local: Callable[[str], str] = str  # see `FolderReader`
 
 
 class TransferService:
@@ -114,6 +116,9 @@ class TransferService:
         self.delivery = Delivery(context, settings.job_title)
         self.result_recovery = ResultRecovery(context, self.delivery)
         self.reverts = Reverts(context, self.delivery, settings.job_title, settings.on_reverted)
+        self.folder_reader = FolderReader(
+            context, self.delivery, settings.job_title, settings.to_local
+        )
         self.replicator = Replicator(context, upcoming, temporary, outside)
         self.stall_reporter = StallReporter(context, settings.url)
         self.deleted_jobs = DeletedJobs(context, settings.jobs)
@@ -134,7 +139,7 @@ class TransferService:
             for part in (
                 self.location_reporter, self.delivery, self.result_recovery, self.replicator,
                 self.disk_cache, self.deleted_jobs, self.head_start, self.stall_reporter,
-                self.reverts,
+                self.reverts, self.folder_reader,
             ):  # fmt: skip
                 group.create_task(part.run())
 

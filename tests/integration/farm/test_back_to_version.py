@@ -39,9 +39,9 @@ def forget(farm: Farm, content: bytes) -> None:
 
 
 def test_versions_take_turns_in_the_folder_and_later_jobs_build_on_the_chosen_one(
-    farm: Farm, versions: Path
+    started: Farm, versions: Path
 ) -> None:
-    shot = Shot(farm, versions)
+    shot = Shot(farm := started, versions)  # its versions begin at 1
     first = shot.render(*IN_PLACE)
     of_first, pictures_of_first = files(shot), pictures(first)
     shot.save("fixed")
@@ -88,13 +88,15 @@ def test_retouches_and_further_frames_stay_and_obstacles_are_named(
     first = shot.render("--output", "scene", "--frames", "9-11")
     of_first = files(shot)
     shot.save("fixed")
-    shot.render("--output", "scene", "--frames", "9-12", "--only", "10-11")
+    second = shot.render("--output", "scene", "--frames", "9-12", "--only", "10-11")
     for name in ("0009.png", "0010.png"):
         paint(shot.folder / "frames" / name, "red")
     before, path = files(shot), f"/jobs/{first['id']}/revert"
 
     waiting = farm.answer(*SUBMIT, "--output", "scene", "--frames", "20", "--paused")
-    assert "“shot v3” still saves" in version(shot, first)["obstacle"]
+    assert (
+        f"“shot v{waiting['summary']['version']}” still saves" in version(shot, first)["obstacle"]
+    )
     shot.ask("POST", path).says(409)
     farm.run("cancel", waiting["id"])
     assert not version(shot, first, Via="1.1 proxy")["can_revert"]
@@ -110,16 +112,15 @@ def test_retouches_and_further_frames_stay_and_obstacles_are_named(
     assert files(shot) == after
 
     forget(farm, before["0011.png"])
-    assert "no longer has 1 file" in farm.run("revert", "shot v2", expect=2).stderr
+    assert "no longer has 1 file" in farm.run("revert", second["id"], expect=2).stderr
     assert files(shot) == after
 
 
-def test_a_retouch_is_kept_although_a_job_was_allowed_to_replace_it(
+def test_a_retouch_stays_although_a_job_was_allowed_to_replace_it(
     farm: Farm, versions: Path
 ) -> None:
     shot = Shot(farm, versions)
     first = shot.render("--output", "scene", "--frames", "10")
-    original = files(shot)["0010.png"]
     paint(frame := shot.folder / "frames/0010.png", "red")
     retouch, folder = frame.read_bytes(), Path(farm.answer("revert", first["id"])["folder"])
     assert files(shot) == {"0010.png": retouch}
@@ -128,7 +129,7 @@ def test_a_retouch_is_kept_although_a_job_was_allowed_to_replace_it(
     token = {"Authorization": f"Bearer {read_token(farm.data_dir)}"}
     shot.ask("POST", "/existing-output", consent | {"names": names}, **token).says(200)
     farm.run("revert", first["id"])
-    assert files(shot) == {"0010.png": original, "0010.png.old": retouch}
+    assert files(shot) == {"0010.png": retouch}
 
 
 def test_a_version_in_a_shared_folder_says_that_it_cannot_return(
@@ -138,7 +139,7 @@ def test_a_version_in_a_shared_folder_says_that_it_cannot_return(
     first, _ = (shot.render("--way", "shared", "--output", "scene", "--frames", "1") for _ in "12")
     found = version(shot, first)
     assert (found["is_replaced"], found["can_revert"], found["has_scene"]) == (True, False, False)
-    assert "shared folder" in farm.run("revert", "shot v1", expect=2).stderr
+    assert "shared folder" in farm.run("revert", first["id"], expect=2).stderr
 
 
 def test_an_interrupted_revert_is_completed_after_a_kill(started: Farm, versions: Path) -> None:

@@ -68,7 +68,7 @@ def test_commands_and_panel_say_that_they_could_not_check_a_jobs_files(started, 
     with hanging(nas):
         assert reason.search(started.run("jobs", job["id"]).stderr)
         try:
-            patiently(lambda: watch.keep_fresh() or reason.search(watch.view.jobs[0].lost_results))
+            patiently(lambda: watch.keep_fresh() or reason.search(watch.view.jobs[0].unchecked))
         finally:
             watch.close()
         assert reason.search(started.run("requeue", job["id"]).stderr)

@@ -8,11 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.files.images import pixel_digest
+from flamenco_p2p.in_blender.formats.pixel_digests import pixel_digest
 from tests.integration.farm.studio import final_status, patiently
 from tests.integration.farm.terminal import Farm
 from tests.integration.farm.test_back_to_version import version
 from tests.integration.farm.test_broken_machines import statuses
+from tests.integration.farm.test_final_video import red_frames
 from tests.integration.farm.test_kept_by_keys import save_with_backup
 from tests.integration.farm.test_new_versions import SUBMIT, Shot, pictures
 from tests.support.projects.blenders import NEW, make
@@ -107,15 +108,14 @@ def test_a_version_for_review_with_a_burnt_in_date_is_finished_without_it(shot):
     assert finished_again(shot, shot.render(CHANGED)) == 0
 
 
-def test_a_retouched_frame_that_is_made_anew_is_named(shot):
+def test_retouched_frames_get_into_the_video_of_a_new_version(shot):
     first = shot.render()
     for frame in Path(first["settings"]["render_output_path"]).parent.glob("*[35].png"):
         paint(frame, "red")
     shot.save("video")
-    said = shot.farm.run("submit", "shot/shot.blend", CHANGED, "--wait")
-    text = " ".join((said.stdout + said.stderr).split())
-    assert "made anew, too: 3,5." in text
-    assert "Frames to render" not in text
+    job = shot.farm.answer("submit", "shot/shot.blend", CHANGED, "--wait")
+    (made,) = Path(job["settings"]["render_output_path"]).parent.glob("*.mp4")
+    assert [at + 1 for at, is_red in enumerate(red_frames(made)) if is_red] == [3, 5]
 
 
 def test_file_output_nodes_follow(shot):

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 import flamenco_p2p
-from flamenco_p2p.files.images import pixel_digest
+from flamenco_p2p.in_blender.formats.pixel_digests import pixel_digest
 from flamenco_p2p.system.node_search import read_token
 from tests.integration.farm.studio import NO_VIDEO, P2P, patiently, run_command, save_scene
 from tests.integration.farm.terminal import Farm
@@ -224,17 +224,6 @@ def test_each_shot_and_each_combination_has_its_own_changed_frames(shot: Shot) -
         assert sorted(filter(None, due.values())) == ["10,11", "10,11"]
     jobs = shot.farm.answer(*command, "--changed-frames", "--wait")
     assert [(job["set"]["labels"]["file"], job["set"]["size"]) for job in jobs] == [("shot", 2)] * 2
-
-
-def test_a_retouch_in_the_scenes_own_output_stays_if_it_is_kept_or_makes_room(shot: Shot) -> None:
-    before = pictures(shot.render("--output", "scene"))
-    paint(shot.folder / "frames/0001.png", "red")
-    shot.save("fixed")
-    after = pictures(shot.render("--output", "scene", "--only", "10"))
-    assert [at + 1 for at in range(20) if before[at] != after[at]] == [1, 10]
-    retouch = (shot.folder / "frames/0001.png").read_bytes()
-    assert pictures(shot.render("--output", "scene", "--changed-frames"))[:2] == before[:2]
-    assert [one.read_bytes() for one in shot.folder.glob("frames/*.old*")] == [retouch]
 
 
 def test_a_version_is_comparable_after_a_kill_without_its_blobs(

@@ -376,12 +376,13 @@ def test_a_finished_job_tells_that_a_frame_was_emptied_or_deleted(farm: Farm, fi
     for lose in (lambda: frame.write_bytes(b""), frame.unlink):
         lose()
         assert ask(farm, "GET", changes).json()["lost_results"] == missing
-    assert missing in farm.run("jobs", job["id"]).stdout
-    assert watch.refresh().jobs[0].lost_results == ""  # no panel shows it
-    eventually(lambda: watch.keep_fresh() or watch.view.jobs[0].lost_results, LIMIT_S)
+    said = f"Missing in the folder: frame {int(frame.stem)}."
+    assert said in farm.run("jobs", job["id"]).stdout
+    assert not watch.refresh().jobs[0].in_folder.notices  # no panel shows it
+    eventually(lambda: watch.keep_fresh() or watch.view.jobs[0].in_folder.notices, LIMIT_S)
     watch.close()
     watch.wait_closed(LIMIT_S)
-    assert watch.refresh().jobs[0].lost_results == f"In its folder, {missing}."
+    assert watch.refresh().jobs[0].in_folder.notices[-1].details == said
 
 
 @pytest.mark.parametrize("output", [("--output", "scene"), ()])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 
@@ -13,6 +14,7 @@ from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.conftest import OpenTab
 from tests.integration.page.farm import Farm, in_thread
 from tests.integration.page.tabs import expect_answer, open_menu, press_in_menu
+from tests.support.projects.shots import paint
 
 
 @pytest.mark.blender
@@ -70,6 +72,32 @@ def test_an_earlier_version_has_few_words_above_its_picture(
         page.locator(".job-row", has_text="title v2").click()
     head = page.locator("job-header")
     expect(head.locator(".primary")).to_have_text("Back to this version")
-    expect(head.get_by_role("link", name="Newer job")).to_be_visible()
+    expect(head).to_contain_text("The folder has title v3")
+    expect(head.get_by_role("link", name="title v3")).to_be_visible()
     assert not re.search("kept|replaced", head.inner_text())
-    expect(open_menu(page)).to_contain_text("Render the kept frames, too")
+    expect(open_menu(page)).to_contain_text("Re-render the kept frames")
+
+
+@pytest.mark.blender
+def test_the_page_marks_a_retouch_and_fetches_a_missing_frame(
+    page: Page, farm: Farm, tmp_path: Path
+) -> None:
+    save_scenes({(scene := tmp_path / "paint.blend"): "scene.render.filepath = '//frames/'"})
+    options = ("--output", "scene", "--frames", "1-3", "--wait", *NO_VIDEO)
+    done = in_thread(run_command, farm.folder / "anna", "submit", scene, *options, "--json")
+    paint(tmp_path / "frames/0002.png", "red")
+    (lost := tmp_path / "frames/0003.png").unlink()
+
+    page.goto(f"{farm.url}/jobs/{json.loads(done.stdout)['id']}")
+    head, strip = page.locator("job-header"), page.get_by_role("slider", name="Frames")
+    expect(head).to_contain_text("with frame 2 retouched")
+    strip.press("Home")
+    expect(strip).not_to_have_attribute("aria-valuetext", re.compile("retouched"))
+    strip.press("ArrowRight")
+    expect(strip).to_have_attribute("aria-valuetext", re.compile("Frame 2.*retouched"))
+    assert serious_violations(page) == []
+
+    expect(head).to_contain_text("Missing in the folder: frame 3")
+    head.locator(".primary", has_text="Fetch missing results").click()
+    expect(head).not_to_contain_text("Missing")
+    assert lost.exists()

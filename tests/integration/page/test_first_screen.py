@@ -168,14 +168,14 @@ def test_a_job_that_is_out_of_date_offers_its_new_scene_first(page, node, interc
     expect(page.locator("frame-strip canvas")).to_have_attribute("aria-valuetext", "Frame 4, kept")
     page.evaluate(GIVE_COPIED_FILES, job)
     expect(open_menu(page).get_by_role("button", name="render all")).to_have_text(
-        ["Render all from the new scene", "Re-render all from the old files"]
+        ["Render all from the present scene", "Re-render all from the old scene"]
     )
     page.keyboard.press("Escape")
     page.get_by_role("button", name="Render changed frames").press("Enter")
     expect(page.get_by_text("Submitted again.")).to_be_visible()
     page.get_by_label("Select frames").fill("7, 9-12")
     first = page.get_by_role("toolbar").get_by_role("button").first
-    expect(first).to_have_text("Render 7, 9\u201312 from the new scene")
+    expect(first).to_have_text("Render 7, 9\u201312 from the present scene")
     first.press("Enter")
     eventually(lambda: page.title() and asked == ["changed_frames=true", "only_frames=7,9-12"])
 

@@ -54,7 +54,7 @@ def test_a_script_has_items_and_shows_the_line_of_its_error(farm, page, tmp_path
     header = page.locator("job-header")
     expect(header).to_contain_text("script has failed. Fix the script")
     expect(header).not_to_contain_text("dict(")
-    expect(header.get_by_role("button")).to_have_text(["Render again", "⋯"])
+    expect(header.get_by_role("button")).to_have_text(["Render all from the present scene", "⋯"])
     status = in_terminal(farm.url, "status")
     assert "Fix the script" in status
     assert "requeue" not in status

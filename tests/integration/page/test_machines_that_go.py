@@ -40,7 +40,7 @@ MOVES_SOON = (
     r"; “sleep” moves to another machine as soon as one is idle, or back to the queue in \d+ s"
 )
 SILENT = "not responding"
-WAKES = "(; if it is asleep, the farm tries to wake it when needed)?"
+WAKES = "(: asleep, or behind a firewall; the farm tries to wake it when needed)?"
 NO_NETWORK = "This machine is not connected to a network"
 ENDED = "off: flamenco-p2p has ended there"
 

@@ -32,7 +32,7 @@ def test_a_changed_texture_is_named_and_its_job_is_rendered_again(
     work(node, requests.Farm(node.url).worker("anna", "blender", "ffmpeg"), lambda _: False)
     page.goto(f"{node.url}/jobs/{job.id}")
     changes = page.locator("job-header")
-    expect(open_menu(page)).to_contain_text("Render again")
+    expect(open_menu(page)).to_contain_text("Render all from the present scene")
     page.keyboard.press("Escape")
     expect(changes).not_to_contain_text("Out of date")
     paint(film / "wood.png", "red")
@@ -50,9 +50,9 @@ def test_a_changed_texture_is_named_and_its_job_is_rendered_again(
     paused = node.do(farm.submit(film / "kitchen.blend", way="peer", paused=True))
     paint(film / "wood.png", "blue")
     page.goto(f"{node.url}/jobs/{paused.id}")
-    expect(changes.locator(".primary")).to_have_text("Resume from the old files")
+    expect(changes.locator(".primary")).to_have_text("Resume from the old scene")
     press_in_menu(page, "Cancel")
-    expect(open_menu(page)).to_contain_text("Requeue from the old files")
+    expect(open_menu(page)).to_contain_text("Requeue from the old scene")
 
 
 @pytest.mark.blender
@@ -70,7 +70,7 @@ def test_a_fix_is_rendered_in_place_of_the_job_that_waits_for_approval(
     paint(film / "wood.png", "red")
     page.goto(f"{node.url}/jobs/{test.id}")
     main = page.locator("job-header .primary")
-    expect(main).to_have_text("Render all from the new scene")
+    expect(main).to_have_text("Render all from the present scene")
     expect(open_menu(page).get_by_role("button", name="Render all")).to_be_visible()
     main.press("Enter")
     expect(page.get_by_text("“kitchen v1” canceled.")).to_be_visible(timeout=60_000)

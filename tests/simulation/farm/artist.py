@@ -21,7 +21,7 @@ class FileTimes:
     """
 
     def __init__(self, *, is_coarse):
-        self._tick_ns, self._last_ns = COARSE_TICK_NS if is_coarse else 1000, 0
+        self._tick_ns, self._last_ns = COARSE_TICK_NS if is_coarse else 10**6, 0
 
     def stamp(self, path):
         now_ns = START_MS * 10**6 + int(now_s() * 10**9)

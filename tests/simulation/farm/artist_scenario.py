@@ -1,4 +1,4 @@
-"""What happens in a run of law 5: versions of one shot, while an artist works in its folders."""
+"""A run of laws 5 and 6: versions of one shot, while an artist works in its folders."""
 
 from __future__ import annotations
 

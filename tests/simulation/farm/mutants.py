@@ -19,9 +19,10 @@ from flamenco_p2p.rules.frames.frame_state import IfTaken
 from flamenco_p2p.rules.jobs import job_views
 from flamenco_p2p.rules.jobs.status import job_status
 from flamenco_p2p.store import farm_state, frame_count, rows
-from flamenco_p2p.store.apply import kept, tasks
-from flamenco_p2p.store.local import Contents
+from flamenco_p2p.store.apply import jobs, kept, tasks
+from flamenco_p2p.store.local.output_folders import Contents
 from flamenco_p2p.store.reads import files
+from flamenco_p2p.transfers.folder_contents.observers import DeliveredFiles, SharedFiles
 from flamenco_p2p.transfers.stalls import StallDetector
 
 
@@ -90,7 +91,7 @@ MUTANTS = {
         "1, a job is completed, not canceled", 4,
     ),
     "a canceled job replaces good frames": Mutant(
-        lambda: patch.object(files, "if_taken", lambda _: IfTaken.REPLACE), "2,", 10
+        lambda: patch.object(files, "if_taken", lambda _: IfTaken.REPLACE), "2,", 18
     ),
     "a frame that both parts have added is two": Mutant(
         lambda: patch.object(frame_count, "frame_shares", _tasks_instead_of_twins),
@@ -109,25 +110,36 @@ MUTANTS = {
     ),
     "a job renders on a machine that cannot get its files": Mutant(
         lambda: patch.object(StallDetector, "note_failure", lambda *_: None),
-        "4, a job hides that a worker", 19,
+        "4, a job hides that a worker", 31,
     ),
     "the writer trusts any file": Mutant(
         lambda: patch.object(Writer, "is_farms", lambda *_: True), "5, a painting", 1_000_000
     ),
     "the writer does not look again before it renames": Mutant(
         lambda: patch.object(Writer, "_replace", _replace_without_look),
-        "5, a painting", 1_000_024,
+        "5, a painting", 1_000_065,
     ),
     "a kept retouch counts as the farm's": Mutant(
         lambda: patch.object(Contents, "add_retouches", lambda *_: None),
-        "5, a painting", 1_000_063,
+        "5, a painting", 1_000_039,
     ),
-    "a backup takes no free name": Mutant(_taking_the_first_name, "5, a painting", 1_000_001),
+    "a backup takes no free name": Mutant(_taking_the_first_name, "5, a painting", 1_000_002),
     "a result is written through a link": Mutant(
-        _writing_through_links, "5, a painting", 1_000_001
+        _writing_through_links, "5, a painting", 1_000_002
     ),
     "a shared folder forgets what the farm has made": Mutant(
         lambda: patch.object(SharedLedger, "add_made", lambda *_: None),
         "5, a frame of the farm", 1_000_048,
+    ),
+    "a removed version frees its number": Mutant(
+        lambda: patch.object(jobs, "retire_number", lambda *_: None),
+        "6, a number returns", 1_000_075,
+    ),
+    "a folder has what was last delivered to it": Mutant(
+        lambda: patch.object(DeliveredFiles, "_is_persons", lambda *_, **__: False),
+        "6, a retouch is overlooked", 1_000_001,
+    ),
+    "a video in a shared folder always fits": Mutant(
+        lambda: patch.object(SharedFiles, "shows", lambda *_: True), "6, a video", 1_000_012
     ),
 }  # fmt: skip

@@ -14,7 +14,7 @@ from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.manager import Management
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.store.local import OutputFolders
+from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.transfers import transfer_service
 from flamenco_p2p.transfers.file_locations import Peer
 from tests.simulation.farm import stand_ins
@@ -148,6 +148,8 @@ class Node:
         machine = self.machine
         jobs = (job for (job,) in machine.disk.db.execute(WITHDRAWN))
         machine.withdrawn_s = {job: machine.withdrawn_s.get(job, now_s()) for job in jobs}
+        if studio := machine.world.studio:
+            studio.numbers.check(machine)
 
     def note_decision(self, decision, outcome):
         names = {one.id: one.name for one in self._record.jobs.values()}

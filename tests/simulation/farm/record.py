@@ -67,6 +67,7 @@ class Picture:
     ended_s: float = 0.0
     differs: bool = False  # from the earlier version's, with which its worker has compared it
     shows: dict[str, Picture] = field(default_factory=dict)  # by the paths of the frames
+    made_from: dict[str, bytes] = field(default_factory=dict)  # their contents, with retouches
 
     def __str__(self):
         return self.name

@@ -1,4 +1,4 @@
-"""Carries out the steps of `artist_scenario`, and lets law 5 watch them."""
+"""Carries out the steps of `artist_scenario`, and lets laws 5 and 6 watch them."""
 
 from __future__ import annotations
 
@@ -8,16 +8,17 @@ from functools import partial
 from unittest.mock import patch
 
 from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.in_blender.results import writer
 from flamenco_p2p.in_blender.results.ledger import MARKS
 from flamenco_p2p.in_blender.results.marks import set_output_mark
-from tests.simulation.farm import laws, people, submitting
+from tests.simulation.farm import laws, people, sixth_law, submitting
 from tests.simulation.farm.artist import Artist, FileTimes, visible_files
 from tests.simulation.farm.artist_scenario import FILE_CHANGES, KILL, PROJECT_CHANGES, RIVAL
 from tests.simulation.farm.fifth_law import PeoplesFiles
 from tests.simulation.farm.moments import Moments
-from tests.simulation.farm.shared_folder import save_staged
+from tests.simulation.farm.shared_folder import save_staged, save_video
 from tests.simulation.farm.virtual_time import CURRENT
 
 RESTART_S = 2.0
@@ -35,6 +36,7 @@ class Studio:
         self._moments = Moments(
             self._root, self._on_change, has_hard_links=self._drive.has_hard_links
         )
+        self.numbers = sixth_law.Numbers(self._record)
         self._is_touched = False
         if self._drive.is_shared:
             (self._root / MARKS).mkdir()
@@ -75,8 +77,13 @@ class Studio:
         self._moments.forget_waiting()
 
     async def check_at_rest(self, nodes):
-        await laws.check_jobs_at_rest(nodes, self._record)
+        jobs = await laws.check_jobs_at_rest(nodes, self._record)
+        self.numbers.check_titles(nodes)
         with self._moments.paused():
+            is_touched = self._is_touched or self._artist.project.name != "shot"
+            for node, job, stored in jobs:
+                if not stored.is_deleted:
+                    await sixth_law.check_folder(node, job, self._record, is_touched=is_touched)
             self._files.check()
             if not self._is_touched:
                 self._files.check_no_backups()
@@ -141,10 +148,14 @@ class Studio:
         """Another machine saves the same file, as in a split farm or for another job."""
         if not writer.is_backup(path.name):
             job = [*self._record.jobs.values()][-1]
-            picture, content = self._record.new_picture(job, path.stem, None, RIVAL)
+            frame = int(path.stem) if path.stem.isdecimal() else None
+            picture, content = self._record.new_picture(job, frame, None, RIVAL)
             self._record.say(RIVAL, f"saves {picture} as {path.relative_to(self._root)}")
             self._record.counts["files that two machines save at once"] += 1
-            save_staged(path, content, RIVAL)
+            if frame is None:
+                save_video(job, picture, content, path)
+            else:
+                save_staged(path, content, RIVAL, format_id(job.id))
             self._files.check()
 
     def _on_change(self, call, *paths):

@@ -33,6 +33,7 @@ from tests.simulation.farm.stand_ins import store_blob
 from tests.simulation.farm.virtual_time import CURRENT
 from tests.simulation.farm.worker import frame_path, subfolder
 
+SHOT = "shot"
 SCENE = b"scene"
 SCENE_BLOB = Blob(hashlib.sha256(SCENE).hexdigest(), len(SCENE))
 
@@ -51,7 +52,7 @@ async def submit(name, shot, project, node, record, *, is_shared):
     await drives.run(folder, partial(_release_names, job, node, is_shared=is_shared))
     keep = await _frames_to_keep(job, settings, node, record, is_shared=is_shared)
     spec = JobSpec(
-        name=name, type="simple-blender-render", priority=50,
+        name=SHOT, type="simple-blender-render", priority=50,
         settings=msgspec.json.encode(settings), metadata={}, submitter_platform="linux",
         submitter="anna", checkout=None if is_shared else _checkout(folder, node),
     )  # fmt: skip
@@ -85,7 +86,7 @@ async def _frames_to_keep(job, settings, node, record, *, is_shared):
     if (earlier := record.jobs.get(job.plan.earlier)) is None:
         return None
     keep = {"job_id": format_id(earlier.id), "frames": format_frames(job.plan.keeps)}
-    new = {"name": job.name, "settings": settings, "keep": keep, "storage": {"files": {}}}
+    new = {"name": SHOT, "settings": settings, "keep": keep, "storage": {"files": {}}}
     stored = {} if is_shared else {"shot.blend": SCENE_BLOB}
     context = _context(node)
     files = kept_frames.KeptFrameFiles(

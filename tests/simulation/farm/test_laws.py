@@ -34,6 +34,9 @@ RARE_STATES_WITH_AN_ARTIST = (
     "reverts that set files aside",
     "projects that were moved or copied",
     "runs in which nobody changes a file",
+    "retouches that a folder's answer names",
+    "videos that fit",
+    "videos that are outdated",
 )
 
 
@@ -44,7 +47,7 @@ def test_the_laws_hold_when_machines_come_and_go(half):
     assert [one for one in RARE_STATES if one not in output] == []
 
 
-def test_nothing_is_lost_that_an_artist_has_made():
+def test_nothing_of_an_artist_is_lost_and_folders_are_described_truly():
     output = _simulate("--first", FIRST_SEED, "--seeds", SEEDS, "--counts")
     assert f"{SEEDS} seeds, 0 failed" in output
     assert [one for one in RARE_STATES_WITH_AN_ARTIST if one not in output] == []

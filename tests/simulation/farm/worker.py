@@ -25,7 +25,7 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.wire.files.transferred_files import ResultFile
 from flamenco_p2p.wire.tasks import BatchResult, TaskUpdate
 from tests.simulation.farm.keeping import finds_difference
-from tests.simulation.farm.shared_folder import save_staged
+from tests.simulation.farm.shared_folder import save_staged, save_video
 from tests.simulation.farm.stand_ins import store_blob
 from tests.simulation.farm.virtual_time import now_s
 
@@ -232,12 +232,16 @@ class Worker:
             picture, content = self._record.new_picture(job, frame, None, self._node.name)
             self._record.say(self._node.name, f"saves {picture}")
             try:
-                await drives.run(target, save_staged, target, content, f"{job.name} {frame}")
+                if frame is None:
+                    await drives.run(target, save_video, job, picture, content, target)
+                else:
+                    name, job_id = f"{job.name} {frame}", format_id(job.id)
+                    await drives.run(target, save_staged, target, content, name, job_id)
             except FileNotFoundError:  # the project has moved
                 job.has_failed = True
                 run.end = {"task_status": TaskStatus.FAILED, "activity": "Cannot save"}
                 return
-            run.outputs = (str(target),)
+            run.outputs = () if frame is None else (str(target),)
         run.finished.append(())
 
     async def _fetch(self, task):
@@ -262,6 +266,7 @@ class Worker:
             if path.endswith(".png"):
                 content = self._node.blobs.read(blob, 0, blob.size)
                 video.shows[path] = self._record.pictures.get(content)  # None for a retouch
+                video.made_from[path] = content
         return file
 
     def _make(self, job, frame, samples, path):

@@ -12,6 +12,7 @@ from blender_addon.core.formatting import ended_text
 from blender_addon.core.remedies import (
     earlier_versions,
     job_to_speed_up,
+    main_job,
     remedy_for,
     replaced_tests,
     superseded_job,
@@ -95,3 +96,24 @@ def test_only_the_newest_job_of_a_scene_offers_persistent_data() -> None:
     )
     assert job_to_speed_up([other, faster, plain], "/film/shot.blend", "Scene") is faster
     assert job_to_speed_up([plain, faster], "/film/shot.blend", "Scene") is None
+
+
+def of_file(name: str, status: str = "completed", **summary: Any) -> Job:
+    settings = {"blendfile": f"{{checkout}}/{name}.blend", "scene": "Scene"}
+    raw = {"id": name, "name": name, "status": status, "settings": settings, "summary": summary}
+    return read_job(raw | {"metadata": {"project": "film"}})
+
+
+@pytest.mark.parametrize(
+    ("opened", "shown"),
+    [("hero", "hero1"), ("hero1", "hero1"), ("hero2", "hero1"), ("sh010", "sh010"), ("new", None)],
+)
+def test_the_panel_is_about_the_open_shot(opened: str, shown: str | None) -> None:
+    jobs = [of_file("sh020"), of_file("sh010"), of_file("hero1", shot="hero"), of_file("hero")]
+    main = main_job(jobs, f"/work/film/{opened}.blend", "Scene", "")
+    assert (main and main.id) == shown
+
+
+def test_a_file_without_jobs_shows_one_that_still_renders() -> None:
+    jobs = [of_file("hero"), of_file("villain", "active")]
+    assert main_job(jobs, "/work/film/new.blend", "Scene", "") == jobs[1]

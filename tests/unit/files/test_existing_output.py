@@ -16,7 +16,7 @@ from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.files.existing_output import existing_output
 from flamenco_p2p.in_blender.results.marks import set_output_mark
 from flamenco_p2p.rules.files.file_names import InvalidPath
-from flamenco_p2p.store.local import OutputFolders
+from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
 from tests.unit.files.blobs.test_store import blob_of
 from tests.unit.files.test_output_folder import OutputFolder
@@ -66,7 +66,7 @@ def test_frames_of_the_artist_give_up_their_names_only_once_agreed(home: OutputF
         home.put(name, "newer", NEXT)
     assert home.files() == {
         "0001.png": "newer", "0002.png": "newer", "0002.png.old": "painted",
-        "0003.png": "painted again", "0003 (farm).png": "newer",
+        "0003.png": "newer", "0003.png.old": "painted again",
     }  # fmt: skip
 
 
@@ -195,7 +195,7 @@ def test_a_link_gives_up_its_name_once_agreed_and_its_file_stays(
 
 
 def test_a_retouch_that_a_job_has_kept_never_counts_as_the_farms(home: OutputFolder) -> None:
-    home.homes.add_retouches(home.folder, Retouches([blob_of(b"painted")], {}))
+    home.homes.add_retouches(home.folder, Retouches({blob_of(b"painted"): "elsewhere"}, {}))
     home.put("0001.png", "painted", FIRST)
     home.put("0001.png", "rendered again", FIRST)
     assert home.files() == {"0001.png": "rendered again", "0001.png.old": "painted"}

@@ -22,7 +22,7 @@ from flamenco_p2p.files.output_folder import (
 )
 from flamenco_p2p.in_blender.results.marks import set_output_mark
 from flamenco_p2p.rules.files.file_names import InvalidPath
-from flamenco_p2p.store.local import OutputFolders
+from flamenco_p2p.store.local.output_folders import OutputFolders
 from tests.support.failing_calls import where_calls_fail
 from tests.unit.files.blobs.test_store import blob_of
 
@@ -133,7 +133,7 @@ def test_a_file_of_the_artist_is_never_replaced(home: OutputFolder) -> None:
     home.put("README", "words")
     assert home.files() == {
         "0001.png": "mine", "0001 (farm).png": "frame",
-        "0002.png": "retouched", "0002 (farm).png": "and again",
+        "0002.png": "and again", "0002.png.old": "retouched",
         "README": "mine", "README (farm)": "words",
     }  # fmt: skip
 

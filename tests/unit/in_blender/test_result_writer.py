@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import errno
 import os
+import random
 from pathlib import Path
 
 import pytest
 
 from flamenco_p2p.in_blender.results import file_operations
 from flamenco_p2p.in_blender.results.ledger import SharedLedger
-from flamenco_p2p.in_blender.results.writer import UNFINISHED, Writer, is_backup
+from flamenco_p2p.in_blender.results.places import Place, SetAside
+from flamenco_p2p.in_blender.results.writer import UNFINISHED, Writer, is_backup, version_of
 
 pytestmark = pytest.mark.on_windows
 
@@ -77,24 +79,86 @@ def test_a_retouch_of_the_same_size_is_set_aside(writer, frame):
 def test_each_backup_gets_a_free_name(writer, frame):
     for content in (b"one", b"two", b"three"):
         frame.write_bytes(content)
-        put(writer, frame, b"frame")
+        put(writer, frame, b"after " + content)
     assert beside(frame) == {
-        "0001.png": b"frame", "0001.png.old": b"one", "0001.png.old2": b"two",
+        "0001.png": b"after three", "0001.png.old": b"one", "0001.png.old2": b"two",
         "0001.png.old3": b"three",
     }  # fmt: skip
 
 
 def test_the_same_retouch_is_set_aside_only_once(writer, frame):
-    for _ in range(2):
+    for content in (b"first", b"frame"):
         frame.write_bytes(b"paint")
-        assert put(writer, frame, b"frame") == frame.with_name("0001.png.old")
+        assert put(writer, frame, content) == frame.with_name("0001.png.old")
     assert beside(frame) == {"0001.png": b"frame", "0001.png.old": b"paint"}
 
 
 def test_a_kept_retouch_never_counts_as_the_farms(writer, frame):
-    put(writer, frame, b"paint", is_retouch=True)
+    put(writer, frame, b"paint", retouch_of="")
     put(writer, frame, b"frame")
     assert beside(frame) == {"0001.png": b"frame", "0001.png.old": b"paint"}
+
+
+def test_a_retouch_stays_when_its_picture_is_rendered_again(writer, frame):
+    put(writer, frame, b"frame")
+    frame.write_bytes(b"paint")
+    assert put(writer, frame, b"frame") is None
+    assert beside(frame) == {"0001.png": b"paint"}
+
+
+def test_each_picture_returns_with_its_own_retouch(writer, frame):
+    for picture in (b"first", b"second"):
+        put(writer, frame, picture)
+        frame.write_bytes(b"paint on " + picture)
+    for picture, other in ((b"first", b"second"), (b"second", b"first")):
+        backup = put(writer, frame, picture)
+        assert beside(frame) == {
+            "0001.png": b"paint on " + picture, backup.name: b"paint on " + other,
+        }  # fmt: skip
+
+
+def test_a_retouch_that_was_changed_beside_its_place_does_not_return(writer, frame):
+    put(writer, frame, b"first")
+    frame.write_bytes(b"paint")
+    put(writer, frame, b"second").write_bytes(b"other work")
+    put(writer, frame, b"first")
+    assert beside(frame) == {"0001.png": b"first", "0001.png.old": b"other work"}
+
+
+def test_a_retouch_that_a_job_has_kept_stays_over_its_picture(writer, frame):
+    put(writer, other := frame.with_name("0002.png"), b"frame")
+    put(writer, frame, b"paint", retouch_of=writer.place(other).picture)
+    put(writer, frame, b"frame")
+    assert frame.read_bytes() == b"paint"
+
+
+def test_a_file_that_was_there_before_the_first_frame_never_returns(writer, frame):
+    frame.write_bytes(b"own render")
+    for picture in (b"first", b"second", b"first"):
+        put(writer, frame, picture)
+    assert beside(frame) == {"0001.png": b"first", "0001.png.old": b"own render"}
+
+
+def test_a_record_cannot_bring_another_file_into_the_place(writer, frame, tmp_path):
+    put(writer, frame, b"first")
+    (notes := frame.with_name("notes.txt")).write_bytes(b"notes")
+    forged = SetAside(writer.place(frame).picture, notes.name, version_of(notes).state)
+    SharedLedger(tmp_path / "ledger").set_place(frame, Place(set_aside=(forged,)))
+    put(writer, frame, b"first")
+    assert beside(frame) == {"0001.png": b"first", "notes.txt": b"notes"}
+
+
+@pytest.mark.parametrize("seed", range(30))
+def test_the_place_always_shows_the_last_retouch_of_its_picture(writer, frame, seed):
+    rng, shown = random.Random(seed), {}
+    for step in range(25):
+        put(writer, frame, picture := b"picture %d" % rng.randrange(4))
+        assert frame.read_bytes() == shown.get(picture, picture)
+        if rng.random() < 0.4:
+            frame.write_bytes(paint := b"paint %d" % step)
+            shown[picture] = paint
+        lasting = [shown.get(picture, picture), *(shown[one] for one in shown if one != picture)]
+        assert sorted(beside(frame).values()) == sorted(lasting)
 
 
 @pytest.mark.parametrize(

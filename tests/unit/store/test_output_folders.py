@@ -13,7 +13,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, new_job_id
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.local import OutputFolders
+from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.system.disk import mount_of
 
 pytestmark = pytest.mark.on_windows

@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.store import database, local
+from flamenco_p2p.store import database
 from flamenco_p2p.store.database import open_database, queries
+from flamenco_p2p.store.local import output_folders
 from flamenco_p2p.store.tables import newest_level, open_tables, raise_level
 
 # Those for the database of Flamenco's manager run in the tests of `import` and `export`.
@@ -29,7 +30,8 @@ GROWS = {
 SCANS_ALLOWED = {
     "history.merged_lately": "once for a new manager, within an hour of a merge",
     "reads.submitters": "the newest thousand jobs, when a node starts",
-    "lists.job_names": "all jobs, once when the farm's data is loaded",
+    "lists.shot_versions": "all jobs, once when the farm's data is loaded",
+    "lists.counted_shot_versions": "as above",
     "reads.newest_settings": "the newest thousand jobs, when one is submitted",
     "log.extent": "once, when a node starts",
     "merge.arriving_jobs": "only while a newcomer sends its rows",
@@ -51,8 +53,7 @@ SCANS_ALLOWED = {
     "files.holders_of_inputs": "a row per job and node that has its files, by a partial index",
     "files.held_and_rendered_twice": "only in the minute after a reconnection",
     "files.travelling": "jobs, not tasks; there are thousands, not millions",
-    "files.versions_with_task": "as above; for the whole view of a completed job",
-    "files.sharing_output": "as above; when a person asks for a final video",
+    "files.sharing_output": "as above; when a person asks for a final video, or looks at a folder",
     "files.lost": "only requeued tasks, by a partial index",
     "history.jobs_at_work": "jobs, not tasks; when a node starts, and after a merge",
     "history.ended_unfinished": "once, when a node starts",
@@ -140,7 +141,7 @@ def databases(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, sq
     """An empty database of each kind."""
     folder: Path = tmp_path_factory.mktemp("queries")
     opened = {kind: open_database(folder / f"{kind}.db", kind, durable=False) for kind in ELSEWHERE}
-    local._prepare_folders(opened["homes"])
+    output_folders._prepare_folders(opened["homes"])
     opened["farm"] = open_tables(folder / "farm.db")
     raise_level(opened["farm"], newest_level())
     yield opened

@@ -17,7 +17,7 @@ from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import manifest_files
-from flamenco_p2p.store.local import DigestCache
+from flamenco_p2p.store.local.digests import DigestCache
 from flamenco_p2p.submit import file_upload as module
 from flamenco_p2p.submit.blend.scan_messages import ByteEdit, NeededFile
 from flamenco_p2p.submit.file_upload import BlendChanged, FileUpload, Progress

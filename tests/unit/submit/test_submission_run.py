@@ -21,7 +21,7 @@ from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.rules.files.placement import ExpectedJob
-from flamenco_p2p.store.local import DigestCache
+from flamenco_p2p.store.local.digests import DigestCache
 from flamenco_p2p.submit import submission_run as module
 from flamenco_p2p.submit.blend.scan import scan_blend
 from flamenco_p2p.submit.blend.scan_messages import ScanResult

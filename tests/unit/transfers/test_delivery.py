@@ -20,7 +20,7 @@ from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, format_id
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
-from flamenco_p2p.store import local
+from flamenco_p2p.store.local import output_folders
 from flamenco_p2p.transfers import delivery, download
 from flamenco_p2p.transfers.context import TransferContext
 from flamenco_p2p.wire.tasks import TaskUpdate
@@ -252,7 +252,7 @@ async def test_nothing_is_delivered_to_an_empty_mount_point(
     trio: list[Member], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     anna, bert, _ = trio
-    monkeypatch.setattr(local, "mount_of", lambda _: tmp_path)  # like a mounted disk
+    monkeypatch.setattr(output_folders, "mount_of", lambda _: tmp_path)  # like a mounted disk
     await anna.submit()
     await bert.render(one=b"1")
     await anna.run_background_tasks()
@@ -421,7 +421,7 @@ async def test_overwrite_replaces_frames_that_an_earlier_job_delivers_after_the_
     assert anna.output_files() == expected
 
 
-async def test_overwrite_spares_a_frame_that_was_changed_since(trio: list[Member]) -> None:
+async def test_overwrite_sets_a_frame_aside_that_was_changed_since(trio: list[Member]) -> None:
     anna, bert, _ = trio
     await submit_twice(anna, settings=OVERWRITE)
     await bert.render(one=b"old")
@@ -429,7 +429,7 @@ async def test_overwrite_spares_a_frame_that_was_changed_since(trio: list[Member
     (anna.frames / "one.png").write_bytes(b"own")
     await bert.render(one=b"new")
     await anna.run_background_tasks()
-    assert anna.output_files() == {"one.png": b"own", "one (farm).png": b"new"}
+    assert anna.output_files() == {"one.png": b"new", "one.png.old": b"own"}
 
 
 async def test_a_slower_earlier_job_replaces_no_frame_of_a_later_one(trio: list[Member]) -> None:

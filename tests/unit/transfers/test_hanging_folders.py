@@ -128,5 +128,5 @@ async def test_a_file_that_the_artist_changes_during_a_hang_is_kept(farm, trio, 
         await until(stuck_copy.is_stuck.is_set)
         await asyncio.to_thread((anna.frames / "one.png").write_bytes, b"retouched")
         stuck_copy.release.set()
-        await until((anna.frames / "one (farm).png").exists)
-    assert anna.output_files() == {"one.png": b"retouched", "one (farm).png": b"second"}
+        await until(lambda: all((anna.frames / one).exists() for one in ("one.png.old", "one.png")))
+    assert anna.output_files() == {"one.png": b"second", "one.png.old": b"retouched"}

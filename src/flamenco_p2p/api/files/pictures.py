@@ -32,8 +32,8 @@ from flamenco_p2p.farm.files import RANGES_FOLDER, Blob
 from flamenco_p2p.farm.jobs import FIRST_EPOCH, Job, Task
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.tasks import TaskRole
+from flamenco_p2p.in_blender.formats.image_names import is_image
 from flamenco_p2p.rules.frames import blender_arguments
-from flamenco_p2p.rules.frames.blender_arguments import is_image
 from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.rules.frames.overrides import view_overrides
 from flamenco_p2p.rules.jobs.worker_commands import VIDEO_COMMAND, add_rendered_frames

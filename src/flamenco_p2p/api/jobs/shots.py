@@ -23,13 +23,17 @@ from flamenco_p2p.api.request_context import Farm, requested_wait_s
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import NotAllowed, Refused, Unknown
 from flamenco_p2p.farm.ids import JobId, RequestId, format_id, parse_id
+from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.farm.notices.folders import VIDEO_IS_MISSING
+from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import join_names
+from flamenco_p2p.rules.files.folder_contents import named_frames
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.store.reads.lists import Lists
 from flamenco_p2p.submit import changed_frames
 from flamenco_p2p.submit.job_sources import FOLDER, JobSource, JobSources
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
-from flamenco_p2p.submit.out_of_date import Comparison
+from flamenco_p2p.submit.out_of_date import MISSING, REPLACED, Comparison
 from flamenco_p2p.submit.shot_submissions import ShotsOrder
 from flamenco_p2p.wire import shots as wire
 from flamenco_p2p.wire.submissions import ChangedFrames, SubmissionWanted
@@ -58,7 +62,7 @@ async def abort_shots_submission(request: web.Request, farm: Farm) -> None:
 
 
 async def fetch_job_changes(request: web.Request, farm: Farm, job_id: JobId) -> wire.JobChanges:
-    await farm.manager.job_control.job(job_id)
+    job = await farm.manager.job_control.job(job_id)
     if not await is_artist(request):
         return wire.JobChanges()
     async with comparing(farm, job_id) as (comparison, source):
@@ -72,10 +76,23 @@ async def fetch_job_changes(request: web.Request, farm: Farm, job_id: JobId) -> 
             blendfile=source.wanted.blendfile,
             causes=tuple(causes[:_MAX_CAUSES]),
             since_skipped=tuple((await comparison.of_skipped_frames(source))[:_MAX_CAUSES]),
-            lost_results=await comparison.of_delivered_results(source),
+            lost_results=await _lost_results(farm, job),
             newer_job=newer.job_id if newer else "",
             new_version=version.changes if version else None,
         )
+
+
+async def _lost_results(farm: Farm, job: Job) -> str:
+    """Word a part of a completed job's `FolderContents` for the released field."""
+    if job.spec.checkout is None or job.status is not JobStatus.COMPLETED or job.is_deleted:
+        return ""
+    folder, job_id = await farm.transfers.folder_reader.contents(job), format_id(job.id)
+    if folder.has_replaced(job_id):
+        return REPLACED
+    if folder.missing_files:
+        return f"{MISSING}: {named_frames(folder.missing)}" if folder.missing else MISSING
+    lacks_video = any(one.code == VIDEO_IS_MISSING for one in folder.notices)
+    return "the final video is missing" if lacks_video else ""
 
 
 async def find_changed_frames(farm: Farm, body: SubmissionWanted) -> ChangedFrames:

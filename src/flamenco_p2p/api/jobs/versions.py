@@ -1,11 +1,10 @@
-"""Handlers for a job as one version of its shot: go back to it, or save a copy of its scene.
+"""Handlers for a job as one version of its shot: its folder, going back, a copy of its scene.
 
-They change the artist's folders, so they are never forwarded, and only that machine's user may ask.
+They use the artist's folders, so they are never forwarded, and only that machine's user may ask.
 """
 
 from __future__ import annotations
 
-import asyncio
 import math
 from pathlib import Path, PurePosixPath
 
@@ -15,17 +14,16 @@ from msgspec import structs
 from flamenco_p2p.api.files.outputs import ensure_local
 from flamenco_p2p.api.files.stored_scenes import stored_scene, unedited_scene
 from flamenco_p2p.api.jobs.shots import comparing, is_artist
+from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import Farm
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import Conflict, FarmError, NotAllowed, Refused
-from flamenco_p2p.farm.ids import JobId, parse_id
+from flamenco_p2p.farm.folders import FolderContents
+from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import count_noun, join_names
 from flamenco_p2p.files import output_folder
-from flamenco_p2p.rules.files.reverting import LOST, Standing
-from flamenco_p2p.submit.job_sources import JobSource
-from flamenco_p2p.submit.out_of_date import Comparison
 from flamenco_p2p.submit.version_changes import changes_in
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.job_versions import JobVersion, Reverted, SceneCopy
@@ -37,29 +35,43 @@ async def fetch_job_version(request: web.Request, farm: Farm, job_id: JobId) -> 
     version = JobVersion(obstacle=str(obstacle or ""))
     if not await is_artist(request):
         return version
+    folder = await farm.transfers.folder_reader.contents(job)
+    version = structs.replace(version, is_replaced=folder.has_replaced(format_id(job_id)))
     async with comparing(farm, job_id) as (comparison, source):
-        has_newer = False
         if source is not None:
-            has_newer = await comparison.newer(source, only_completed=True) is not None
+            is_chosen = source.reverted_ms > 0 and folder.job_id == source.job_id
             version = structs.replace(
                 version,
                 changes=await changes_in(comparison, source),
-                is_replaced=not source.output and await _is_overwritten(farm, comparison, source),
+                is_reverted_to=is_chosen and not version.is_replaced,
                 has_scene=await stored_scene(farm, job, source) is not None,
             )
     if obstacle:
         return version
     reverts = farm.transfers.reverts
+    if not (version.is_replaced or await reverts.is_unfinished(job_id) or not folder.folder):
+        return version
     try:
         survey = await reverts.survey(job_id)
+        why = str(await reverts.obstacle(survey) or "")
     except (FarmError, OSError) as error:
         return structs.replace(version, obstacle=str(error))
-    lost = LOST if has_newer else {Standing.REPLACED}
-    if survey.is_returning or survey.having(*lost):
-        why = str(await reverts.obstacle(survey) or "")
-        return structs.replace(version, is_replaced=True, can_revert=not why, obstacle=why)
-    is_chosen = source is not None and source.reverted_ms > 0 and not has_newer
-    return structs.replace(version, is_reverted_to=is_chosen)
+    if not (version.is_replaced or survey.is_returning):
+        return version
+    return structs.replace(
+        version, is_replaced=True, is_reverted_to=False, can_revert=not why, obstacle=why
+    )
+
+
+async def fetch_job_folder(request: web.Request, farm: Farm, job_id: JobId) -> FolderContents:
+    job, reader = await farm.manager.job_control.job(job_id), farm.transfers.folder_reader
+    if not await is_artist(request):
+        return FolderContents()
+    if "wait" not in request.query:
+        return await reader.contents(job)
+    if not (wait_s := parse_number(request.query["wait"])):
+        raise Refused("`wait` must be a whole number of seconds, at least 1.")
+    return await reader.contents_within(job, wait_s)
 
 
 async def revert_to_job(request: web.Request, farm: Farm, job_id: JobId) -> Reverted:
@@ -70,6 +82,8 @@ async def revert_to_job(request: web.Request, farm: Farm, job_id: JobId) -> Reve
         done = await farm.transfers.reverts.revert(job_id)
     except output_folder.Unwritable as error:  # clients would repeat a 503 for long
         raise Conflict(error.problem, remedy=error.remedy) from error
+    finally:
+        farm.transfers.folder_reader.forget_answers()
     return structs.replace(done, sentence=_reverted_sentence(_title(farm, job), done))
 
 
@@ -132,17 +146,6 @@ async def _not_the_artists_copy(request: web.Request, farm: Farm, job: Job) -> R
         f"Only {names[checkout.submitting_node]} has the folders of this version.",
         remedy="To go back to it, open the farm's page there.",
     )
-
-
-async def _is_overwritten(farm: Farm, comparison: Comparison, source: JobSource) -> bool:
-    """Return whether a later job has saved frames in the same place of a shared folder."""
-    found = await asyncio.to_thread(comparison.sources.find, paths=[source.wanted.blendfile])
-    for later in () if source.has_own_folder else found:
-        if later.scanned_ms > source.scanned_ms and later.output_path == source.output_path:
-            job = await farm.reads.job(JobId(parse_id(later.job_id) or b""))
-            if job is not None and job.tally.done:
-                return True
-    return False
 
 
 def _title(farm: Farm, job: Job) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 import click
+import msgspec
 from msgspec import UNSET
 from rich.text import Text
 
@@ -35,6 +36,7 @@ from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import optional_request
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.folders import FolderContents
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, short_id
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.statuses import TaskStatus
@@ -56,6 +58,7 @@ from flamenco_p2p.rules.files.transfer_mode import (
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.frames.overrides import describe_overrides
 from flamenco_p2p.rules.jobs.job_summary import RUNS_SCRIPT
+from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.wire.files.artifacts import DoubtfulFrame
 from flamenco_p2p.wire.files.transferred_files import JobFiles
 from flamenco_p2p.wire.job_reports import JobDetails, JobMachineTime
@@ -73,6 +76,7 @@ class JobReport(JobDetails, frozen=True, kw_only=True):
 
     output: str
     lost_results: str
+    folder: FolderContents
     machine_time: JobMachineTime
     doubtful_frames: list[DoubtfulFrame]
 
@@ -145,13 +149,16 @@ async def _collect_report(farm: FarmClient, job_id: str, token: str) -> AnyJson:
     path = str(settings.get("video_folder") or settings.get(OUTPUT_PATH_SETTING) or "")
     path = files.scripted_folder or local_path(path, files.folder or "")
     has_errors = job.summary.failures or (job.eta and job.eta.is_failing)
-    lost = ""
+    lost, folder = "", FolderContents()
+    if job.status in ENDED_STATUSES:
+        folder = await summary.folder_of(farm, job.id)
     if job.status == "completed" and files.folder:
         with optional_request("The results in the job's folder were not checked.", print_note):
             lost = (await farm.call(routes.FETCH_JOB_CHANGES, job.id)).lost_results
     return {
         **details,
         "lost_results": f"In its folder, {lost}." if lost else "",
+        "folder": msgspec.to_builtins(folder),
         "output": "" if path.startswith(OUTPUTS_REFERENCE) else path,
         "delivery_trouble": files.delivery_trouble(job.id, is_done=job.status == "completed"),
         "errors": (await farm.job_errors(job.id))["errors"] if has_errors else [],
@@ -167,7 +174,8 @@ def _print_details(text: str) -> None:
     token = local_node_token(target_node()) or ""
     job = as_result(call_farm(_collect_report, found.id, token), JobReport)
     print_lines(*detail_lines(job), *condition_lines(job))
-    print_lines(*summary.notice_lines(job.id, view_of(job)), job.lost_results)
+    print_lines(*summary.notice_lines(job.id, view_of(job)))
+    print_lines(*summary.folder_lines(job.folder))
     print_lines(*doubtful_frame_lines(job.doubtful_frames), *machine_time_lines(job.machine_time))
     is_idle = not job.at_work and job.summary.state != "rendering"
     if job.status not in ("completed", "canceled", "failed") and is_idle:

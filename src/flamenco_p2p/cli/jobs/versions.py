@@ -18,9 +18,9 @@ from flamenco_p2p.library import lookup
 def revert(*, job: str) -> None:
     """Go back to the version JOB: its results return to their folder.
 
-    JOB is a version such as "shot v1", an id or the start of an id. Nothing is rendered. A file
-    that you have changed since a later version is kept, with the ending .old. Run this on the
-    machine that submitted the job.
+    JOB is a version such as "shot v1", an id or the start of an id. Nothing is rendered. The
+    version's retouches return with it, and those of other pictures are kept with the ending .old.
+    Run this on the machine that submitted the job.
     """
     found, token = call_farm(lookup.find_job, job), local_node_token(target_node()) or ""
     output.print_line(call_for_result(routes.REVERT_TO_JOB, found.id, token=token).sentence)

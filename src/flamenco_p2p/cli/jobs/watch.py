@@ -25,6 +25,7 @@ from flamenco_p2p.farm.errors import FarmError, single_error
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.job_views import Topic
 from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.farm.text import job_title
 from flamenco_p2p.library.members import NO_NODE_NOTICE, Event, Members, follow_job
 from flamenco_p2p.library.results import wait_for_results
 from flamenco_p2p.library.target import Connectable
@@ -32,7 +33,6 @@ from flamenco_p2p.library.views import job_details, view_of
 from flamenco_p2p.rules.errors import cause_in
 from flamenco_p2p.rules.jobs.plain_views import progress_text
 from flamenco_p2p.rules.released_sentences import read_error
-from flamenco_p2p.submit.following import job_title
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.events import EventJobUpdate, EventTaskUpdate
 from flamenco_p2p.wire.job_reports import JobDetails
@@ -147,7 +147,9 @@ class _Watcher:
         job.status = "deleted" if details.binned_at else details.status
         view = view_of(details)
         self._take_progress(details)
-        job.version = job_title("", details.summary.version, details.summary.scene)
+        job.version = job_title(
+            "", details.summary.version, details.summary.scene, details.summary.origin
+        )
         job.left_s = details.eta.likely_s if details.eta else None
         for task in job.tasks.values():
             is_new = task.status in FAILED_STATUSES and (task.id, task.status) not in self._seen

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from flamenco_p2p.farm.notices import causes as causes
 from flamenco_p2p.farm.notices import changes as changes
 from flamenco_p2p.farm.notices import errors as errors
+from flamenco_p2p.farm.notices import folders as folders
 from flamenco_p2p.farm.notices import jobs as jobs
 from flamenco_p2p.farm.notices import network as network
 from flamenco_p2p.farm.notices import remarks as remarks

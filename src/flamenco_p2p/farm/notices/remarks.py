@@ -51,9 +51,6 @@ NO_PREVIEW = row("no-preview", "There is no preview video", "There is no preview
     section=_VIDEOS)
 NO_FINAL_VIDEO = row("no-final-video", "The final video could not be made",
     "The final video could not be made. {why}", section=_VIDEOS)
-OLD_FINAL_VIDEO = row("old-final-video", "The final video is of another version",
-    "The final video in the output folder is of another version.",
-    section=_VIDEOS)
 RETOUCHES_UNKNOWN = row("retouches-unknown", "The final video may lack retouches",
     "The output folder could not be reached, so the final video may lack retouches of its frames. "
     "If there are any, make it again when the folder is back.", section=_VIDEOS)

@@ -170,9 +170,9 @@ READS_EARLIER = _lasts("earlier", "reads-earlier", "The compositor reads earlier
     "Render this scene in Blender, or save the layers here and compose them afterwards.")
 NOT_KEPT = _lasts("kept", "not-kept", "No frame is kept",
     "All frames are rendered, as none can be kept. {why}")
-SOME_NOT_KEPT = _lasts("kept", "some-not-kept", "Some frames are made anew instead of kept",
-    "These frames are made anew, too: {frames}. In the earlier version they are missing, "
-    "retouched, or not known to be from its file and overrides.")
+SOME_NOT_KEPT = _lasts("kept", "some-not-kept", "Some frames are rendered instead of kept",
+    "These frames are rendered, too: {frames}. In the earlier version they are missing, "
+    "retouched under another number, or not known to be from its file and overrides.")
 IN_ORDER = _lasts("order", "in-order", "Frames are rendered in order: {why}",
     "The frames are rendered in order, not the whole shot first: {why}.")
 MORE = _informs("more", "more", "There are {count:,} more problems", "", "Fix these first.")

@@ -20,7 +20,7 @@ from ..protocol.frames import CheckFailure, HoldFacts, HoldFinding, HoldRequest
 from ..protocol.keys import NoKeys
 from .equal_frames import EqualFrames
 from .hold_check import HoldCheck
-from .kept_frame import KeptFrame
+from .kept_frame import KeptFrame, is_retouched
 from .kept_pictures import KeptPictures
 from .key_search import KeySearch, keeps_data
 
@@ -113,7 +113,8 @@ class HeldFrames:
         if self._can_copy and (is_due or self._equal.is_needed(key) or self._source_of(frame)):
             # This cannot wait for the key, as a pass replaces the result that Blender holds.
             with self._on_error(self._stop_copying), paths_of_render(self._scene):
-                self._rendered = KeptFrame(self._scene, frame, seconds)
+                if not is_retouched(self._scene, frame):
+                    self._rendered = KeptFrame(self._scene, frame, seconds)
         return is_due
 
     @property

@@ -14,7 +14,7 @@ import bpy
 from ..check.tolerance import look_alike
 from ..devices.device_choice import uses_card
 from ..formats.image_metadata import edited_header
-from ..outputs.staged_paths import saving
+from ..outputs.staged_paths import is_retouch, saving
 from ..pictures import previews
 from ..pictures.same_pixels import read_picture
 from ..protocol import lines
@@ -48,6 +48,11 @@ _FILE_SETTINGS = {
     "use_nodes",
 }
 _LAST_HASHES = re.compile(r"#+(?=[^#/\\]*$)")
+
+
+def is_retouched(scene: Any, frame: int) -> bool:
+    """Return whether a frame's files are not all Blender's, so that it must not be copied."""
+    return any(map(is_retouch, _paths(scene, frame)))
 
 
 class KeptFrame:

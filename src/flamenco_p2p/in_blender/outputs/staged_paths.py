@@ -24,6 +24,7 @@ from ..console import end_answer
 from ..handlers import forgets_frames
 from ..protocol import lines
 from ..results.staging import discard_staged, put_staged_in_place, unstaged
+from ..results.writer import Writer
 from ..scene.saved_files import path_names_file, path_property
 from ..scene.view_layers import update_view_layers
 from ..scripts.script_files import watched_files
@@ -37,21 +38,32 @@ _write = bpy.types.bpy_struct.__setattr__
 _staging: _Staging | None = None
 
 
-def stage_outputs(name: str, outdated: Sequence[str] = (), frames: Sequence[int] = ()) -> None:
+def stage_outputs(
+    name: str, outdated: Sequence[str] = (), frames: Sequence[int] = (), job: str = ""
+) -> None:
     """Stage the files of all further renders. `name`: see `results/staging`; "": stage nothing.
 
     `outdated`: frames that exist, but are rendered again even without *Overwrite*. `frames`: those
     that are asked for, if known; an animation that runs on must not touch the others.
+    `job`: the id of the job.
     """
     global _staging
     if _staging is not None:
         _staging.close()
-    _staging = _Staging(name, outdated, frames) if name else None
+    _staging = _Staging(name, outdated, frames, job) if name else None
     watch_reading()
 
 
 def is_outdated(path: Path) -> bool:
     return _staging is not None and os.path.abspath(path) in _staging.outdated
+
+
+def is_retouch(path: Path) -> bool:
+    """Return whether a person's file has stayed in the place of one that Blender has saved."""
+    if _staging is None:
+        return False
+    with watched_files().unwatched():
+        return Writer.for_shared(path.parent).is_retouch(path)
 
 
 def read_property(owner: Any, name: str) -> Any:
@@ -107,8 +119,9 @@ def discarding(scene: Any) -> Iterator[None]:
 class _Staging:
     """The handlers of one attempt. Their calls may nest, as scene strips render within a render."""
 
-    def __init__(self, name: str, outdated: Sequence[str], frames: Sequence[int]) -> None:
+    def __init__(self, name: str, outdated: Sequence[str], frames: Sequence[int], job: str) -> None:
         self._name = name
+        self._job = job
         self._frames = frames
         self.outdated = {os.path.abspath(path) for path in outdated}
         self.originals: dict[str, str] = {}  # the artist's paths, by the staged ones
@@ -151,7 +164,8 @@ class _Staging:
     def put_in_place(self) -> None:
         """Put all staged files in place, and tell the node. Raises `OSError`."""
         with watched_files().unwatched():
-            backups = [str(one) for at in self._folders for one in put_staged_in_place(at)]
+            moved = (put_staged_in_place(folder, job=self._job) for folder in self._folders)
+            backups = [str(one) for some in moved for one in some]
         end_answer(f"{lines.IN_PLACE}{json.dumps(backups)}")
 
     def _add_handler(self, event: str, method: Callable[[Any], None], *, is_first: bool) -> None:

@@ -59,6 +59,7 @@ class RenderRequest(TypedDict):
     outputs: str  # the folder that is delivered; "" with shared files
     checkout: str  # the folder of the job's copied files; "" with shared files
     staging: str  # the name of staging folders; "" with copied files
+    job: str  # its id, for the records of a shared folder
     outdated: Sequence[str]  # existing frames that are not skipped
     node_folders: str
     output_rules: str

@@ -98,7 +98,7 @@ class RenderSession:
             sequence.remembers = True
         scene = bpy.context.scene
         scene.render.filepath = escape_braces(request["output"])
-        stage_outputs(request["staging"], request["outdated"], request["frames"])
+        stage_outputs(request["staging"], request["outdated"], request["frames"], request["job"])
         render_outputs.follow_outputs(
             request["outputs"],
             request["node_folders"],

@@ -34,11 +34,12 @@ def unstaged(text: str) -> str:
 
 
 def put_staged_in_place(
-    staging: Path, on_progress: Callable[[], None] = lambda: None
+    staging: Path, on_progress: Callable[[], None] = lambda: None, *, job: str = ""
 ) -> Iterator[Path]:
     """Move all files of a staging folder to their places; yield the backups that this has made.
 
-    The emptied folders are removed. Raises `OSError`, whose `filename2` is the place of the file.
+    `job`: the id of the job that has made them. The emptied folders are removed. Raises `OSError`,
+    whose `filename2` is the place of the file.
     """
     folder, writer = staging.parent.parent, None
     for parent, _, names in os.walk(staging, topdown=False):
@@ -50,7 +51,7 @@ def put_staged_in_place(
                     target.parent.mkdir(parents=True, exist_ok=True)
                 if target.suffix.lower() == ".dpx":
                     _name_place_in_dpx(Path(parent, name), target)
-                backup = writer.put_in_place(Path(parent, name), target)
+                backup = writer.put_in_place(Path(parent, name), target, job=job)
             except OSError as error:
                 error.filename2 = str(target)
                 raise

@@ -1,7 +1,8 @@
 """The one way in which a result gets its name in a person's folder.
 
 Just before each write, the writer looks at the file that has the name. It replaces the file only if
-the farm has made exactly these bytes, and sets any other file or link aside.
+the farm has made exactly these bytes, and sets any other file or link aside. A retouch stays while
+the picture under it is the same, and returns with that picture.
 """
 
 from __future__ import annotations
@@ -14,17 +15,21 @@ import secrets
 import stat
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from ..formats.image_names import is_image
+from ..formats.pixel_digests import pixel_digest
 from . import file_operations
 from .ledger import Ledger, digest_of, ledger_of
 from .marks import has_output_mark, set_output_mark
+from .places import Place, SetAside
 
 OLD: Final = "old"
 UNFINISHED: Final = "unfinished"
+_PICTURE_BYTES: Final = 16
 _BACKUP_NAME: Final = re.compile(rf"\.({OLD}|{UNFINISHED})[0-9]*$")
 
 
@@ -37,6 +42,11 @@ class Version:
     size: int
     mtime_ns: int
 
+    @property
+    def state(self) -> str:
+        """A text for records. It outlasts a rename, and is the same on each machine."""
+        return f"{self.size} {self.mtime_ns // 10**6}"
+
 
 class _Backup(NamedTuple):
     path: Path
@@ -47,18 +57,32 @@ class Changed(OSError):
     """Another program has changed the file in a result's place, after the writer's look."""
 
 
-def version_of(path: str | Path) -> Version | None:
+def version_of(path: str | Path, *, follow_link: bool = False) -> Version | None:
     """Return the state of a file or link; None if there is none. Raises `OSError`."""
     try:
-        status = os.lstat(path)
+        status = os.stat(path) if follow_link else os.lstat(path)
     except (FileNotFoundError, NotADirectoryError):
         return None
     return Version(stat.S_IFMT(status.st_mode), status.st_ino, status.st_size, status.st_mtime_ns)
 
 
+def picture_of(file: Path) -> str:
+    """Return the name by which records know the picture in a file. Raises `OSError`."""
+    return pixel_digest(file)[:_PICTURE_BYTES].hex()
+
+
 def is_backup(name: str) -> bool:
     """Return whether a file has a name for those that are set aside."""
     return _BACKUP_NAME.search(name) is not None
+
+
+def backup_of(place: Path, retouch: SetAside) -> Path | None:
+    """Return the file of a retouch that was set aside, if it is still there and unchanged."""
+    ending = retouch.name.removeprefix(place.name)
+    if not _BACKUP_NAME.fullmatch(ending):  # other machines write the records of a shared folder
+        return None
+    found = version_of(backup := place.with_name(place.name + ending))
+    return backup if found and found.state == retouch.state else None
 
 
 class Writer:
@@ -82,16 +106,41 @@ class Writer:
         return cls(ledger_of(folder), on_progress)
 
     def put_in_place(
-        self, new: Path, target: Path, *, digest: str = "", is_retouch: bool = False
+        self,
+        new: Path,
+        target: Path,
+        *,
+        digest: str = "",
+        job: str = "",
+        retouch_of: str | None = None,
     ) -> Path | None:
         """Move a complete file to its place; return the new name of a file that has made room.
 
-        `new` should be on the same drive. `digest`: its own, if known. `is_retouch`: a person has
-        made it, so it must never count as the farm's.
+        `new` should be on the same drive; it is deleted if a retouch of its picture is there.
+        `digest`: its own, if known. `job`: whose it is, in a shared folder. `retouch_of`: a person
+        has made it from this picture ("": an unknown one), so it must never count as the farm's.
         """
+        if retouch_of is None:
+            self._claim(new, target, digest)
+        if self._ledger is None or not is_image(target.name):
+            return self._move(new, target, is_retouched=False)
+        picture = self._picture_of(new) if retouch_of is None else retouch_of
+        before, written = self.place(target), version_of(new)
+        is_same_picture = bool(picture) and picture == before.picture
+        backup = self._move(new, target, is_retouched=is_same_picture)
+        state = written.state if written and retouch_of is None else ""
+        saved_ms = written.mtime_ns // 10**6 if written else 0
+        place = replace(before, picture=picture, job=job, state=state, saved_ms=saved_ms)
+        if backup and (moved := version_of(backup)):
+            place = place.with_set_aside(SetAside(before.picture, backup.name, moved.state))
+        self._ledger.set_place(target, place)
+        if (retouch := place.retouch_of(picture)) and self._bring_back(retouch, target, written):
+            self._ledger.set_place(target, place.without(retouch))
+        return backup
+
+    def _move(self, new: Path, target: Path, *, is_retouched: bool) -> Path | None:
+        """`is_retouched`: a person's file in the place is a retouch of the new picture."""
         backup = None
-        if not is_retouch:
-            self.claim(new, place=target, digest=digest)
         while True:
             if (seen := version_of(target)) is None:
                 self._on_progress()
@@ -102,6 +151,9 @@ class Writer:
             elif self.is_farms(target):
                 if self._replace(new, target, {target: seen}):
                     return backup
+            elif is_retouched and os.path.exists(target):
+                file_operations.delete_file(new)
+                return backup
             elif equal := self._equal_backup(target):
                 if self._replace(new, target, {equal.path: equal.version, target: seen}):
                     return equal.path
@@ -109,11 +161,39 @@ class Writer:
                 with suppress(FileNotFoundError):  # another machine was faster
                     backup = self.set_aside(target)
 
-    def claim(self, file: Path, *, place: Path | None = None, digest: str = "") -> None:
-        """Record that the farm has made a file. `place`: the path that it is about to get."""
+    def _bring_back(self, retouch: SetAside, target: Path, written: Version | None) -> bool:
+        """Put a retouch in the place of the file that was just written; return whether it is."""
+        with suppress(FileNotFoundError, PermissionError):  # then it stays where it is
+            backup = backup_of(target, retouch)
+            if backup and written and version_of(target) == written:
+                return self._replace(backup, target, {target: written})
+        return False
+
+    def place(self, path: Path) -> Place:
+        found = self._ledger.places(path.parent, [path.name]) if self._ledger else {}
+        return found.get(path.name, Place())
+
+    def is_retouch(self, path: Path) -> bool:
+        """Return whether a person's file lies over a picture that the writer knows."""
+        return os.path.isfile(path) and not self.is_farms(path) and bool(self.place(path).picture)
+
+    def claim(self, file: Path, *, digest: str = "") -> None:
+        """Record that the farm has made a file that a program has written in its place.
+
+        The picture of the last result is no longer there, so no retouch can be one of it.
+        """
+        self._claim(file, file, digest)
+        if self._ledger is not None and (place := self.place(file)).picture:
+            self._ledger.set_place(file, Place(set_aside=place.set_aside))
+
+    def _claim(self, file: Path, place: Path, digest: str) -> None:
         if self._ledger is not None:
             self._ledger.add_made(digest or digest_of(file, self._on_progress))
-        set_output_mark(str(file), str(place or ""))
+        set_output_mark(str(file), str(place))
+
+    def _picture_of(self, file: Path) -> str:
+        self._on_progress()
+        return picture_of(file)
 
     def is_farms(self, path: Path) -> bool:
         """Return whether nothing of a person goes with a file. An empty one is a placeholder."""

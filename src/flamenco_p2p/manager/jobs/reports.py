@@ -19,7 +19,6 @@ from flamenco_p2p.farm.job_decisions import DismissFailure
 from flamenco_p2p.farm.jobs import Attempt, FrameProgress, Job, Task
 from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.notices import Notice, said
-from flamenco_p2p.farm.notices.remarks import OLD_FINAL_VIDEO
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import Worker
@@ -49,7 +48,7 @@ from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.jobs import waiting_reasons
 from flamenco_p2p.rules.jobs.approval import NOT_APPROVED, PAUSE, PendingPause
 from flamenco_p2p.rules.jobs.estimates import rendering_report
-from flamenco_p2p.rules.jobs.final_video import JobVideos, is_offered
+from flamenco_p2p.rules.jobs.final_video import JobVideos
 from flamenco_p2p.rules.jobs.job_summary import RUNS_SCRIPT, was_stopped
 from flamenco_p2p.rules.jobs.job_views import JobFacts, job_view
 from flamenco_p2p.rules.jobs.one_blender import other_choice, version_remark
@@ -166,8 +165,6 @@ class JobReports(ManagerPart):
                 with_edits(one, job.spec.check_plan or None) for one in group_remarks(named)
             )
             notices += await self._remarks_on_shared_files(job)
-        if videos.is_made_by_other and is_offered(job, videos):
-            notices.append(Notice(OLD_FINAL_VIDEO))
         return list({str(one): one for one in notices}.values())
 
     async def _remarks_on_shared_files(self, job: Job) -> list[Notice]:

@@ -24,7 +24,14 @@ from flamenco_p2p.farm.errors import FarmError, InternalError, NotManager, Refus
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.jobs import NO_CHANGE, ConditionsChange, Job, JobSpec
 from flamenco_p2p.farm.kept import Keep
-from flamenco_p2p.farm.levels import CHECK_PLANS, HOLDS, LATEST_REQUESTS, SETS, SHARED_FILES
+from flamenco_p2p.farm.levels import (
+    CHECK_PLANS,
+    HOLDS,
+    LATEST_REQUESTS,
+    SETS,
+    SHARED_FILES,
+    VERSION_NUMBERS,
+)
 from flamenco_p2p.farm.notices import Notice, warnings
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.farm.text import normalize_name
@@ -126,6 +133,7 @@ class JobSubmitter(ManagerPart):
         async with self._compiler.compile(request) as compiled:
             desired = await self._desired_state(submitted)
             spec = structs.replace(_final_spec(submitted, compiled), desired=desired)
+            spec = await self._with_shot(spec)
             conditions = await self._checked_conditions(submission, compiled)
             begin = jd.BeginJob(job=job, spec=spec, created_ms=created_ms)
             async with self._reserve(job, submitted.settings, spec.settings) as is_free:
@@ -159,6 +167,12 @@ class JobSubmitter(ManagerPart):
             spec = await self._keeping.with_blender_of_passes(spec)
         levels = {"holds": HOLDS, "shared_files": SHARED_FILES, "check_plan": CHECK_PLANS}
         return structs.replace(spec, **{name: UNSET for name in levels if level < levels[name]})
+
+    async def _with_shot(self, spec: JobSpec) -> JobSpec:
+        shot = self._live_state.versions.shot_for(spec)
+        if shot == spec.name or await self._reads.level() < VERSION_NUMBERS:
+            return spec
+        return structs.replace(spec, shot=shot)
 
     async def _desired_state(self, spec: JobSpec) -> DesiredState:
         """A job follows an earlier request to its set; from `LATEST_REQUESTS` on, by its rows."""

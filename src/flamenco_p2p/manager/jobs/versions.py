@@ -1,7 +1,7 @@
-"""Numbers the jobs that have the same name and project: v1, v2, v3, in the order of submission.
+"""Knows the shot and the version number of each job, and makes titles such as "shot v3" of them.
 
-The numbers follow from the stored jobs, so all nodes have the same ones. A deleted job keeps its
-number until it is removed. If they render several scenes, each one's title also names its scene.
+The numbers are stored (`store/apply/versions`). Below the level `VERSION_NUMBERS` they are counted
+in the order of submission, as older members do.
 """
 
 from __future__ import annotations
@@ -13,8 +13,14 @@ from collections.abc import Iterable, Set
 from dataclasses import dataclass, field
 from typing import Final
 
+from msgspec import structs
+
 from flamenco_p2p import clock
-from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.farm.ids import JobId, format_id, short_id
+from flamenco_p2p.farm.jobs import JobSpec, ShotVersion
+from flamenco_p2p.farm.levels import VERSION_NUMBERS
+from flamenco_p2p.farm.text import job_title
+from flamenco_p2p.rules.jobs.shots import ShotFile, continues, shot_file
 
 MAX_RENUMBERED: Final = 500  # as many jobs as a page gets at first
 
@@ -22,9 +28,10 @@ _Place = tuple[int, JobId]  # when the job was created
 
 
 @dataclass
-class _Series:
+class _Shot:
     places: list[_Place] = field(default_factory=list)
     scenes: Counter[str] = field(default_factory=Counter)  # how many jobs render each
+    by_number: dict[int, set[JobId]] = field(default_factory=dict)
 
     @property
     def is_mixed(self) -> bool:
@@ -32,40 +39,55 @@ class _Series:
 
 
 class JobVersions:
-    """The versions of all jobs. `jobs`: the arguments of `add` for each stored one."""
-
-    def __init__(self, jobs: Iterable[tuple[JobId, str, str, int, str]] = ()) -> None:
-        self._series: dict[tuple[str, str], _Series] = {}
-        self._places: dict[JobId, tuple[tuple[str, str], _Place, str]] = {}
+    def __init__(self, jobs: Iterable[ShotVersion] = ()) -> None:
+        self._shots: dict[tuple[str, str], _Shot] = {}
+        self._jobs: dict[JobId, ShotVersion] = {}
         self._renumbered = deque[tuple[int, JobId, JobId]](maxlen=MAX_RENUMBERED)
         for job in jobs:
-            self.add(*job)
+            self.add(job)
         self._renumbered.clear()
 
     def number(self, job: JobId) -> int:
-        """Return a job's version; 0 if it is the only one."""
-        if job not in self._places:
+        """Return a job's version; 0 if its shot has had no other one."""
+        if (known := self._jobs.get(job)) is None:
             return 0
-        key, place, _ = self._places[job]
-        places = self._series[key].places
-        return bisect_left(places, place) + 1 if len(places) > 1 else 0
+        places = self._shot_of(known).places
+        if known.number or len(places) == 1:
+            return known.number
+        return bisect_left(places, (known.created_ms, job)) + 1
 
     def scene(self, job: JobId) -> str:
         """Return a job's scene if other versions render another one; else ""."""
-        if job not in self._places:
+        known = self._jobs.get(job)
+        return known.scene if known and self._shot_of(known).is_mixed else ""
+
+    def origin(self, job: JobId) -> str:
+        """Return what tells a job from those to which a split farm has given the same number."""
+        if (known := self._jobs.get(job)) is None or not known.number:
             return ""
-        key, _, scene = self._places[job]
-        return scene if self._series[key].is_mixed else ""
+        if not (twins := self._shot_of(known).by_number[known.number] - {job}):
+            return ""
+        is_unique = all(self._jobs[one].submitter != known.submitter for one in twins)
+        return known.submitter if known.submitter and is_unique else short_id(format_id(job))
 
     def title(self, job: JobId, name: str) -> str:
-        number, scene = self.number(job), self.scene(job)
-        return name + f" v{number}" * bool(number) + f" ({scene})" * bool(scene)
+        return job_title(name, self.number(job), self.scene(job), self.origin(job))
 
     def titled(self, text: str) -> set[JobId]:
         """Return the jobs whose title contains a text that names a version, such as "shot v3"."""
         text = text.casefold()
-        places = self._places.items() if re.search(r"\bv[0-9]", text) else ()
-        return {job for job, ((name, _), *_) in places if text in self.title(job, name).casefold()}
+        jobs = self._jobs.values() if re.search(r"\bv[0-9]", text) else ()
+        return {one.job for one in jobs if text in self.title(one.job, one.name).casefold()}
+
+    def shot_for(self, spec: JobSpec) -> str:
+        """Return the shot to which a new job belongs."""
+        if (spec.name, spec.project) in self._shots:
+            return spec.name
+        others = [one for one in reversed(self._jobs.values()) if one.project == spec.project]
+        found = [one for one in others if one.name == spec.name]
+        if not found and (file := shot_file(spec)):
+            found = [one for one in others if continues(file, ShotFile(one.name, one.output_path))]
+        return found[0].shot if found else spec.name
 
     def renumbered(self, from_ms: int, until_ms: int) -> set[JobId]:
         """Return the jobs whose title another job changed in this time; they have no event."""
@@ -74,32 +96,43 @@ class JobVersions:
     def renumbered_by(self, others: Set[JobId]) -> set[JobId]:
         return {job for _, job, other in self._renumbered if other in others}
 
-    def add(self, job: JobId, name: str, project: str, created_ms: int, scene: str) -> None:
+    def add(self, version: ShotVersion) -> None:
         """Note a job, which may be known already."""
-        key, place = (name, project), (created_ms, job)
-        if self._places.get(job) == (key, place, scene):
+        job = version.job
+        if self._jobs.get(job) == version:
             return
         self.remove(job)  # a merge may replace its submission with that of another branch
-        self._places[job] = key, place, scene
-        series = self._series.setdefault(key, _Series())
-        at, was_mixed = bisect_left(series.places, place), series.is_mixed
-        series.scenes[scene] += 1
-        self._note_shift(series.places, at if series.is_mixed == was_mixed else 0, job)
-        series.places.insert(at, place)
+        self._jobs[job] = version
+        shot = self._shots.setdefault((version.shot, version.project), _Shot())
+        at, was_mixed = bisect_left(shot.places, (version.created_ms, job)), shot.is_mixed
+        shot.scenes[version.scene] += 1
+        self._note_other_titles(shot, version, at if shot.is_mixed == was_mixed else 0)
+        shot.places.insert(at, (version.created_ms, job))
+        shot.by_number.setdefault(version.number, set()).add(job)
 
     def remove(self, job: JobId) -> None:
-        if job not in self._places:
+        if (version := self._jobs.pop(job, None)) is None:
             return
-        key, place, scene = self._places.pop(job)
-        series = self._series[key]
-        at, was_mixed = bisect_left(series.places, place), series.is_mixed
-        del series.places[at]
-        series.scenes[scene] -= 1
-        self._note_shift(series.places, at if series.is_mixed == was_mixed else 0, job)
-        if not series.places:
-            del self._series[key]
+        shot = self._shot_of(version)
+        at, was_mixed = bisect_left(shot.places, (version.created_ms, job)), shot.is_mixed
+        del shot.places[at]
+        shot.scenes[version.scene] -= 1
+        shot.by_number[version.number].remove(job)
+        self._note_other_titles(shot, version, at if shot.is_mixed == was_mixed else 0)
+        if not shot.places:
+            del self._shots[version.shot, version.project]
 
-    def _note_shift(self, others: list[_Place], at: int, by: JobId) -> None:
-        first = 0 if len(others) == 1 else max(at, len(others) - MAX_RENUMBERED)
-        now_ms = clock.now_ms()
-        self._renumbered.extend((now_ms, job, by) for _, job in others[first:])
+    def follow_level(self, level: int) -> None:
+        """Keep the counted numbers, as the tables do when they reach `VERSION_NUMBERS`."""
+        for one in [*self._jobs.values()] if level >= VERSION_NUMBERS else ():
+            self.add(structs.replace(one, number=self.number(one.job)))
+
+    def _shot_of(self, version: ShotVersion) -> _Shot:
+        return self._shots[version.shot, version.project]
+
+    def _note_other_titles(self, shot: _Shot, changed: ShotVersion, at: int) -> None:
+        """Note the jobs whose titles may change with a job that comes or goes at an index."""
+        first = 0 if len(shot.places) == 1 else max(at, len(shot.places) - MAX_RENUMBERED)
+        twins = shot.by_number.get(changed.number, ()) if changed.number else ()
+        others, now_ms = {*twins, *(job for _, job in shot.places[first:])}, clock.now_ms()
+        self._renumbered.extend((now_ms, job, changed.job) for job in sorted(others))

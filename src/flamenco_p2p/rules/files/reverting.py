@@ -49,8 +49,8 @@ def makes_room(
     """Return whether a file in the place of a result gets the ending `.old`.
 
     `made`: the results of the jobs that the farm still has; no other file could ever return.
-    A retouch of another version would spoil the sequence. Any other file of the artist only makes
-    room for a job that saves with Blender's *Overwrite*; else the result gets another name.
+    A changed result of another version would spoil the sequence. Any other file of the artist only
+    makes room for a job that saves with Blender's *Overwrite*; else the result gets another name.
     """
     is_artists = (
         found != result and found.size > 0 and not (found in place.recorded and found in made)

@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from msgspec import Struct
 
+from flamenco_p2p.in_blender.formats.image_names import IMAGE_EXTENSION
 from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
 from flamenco_p2p.rules.frames.frame_ranges import InvalidFrames, format_frames, parse_frames
 from flamenco_p2p.rules.frames.output_files import DEFAULT_FRAME_DIGITS, frame_path
@@ -40,11 +41,6 @@ VIDEO_FRAMES: Final = " (farm frames)"
 _DIGITS: Final = re.compile("[0-9]{1,18}")
 _EXTENSION: Final = re.compile(r"\.[A-Za-z]\w{0,3}$")
 _VIEW_SUFFIX: Final = re.compile("(?![0-9]|.*[0-9]{4}).*")  # with a longer number, it is a pass
-# Blender replaces these extensions, and appends its own to other names.
-_IMAGE_EXTENSION: Final = re.compile(
-    r"\.(avif|bmp|cin|dds|dpx|exr|hdr|j2c|jp2|jpe?g|pdd|png|psb|psd|rgba?|sgi|tga|tiff?|tx|webp)$",
-    re.IGNORECASE,
-)
 
 
 class RenderCommand(NamedTuple):
@@ -145,7 +141,7 @@ class FrameNames(NamedTuple):
     @classmethod
     def of_task(cls, commands: bytes) -> FrameNames:
         paths = (one.command.options.get("output") for one in render_commands_of_task(commands))
-        names = (re.split(r"[/\\]", _IMAGE_EXTENSION.sub("", path))[-1] for path in paths if path)
+        names = (re.split(r"[/\\]", IMAGE_EXTENSION.sub("", path))[-1] for path in paths if path)
         return cls(frames_of_task(commands), tuple(names))
 
     def frame_in_path(self, path: str) -> int | None:
@@ -153,7 +149,7 @@ class FrameNames(NamedTuple):
 
     def frame_of(self, name: str) -> int | None:
         """Return the frame in a file's name, which may have other numbers before and after it."""
-        stem = _IMAGE_EXTENSION.sub("", name)
+        stem = IMAGE_EXTENSION.sub("", name)
         numbers = _DIGITS.findall(stem)
         if not self.frames:
             return int(numbers[-1]) if numbers else None
@@ -189,11 +185,7 @@ def frame_in_name(digits: str, frames: str) -> int | None:
 
 def expected_image_paths(pattern: str, frames: Iterable[int]) -> dict[int, str]:
     """Return the path of each frame's image, without the extension that Blender adds."""
-    return {frame: _IMAGE_EXTENSION.sub("", frame_path(pattern, frame)) for frame in frames}
-
-
-def is_image(path: str) -> bool:
-    return _IMAGE_EXTENSION.search(path) is not None
+    return {frame: IMAGE_EXTENSION.sub("", frame_path(pattern, frame)) for frame in frames}
 
 
 def is_frame_of_video(path: str) -> bool:

@@ -16,13 +16,13 @@ from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices import jobs as codes
 from flamenco_p2p.farm.text import count_noun, join_names, truncate
 from flamenco_p2p.farm.workers import Worker
+from flamenco_p2p.in_blender.formats.image_names import is_image
 from flamenco_p2p.in_blender.formats.windows_names import without_stand_ins
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUT_ROOT_SETTING,
     with_forward_slashes,
 )
-from flamenco_p2p.rules.frames.blender_arguments import is_image
 from flamenco_p2p.rules.frames.output_files import format_of_frames, output_files
 from flamenco_p2p.rules.jobs.blender_needs import version_fits
 

@@ -17,6 +17,7 @@ _LEAST_S: Final = 20.0  # Blender must open two files, however short their frame
 _LEAST_FOR_OLDER_S: Final = 3.0
 
 _VERSION_NUMBER: Final = re.compile(r"(?:[\W_]v)?[\W_]*\d+$")
+_NAMED_VERSION: Final = re.compile(r"[\W_]v[\W_]*\d+$", re.IGNORECASE)
 
 
 class Picture(NamedTuple):
@@ -35,6 +36,17 @@ def is_same_shot(stem: str, other: str) -> bool:
     """Return whether two files may be versions of a shot, such as `sh010` and `sh010_v2`."""
     names = {stem.casefold(), shot_name(stem)}
     return not names.isdisjoint({other.casefold(), shot_name(other)})
+
+
+def is_later_save(stem: str, earlier: str) -> bool:
+    """Return whether names alone show that a file continues another one.
+
+    `hero1` continues `hero`, and `hero_v2` continues `hero_v1`, but `sh020` is not `sh010`.
+    """
+    if shot_name(stem) == earlier.casefold():
+        return True
+    name_versions = all(_NAMED_VERSION.search(one) for one in (stem, earlier))
+    return name_versions and shot_name(stem) == shot_name(earlier)
 
 
 def spread_order(frames: Iterable[int]) -> list[int]:

@@ -41,15 +41,11 @@ class Preview(NamedTuple):
 
 
 class JobVideos(NamedTuple):
-    """`has_own`: the job's type makes a final video. `final`: the requested one, if any.
-
-    `is_made_by_other`: another version has made one in the same folder.
-    """
+    """`has_own`: the job's type makes a final video. `final`: the requested one, if any."""
 
     preview: Preview | None = None
     has_own: bool = False
     final: FrameState | None = None
-    is_made_by_other: bool = False
 
     @property
     def is_requested(self) -> bool:

@@ -4,10 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from functools import lru_cache
 from typing import Final
-
-import msgspec
 
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.ids import WorkerId
@@ -60,17 +57,6 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
         needs_attention=obstacle is not None
         or (job.status is JobStatus.FAILED and not job.dismissed),
     )  # fmt: skip
-
-
-def scene_name(job: Job) -> str:
-    """Return the scene that a job's settings name; "" if they do not."""
-    return _scene_in(job.spec.settings)
-
-
-@lru_cache(4096)
-def _scene_in(settings: bytes) -> str:
-    name = msgspec.json.decode(settings or b"{}").get("scene")
-    return name if isinstance(name, str) else ""
 
 
 def was_stopped(job: Job) -> bool:

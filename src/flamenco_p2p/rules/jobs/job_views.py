@@ -80,7 +80,7 @@ _USUAL_ACTIONS: Final = {
         (JobState.DONE, JobState.PARTLY_DONE), Action(ActionKind.OPEN_FOLDER, "Open folder")
     ),
     JobState.CANCELED: Action(ActionKind.REQUEUE, "Requeue"),
-    JobState.FAILED: Action(ActionKind.RENDER_AGAIN, "Render again"),
+    JobState.FAILED: Action(ActionKind.RENDER_AGAIN, "Render all from the present scene"),
 }
 
 
@@ -347,7 +347,7 @@ def _results(facts: JobFacts) -> Iterator[JobNotice]:
         anew = Action(ActionKind.MAKE_FINAL_VIDEO, "Make final video again")
         yield shown(Notice(codes.FINAL_VIDEO), Topic.OTHER, Severity.INFO, anew)
     if kept := facts.kept:
-        too = Action(ActionKind.RENDER_FRAMES, "Render the kept frames, too", kept.frames)
+        too = Action(ActionKind.RENDER_FRAMES, "Re-render the kept frames", kept.frames)
         offers = [] if facts.job.status is JobStatus.CANCELED else [too]
         yield shown(kept_notice(kept), Topic.OTHER, Severity.INFO, *offers)
     if facts.finished_again:

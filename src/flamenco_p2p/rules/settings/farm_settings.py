@@ -69,7 +69,9 @@ class FarmSettings(Struct, frozen=True, kw_only=True):
         "The Flamenco version that the farm reports. If this is not set, the farm always matches "
         "the version of Flamenco's add-on.")
     shared_storage_path: str = _flamenco("", SHARED_STORAGE, _Kind.FOLDER,
-        "A folder that all machines can access. Give its path on any one of them; empty: none.")
+        "A folder that all machines can access. Give its path on any one of them; empty: none. "
+        "The farm keeps no copies of jobs there, so you cannot go back to an earlier version, "
+        "save its scene, or fetch lost frames.")
     shaman_enabled: bool = _flamenco(True, "shaman.enabled", _Kind.FLAG,
         "Whether Flamenco's add-on sends files to the farm (Shaman).")
     shaman_period_ms: int = _flamenco(

@@ -145,7 +145,7 @@ def _absent(
     elif tasks:
         text += f"; {_tasks_do(tasks, 'wait', job)} for it"
     elif use.is_asleep and absence.contact is Contact.SILENT and not repeated:
-        text += "; if it is asleep, the farm tries to wake it when needed"
+        text += ": asleep, or behind a firewall; the farm tries to wake it when needed"
     return MachinePresence(state, text)
 
 

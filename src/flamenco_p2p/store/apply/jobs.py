@@ -27,6 +27,7 @@ from flamenco_p2p.store.apply import kept
 from flamenco_p2p.store.apply.requests import follow_set
 from flamenco_p2p.store.apply.tasks import record_input_location, set_block
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
+from flamenco_p2p.store.apply.versions import number_versions, retire_number
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.fields import insert_sql, layout
 from flamenco_p2p.store.rows import JobRow
@@ -158,6 +159,7 @@ def complete_job(work: UnitOfWork, decision: jd.CompleteJob) -> None:
         raise Conflict("A part of the job is missing.", remedy="Submit the job again.")
     job.complete, job.arrived = True, work.mod
     work.mark_changed(job)
+    number_versions(work, job)
     follow_set(work, job, [job])
     kept.begin_delivery(work, job)
     checkout = job.checkout
@@ -172,8 +174,9 @@ def abandon_job(work: UnitOfWork, decision: jd.AbandonJob) -> None:
 
 
 def remove_job(work: UnitOfWork, decision: jd.RemoveJob) -> None:
-    drop_job(work, decision.job)
     work.insert(schema.RemovedJobs, "IGNORE", job_id=decision.job, hlc=work.hlc)
+    retire_number(work, decision.job)
+    drop_job(work, decision.job)
 
 
 def drop_job(work: UnitOfWork, job: JobId) -> None:

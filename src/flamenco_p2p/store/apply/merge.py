@@ -24,6 +24,7 @@ from flamenco_p2p.store import released
 from flamenco_p2p.store.apply.farm import raise_farm_level
 from flamenco_p2p.store.apply.jobs import drop_job
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
+from flamenco_p2p.store.apply.versions import number_versions, retire_number
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.fields import EARLY_LEVEL, insert_sql, layout, update_sql
 from flamenco_p2p.store.payloads import COMPLETED_JOBS, latest_hlc_in, unpack
@@ -170,6 +171,7 @@ class _Merge:
     def _merge_removed_jobs(self, rows: list[Row]) -> None:
         self._merge_rows("removed_jobs", rows)
         for row in rows:
+            retire_number(self._work, row["job_id"])
             drop_job(self._work, row["job_id"])
             self._removed_jobs.add(row["job_id"])
 
@@ -186,6 +188,7 @@ class _Merge:
             if not (job := self._work.job(row["job_id"])).complete:
                 job.complete, job.arrived, job.slices = True, self._work.mod, 0
                 job.save(self._db)  # leases are derived by SQL
+                number_versions(self._work, job)
 
     def _merge_tasks(self, rows: list[Row]) -> None:
         shape = layout(TaskRow, self._level)

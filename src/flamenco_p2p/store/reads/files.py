@@ -124,7 +124,7 @@ class ResultDetails(Struct, frozen=True):
 class FileReads(Reads):
     def __init__(self, reads: FarmReads) -> None:
         super().__init__(reads)
-        self._reads = reads
+        self.farm = reads
         self.of_jobs_before = AwaitedResultReads(reads)
 
     async def outputs(self, task: TaskKey) -> list[OutputFile]:
@@ -257,7 +257,7 @@ class FileReads(Reads):
         return details
 
     async def job_dependencies(self, job_id: JobId) -> dict[JobId, JobDependency]:
-        job = await self._reads.job(job_id)
+        job = await self.farm.job(job_id)
         return {} if job is None else {one.job: one for one in job.conditions.after}
 
     @cached_query
@@ -398,11 +398,11 @@ class FileReads(Reads):
         return jobs
 
     async def is_unfinished(self, job_id: JobId) -> bool:
-        job = await self._reads.job(job_id)
+        job = await self.farm.job(job_id)
         return job is not None and job.status not in ENDED_STATUSES and not job.is_deleted
 
     async def if_taken(self, job_id: JobId) -> IfTaken:
-        return if_taken(job) if (job := await self._reads.job(job_id)) else IfTaken.WITHHOLD
+        return if_taken(job) if (job := await self.farm.job(job_id)) else IfTaken.WITHHOLD
 
     @cached_query
     def delivery_node(self, db: sqlite3.Connection, checkout: Checkout) -> NodeId | None:

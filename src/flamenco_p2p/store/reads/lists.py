@@ -17,8 +17,8 @@ from msgspec import Struct
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, JobId, TagId, WorkerId, id_time_ms
-from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.levels import NOTES, SETS
+from flamenco_p2p.farm.jobs import Job, ShotVersion
+from flamenco_p2p.farm.levels import NOTES, SETS, VERSION_NUMBERS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
 from flamenco_p2p.rules.frames.frame_state import FrameState, shared_frames, shown_task
@@ -155,9 +155,10 @@ class Lists(Reads):
         return _sets(db, "jobs_of_sets", msgspec.json.encode([*ids]).decode())
 
     @query
-    def job_names(self, db: sqlite3.Connection) -> list[tuple[JobId, str, str, int, str]]:
-        """Return id, name, project, time of submission and scene of all jobs, also deleted ones."""
-        return db.execute(LISTS["job_names"]).fetchall()
+    def shot_versions(self, db: sqlite3.Connection) -> list[ShotVersion]:
+        """Return all jobs, also deleted ones, the oldest first."""
+        name = "shot_versions" if level_of(db) >= VERSION_NUMBERS else "counted_shot_versions"
+        return [ShotVersion(*row) for row in db.execute(LISTS[name])]
 
     @query
     def job_counts(self, db: sqlite3.Connection) -> dict[JobStatus, int]:

@@ -9,7 +9,7 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.levels import FINAL_VIDEOS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState
 from flamenco_p2p.farm.tasks import TaskRole
-from flamenco_p2p.rules.jobs.final_video import JobVideos, is_made, read_preview, replaced_frames
+from flamenco_p2p.rules.jobs.final_video import JobVideos, read_preview, replaced_frames
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.farm import Reads, query, with_roles
 from flamenco_p2p.store.reads.frames import frame_states
@@ -35,7 +35,7 @@ class VideoReads(Reads):
         _, preview_no, priority = tasks[0]
         (commands,) = db.execute(TASKS["commands"], (job.id, preview_no)).fetchone()
         preview = read_preview(preview_no, priority, commands)
-        return JobVideos(preview, final=final, is_made_by_other=_is_made_by_other(db, job.id))
+        return JobVideos(preview, final=final)
 
     @query
     def replaced_in_shared_folder(
@@ -47,10 +47,3 @@ class VideoReads(Reads):
             if frames := replaced_frames(own, frame_states(db, other)):
                 return JobId(other), name, frames
         return None
-
-
-def _is_made_by_other(db: sqlite3.Connection, job: JobId) -> bool:
-    """Return whether another version has made a final video in a job's folder."""
-    no = FINAL_VIDEO_TASK
-    others = db.execute(FILES["versions_with_task"], (job, no)).fetchall()
-    return any(is_made(next(frame_states(db, other, no, no), None)) for (other,) in others)

@@ -39,14 +39,10 @@ SELECT 1 FROM tasks CROSS JOIN results USING (job_id, task_no)
 -- name: video_tasks
 SELECT tasks.role, task_no, priority FROM tasks
  WHERE job_id = ? AND task_no <> ? AND tasks.role IN ('video', 'preview')
--- name: versions_with_task
--- The other jobs of the same file and output path that have a task of this number.
-SELECT jobs.job_id FROM jobs AS this CROSS JOIN jobs
- WHERE this.job_id = ?1 AND jobs.job_id <> ?1
-   AND CASE WHEN EXISTS (SELECT 1 FROM tasks WHERE tasks.job_id = jobs.job_id AND task_no = ?2)
-             AND json_valid(CAST(this.settings AS TEXT)) AND json_valid(CAST(jobs.settings AS TEXT))
-            THEN json_extract(CAST(this.settings AS TEXT), '$.render_output_path', '$.shown_file')
-               = json_extract(CAST(jobs.settings AS TEXT), '$.render_output_path', '$.shown_file') END
+-- name: results_of_tasks
+SELECT task_no, attempt_id, path, sha, size FROM results WHERE job_id = ? AND task_no BETWEEN ? AND ?
+-- name: outputs_of_tasks
+SELECT task_no, epoch, path FROM outputs WHERE job_id = ? AND task_no BETWEEN ? AND ?
 -- name: sharing_output
 -- The other jobs that save their frames to the same files of a shared folder, the newest first.
 WITH shared AS (

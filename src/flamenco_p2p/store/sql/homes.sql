@@ -180,3 +180,39 @@ INSERT OR REPLACE INTO written (folder, path, sha, size, mtime_ns, inode) VALUES
 SELECT sha, size FROM written WHERE folder = ? AND path = ? AND size = ? AND mtime_ns = ? AND inode = ?
 -- name: forget_written
 DELETE FROM written WHERE folder = ? AND path = ?
+-- name: places_table
+-- The writer's record of each place of a picture (`in_blender/results/places`). `folder` is the one
+-- that has the file itself.
+CREATE TABLE IF NOT EXISTS places (
+    folder TEXT NOT NULL, name TEXT NOT NULL, record TEXT NOT NULL, PRIMARY KEY (folder, name)
+) WITHOUT ROWID, STRICT
+-- name: places
+SELECT name, record FROM places WHERE folder = ? AND name IN (SELECT value FROM json_each(?))
+-- name: set_place
+INSERT OR REPLACE INTO places (folder, name, record) VALUES (?, ?, ?)
+-- name: forget_place
+DELETE FROM places WHERE folder = ? AND name = ?
+-- name: retouched_pictures_table
+-- The picture under each retouch that a job has kept as its result. `digest`: as in `contents`.
+CREATE TABLE IF NOT EXISTS retouched_pictures (digest BLOB PRIMARY KEY, picture TEXT NOT NULL) WITHOUT ROWID, STRICT
+-- name: add_retouched_picture
+INSERT OR IGNORE INTO retouched_pictures (digest, picture) VALUES (?, ?)
+-- name: retouched_picture
+SELECT picture FROM retouched_pictures WHERE digest = ?
+-- name: video_retouches_table
+-- The retouches that an attempt at a final video has got instead of the job's results. `attempt` is
+-- empty if an older version has asked.
+CREATE TABLE IF NOT EXISTS video_retouches (
+    job BLOB NOT NULL, attempt TEXT NOT NULL, path TEXT NOT NULL, sha TEXT NOT NULL, size INTEGER NOT NULL,
+    PRIMARY KEY (job, attempt, path)
+) WITHOUT ROWID, STRICT
+-- name: video_retouches
+SELECT path, sha, size FROM video_retouches WHERE job = ? AND attempt IN (?, '')
+-- name: add_video_retouch
+INSERT INTO video_retouches (job, attempt, path, sha, size) VALUES (?, ?, ?, ?, ?)
+-- name: forget_video_retouch
+DELETE FROM video_retouches WHERE job = ? AND attempt IN (?, '') AND path = ?
+-- name: jobs_with_video_retouches
+SELECT DISTINCT job FROM video_retouches
+-- name: forget_video_retouches
+DELETE FROM video_retouches WHERE job = ?

@@ -31,3 +31,12 @@ SELECT max(first_ms) FROM (SELECT min(ended_ms) AS first_ms
 SELECT of_set_stamp, json_extract(of_set, '$'), count(*) >= max(reached) FROM jobs
  WHERE json_valid(in_set) AND json_extract(in_set, '$.id') = ? AND of_set <> ''
  GROUP BY 1, 2 ORDER BY 1 DESC, 2 LIMIT 1
+-- name: last_version
+SELECT max(
+       coalesce((SELECT version FROM jobs WHERE @shot = ?1 AND version > 0 AND @project = ?2
+                  ORDER BY version DESC LIMIT 1), 0),
+       coalesce((SELECT max(version) FROM removed_jobs WHERE shot = ?1 AND project = ?2 AND version > 0), 0))
+-- name: unnumbered
+SELECT job_id FROM jobs
+ WHERE @shot = ?1 AND version IS NULL AND @project = ?2 AND (complete = 1 OR job_id = ?3)
+ ORDER BY created_ms, job_id

@@ -15,9 +15,16 @@ SELECT * FROM jobs WHERE complete = 1 AND json_valid(in_set) AND json_extract(in
  ORDER BY created_ms
 -- name: notes
 SELECT job_id, note FROM jobs WHERE note <> ''
--- name: job_names
-SELECT job_id, name, coalesce(json_extract(CAST(metadata AS TEXT), '$.project'), ''), created_ms,
-       iif(json_type(CAST(settings AS TEXT), '$.scene') = 'text', json_extract(CAST(settings AS TEXT), '$.scene'), '')
+-- part: scene_and_output
+iif(json_type(CAST(settings AS TEXT), '$.scene') = 'text', json_extract(CAST(settings AS TEXT), '$.scene'), ''),
+       iif(json_type(CAST(settings AS TEXT), '$.render_output_path') = 'text',
+           json_extract(CAST(settings AS TEXT), '$.render_output_path'), '')
+-- name: shot_versions
+SELECT job_id, name, @project, @shot, coalesce(version, 0), created_ms, @scene_and_output, submitter
+  FROM jobs WHERE complete = 1 ORDER BY created_ms
+-- name: counted_shot_versions
+-- The same below the level `VERSION_NUMBERS`.
+SELECT job_id, name, @project, name, 0, created_ms, @scene_and_output, submitter
   FROM jobs WHERE complete = 1 ORDER BY created_ms
 -- name: count_jobs
 SELECT status, count(*) FROM jobs WHERE complete = 1 AND binned = 0 GROUP BY status

@@ -38,3 +38,7 @@ coalesce(json_extract(nullif(completion, ''), '$.raw_passes.finished_again'), 0)
 (SELECT tasks.job_id, tasks.task_no, tasks.epoch, tasks.away, results.path, results.sha, results.size
    FROM tasks JOIN results ON results.job_id = tasks.job_id AND results.task_no = tasks.task_no
   WHERE tasks.state = 3 AND results.attempt_id = (SELECT counted.attempt_id @counted_attempt)) AS made
+-- part: shot
+iif(shot = '', name, shot)
+-- part: project
+coalesce(json_extract(CAST(metadata AS TEXT), '$.project'), '')

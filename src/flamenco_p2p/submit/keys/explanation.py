@@ -158,7 +158,7 @@ class FrameQuestion:
     async def _earlier_versions(self) -> list[JobSource]:
         """Return earlier jobs, preferring the same settings and file, then the newest."""
         new = self._source
-        jobs = await earlier_versions.jobs_of_shot(self._comparison, new.wanted.blendfile)
+        jobs = await self._comparison.jobs_of_numbered_files(new.wanted.blendfile)
 
         def preference(old: JobSource) -> tuple[bool, bool, int]:
             reverted_ms = old.reverted_ms if old.reverted_ms < new.scanned_ms else 0

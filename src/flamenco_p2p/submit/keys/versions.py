@@ -35,7 +35,7 @@ async def versions_for_keys(comparison: Comparison, new: JobSource, most: int) -
     """Return them, the newest first. One series of Blender has rendered all. Raises `FarmError`."""
     if not _can_have_keys(new):
         return []
-    jobs = await earlier_versions.jobs_of_shot(comparison, new.wanted.blendfile)
+    jobs = await comparison.jobs_of_numbered_files(new.wanted.blendfile)
     found: list[Version] = []
     # Other numbers may be other shots, so the file's own jobs come first.
     for old in sorted(jobs, key=lambda one: not one.is_its_blend(new.wanted.blendfile)):

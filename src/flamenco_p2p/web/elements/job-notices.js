@@ -13,6 +13,7 @@ import { about, viewOf, wholePath, wholeView } from '../lib/jobs/views.js';
 import { changeTags, runMachineAction } from '../lib/machines/machines.js';
 import { changesOf, fromOldFiles, renderAgain, versionActions } from '../pages/job/changes.js';
 import { fetchResults } from '../pages/job/fetch-results.js';
+import { folderActions } from '../pages/job/folder.js';
 import { isOnNodesMachine } from '../lib/browser/route.js';
 import { renderFrames } from '../pages/job/task.js';
 import { awaitsFacts, revert, revertActions, saveScene, sceneActions, versionFacts } from '../pages/job/version.js';
@@ -44,6 +45,7 @@ const ACTIONS = {
   requeue: ['What is done is kept', (all) => runJobAction('Requeue', all)],
   'render-again': ['Submit its files as they are now', ([job], { value }) => renderAgain(job, value)],
   revert: ['Put its frames and video back into their folder. Nothing is rendered', ([job]) => revert(job)],
+  'fetch-missing': ['Put them back into their folder. Nothing is rendered', ([job]) => revert(job)],
   'save-scene': ['Save the .blend of this version beside the original', ([job]) => saveScene(job)],
   'accept-samples': ['Finished frames are rendered again', (all, { value }) => acceptSamples(all, Number(value))],
   'open-folder': ['Show its results in the file manager', ([job]) => openFolder(job)],
@@ -60,7 +62,7 @@ const ACTIONS = {
   'remove-tag': ['Remove the tag from the job', (all) => setTag(all, '')],
   'set-priority': ['Raise its priority above all other jobs', (all, { value }) => setPriority(all, Number(value))],
   'remove-deadline': ['Render it as it is', (all) => Promise.all(all.map(removeDeadline))],
-  'render-frames': ['Render them with the present overrides', (all, { value = '' }) => Promise.all(all.map((job) => renderFrames(job, value)))],
+  'render-frames': ['From the job’s own scene, with its present overrides', (all, { value = '' }) => Promise.all(all.map((job) => renderFrames(job, value)))],
   'make-final-video': ['From the finished frames, with the scene’s video settings and sound', makeFinalVideo],
   'switch-on': ['For the rest of the job. The farm has tried it on a frame', switchTo(true)],
   'switch-off': ['For the rest of the job', switchTo(false)],
@@ -89,8 +91,10 @@ export function offersOf(job) {
   const own = new Map([['open-folder', results], ['render-again', versions]]).get(view.main?.kind ?? '') ?? [view.main];
   const { is_replaced: isReplaced, is_reverted_to: isChosen, can_revert: canRevert } = versionFacts(job);
   const isDue = changes?.causes.length && !changes.newer_job && !isChosen && !canRevert && versions.length;
-  const main = isDue ? versions[0] : own.find((one) => !(isReplaced && FOLDER_ACTIONS.includes(one?.kind ?? '')));
-  const all = [main, ...own, ...(view.notices ?? []).flatMap(({ actions = [] }) => actions), ...results, ...sceneActions(job), ...versions];
+  const folder = folderActions(job);
+  const main = folder.action ?? (isDue ? versions[0] : own.find((one) => !(isReplaced && FOLDER_ACTIONS.includes(one?.kind ?? ''))));
+  const ofNotices = (view.notices ?? []).flatMap(({ actions = [] }) => actions).filter(({ kind }) => !folder.offers.some((one) => one.kind === kind));
+  const all = [main, ...own, ...folder.offers, ...ofNotices, ...results, ...sceneActions(job), ...versions];
   const offers = /** @type {Action[]} */ (all.filter((one, at) => one && all.findIndex((other) => other?.label === one.label) === at));
   return { main: awaitsFacts(job) ? undefined : main, offers };
 }

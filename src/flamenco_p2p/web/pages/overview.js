@@ -19,7 +19,7 @@ import { briefly, causeOf, fixButton, noticeLine, offerButtons } from '../elemen
 import { farm, now } from '../lib/farm/farm.js';
 import { isFarmPaused, pauseFarm } from '../lib/farm/settings.js';
 import { html, repeat } from '../vendor/lit-html.js';
-import { awaitsApproval, awaitsDelivery, estimateOf, finishRange, finishTime, forecast, isInDanger, kindOf, lastActive, needsAttention, summaryOf, titleOf, versionOf } from '../lib/jobs/summary.js';
+import { awaitsApproval, awaitsDelivery, estimateOf, finishRange, finishTime, forecast, isInDanger, kindOf, lastActive, needsAttention, shotOf, summaryOf, titleOf, versionOf } from '../lib/jobs/summary.js';
 import { about, viewOf, wholeView } from '../lib/jobs/views.js';
 import { END_PROBATION, activityText, listMachines, managerMark, stateOf, statusOf } from '../lib/machines/machines.js';
 import { Component } from '../lib/component.js';
@@ -55,7 +55,7 @@ const hasPicture = (job) => jobsIn([job]).some(({ id }) => farm.thumbnails.has(i
 
 /** Return those of the ended jobs that have a later version with a picture; an image does not stand for an animation. @param {Job[]} ended @param {Job[]} others */
 function earlierVersions(ended, others) {
-  const series = (/** @type {Job} */ job) => JSON.stringify([job.name, job.metadata.project, job.settings.scene, job.type, Boolean(job.members)]);
+  const series = (/** @type {Job} */ job) => JSON.stringify([shotOf(job), job.metadata.project, job.settings.scene, job.type, Boolean(job.members)]);
   const number = (/** @type {Job} */ job) => summaryOf(job).version ?? 0;
   const pictured = [...ended, ...others].filter(hasPicture).sort((a, b) => number(a) - number(b));
   const latest = new Map(pictured.map((job) => [series(job), number(job)]));

@@ -37,9 +37,13 @@ class ExpectedScene(Struct, frozen=True):
 
 
 class ResultFiles(Struct, frozen=True):
-    """Results of a job: as rendered in a request, and as their folder has them in its answer."""
+    """Results of a job: as rendered in a request, and as their folder has them in its answer.
+
+    `attempt`: the one at a final video that asks.
+    """
 
     files: Annotated[list[OutputFile], Meta(max_length=MAX_ASKED)]
+    attempt: Annotated[str, Meta(max_length=64)] = ""
 
 
 class BlobAvailability(Struct, frozen=True, array_like=True):

@@ -13,8 +13,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.bundled_files import example_scene
 from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
 from flamenco_p2p.files.folders import temporary_folder
-from flamenco_p2p.files.images import pixel_digest
 from flamenco_p2p.in_blender import calls
+from flamenco_p2p.in_blender.formats.pixel_digests import pixel_digest
 from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.in_blender.protocol.lines import SAME_PICTURES
 from flamenco_p2p.in_blender.protocol.pictures import (

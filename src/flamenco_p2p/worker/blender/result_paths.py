@@ -25,8 +25,8 @@ from flamenco_p2p.farm.notices import Notice, remarks
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.files.blend_file import open_blend, read_blender_version
 from flamenco_p2p.files.blobs.staging import has_integrity_mark
+from flamenco_p2p.in_blender.formats.image_names import is_image
 from flamenco_p2p.rules.files.origins import Origins
-from flamenco_p2p.rules.frames.blender_arguments import is_image
 from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.system import disk
 

@@ -21,8 +21,9 @@ class StagedFiles:
     `waiting`: the places of the files that Blender has reported as saved, but are still staged.
     """
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, job: str = "") -> None:
         self.name = name
+        self._job = job
         self.waiting: list[str] = []
         self._folders: set[Path] = set()
         self._arrived: list[str] = []
@@ -64,7 +65,9 @@ class StagedFiles:
 
         Files are still staged if a script has removed Blender's handlers. Blocks. Raises `OSError`.
         """
-        backups = (put_staged_in_place(one, drives.progress) for one in self._folders)
+        backups = (
+            put_staged_in_place(one, drives.progress, job=self._job) for one in self._folders
+        )
         self._arrive([str(backup) for some in backups for backup in some])
         for folder in drives.each(self._folders):
             delete_staging(folder, is_task_done=True)

@@ -199,7 +199,9 @@ async def _render(
     begin = [*own_args, *profile]
     outputs = _output_arguments(context.folders, node_folders, rules)
     staging = context.staging_name
-    stages = call_arguments(calls.stage_outputs, staging, outdated) if staging else ()
+    stages = (
+        call_arguments(calls.stage_outputs, staging, outdated, context.job_id) if staging else ()
+    )
     opens = [*begin, *outputs, *before, *file, *stages]
     argv = _command_line(program, [*opens, *_portable_arguments(args)])
     is_quiet = not _QUIET.isdisjoint(argv)
@@ -236,6 +238,7 @@ async def _render(
                 "batch_limit_s": BATCH_LIMIT_S if is_batch else None,
                 "outputs": "" if context.folders is None else context.folders.outputs,
                 "staging": staging,
+                "job": context.job_id,
                 "outdated": outdated,
                 "node_folders": node_folders,
                 "checkout": "" if context.folders is None else context.folders.checkout,

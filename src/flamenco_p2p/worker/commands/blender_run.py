@@ -102,7 +102,7 @@ class BlenderRun:
         self._progress_logged_s = steady_s()
         self._reads = self._context.resident_blender.reads
         self._sources = FrameSources()
-        self._staged = StagedFiles(self._context.staging_name)
+        self._staged = StagedFiles(self._context.staging_name, self._context.job_id)
         self._asked: AskedFrames | None = None  # while an animation may be open
         self._origins: Origins | None = None
         self._may_be_check = True
@@ -210,7 +210,7 @@ class BlenderRun:
     @asynccontextmanager
     async def _without_staged_files(self) -> AsyncIterator[None]:
         """Leave no staging folder behind, however the run ends."""
-        self._staged = StagedFiles(self._context.staging_name)
+        self._staged = StagedFiles(self._context.staging_name, self._context.job_id)
         try:
             yield
         finally:

@@ -20,6 +20,7 @@ from flamenco_p2p.farm.devices import OVERRIDABLE, DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import TaskFileProvider, TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
+from flamenco_p2p.farm.ids import format_id, parse_task_id
 from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.farm.jobs import FrameProgress, PassOrder
 from flamenco_p2p.farm.notices import Notice, Value, errors, remarks, said
@@ -134,6 +135,8 @@ class CommandContext:
         self.holds = HoldReport()  # commands add to it
         self._has_backups = False
         self._staging_name = new_staging_name(setup.task_id)
+        task = parse_task_id(setup.task_id)
+        self.job_id = format_id(task.job) if task else ""
 
     @property
     def staging_name(self) -> str:

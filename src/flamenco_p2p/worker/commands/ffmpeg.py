@@ -134,6 +134,7 @@ class _Video:
             if exe is None or self._uses_scene_settings:
                 await self._make_with_blender(frames, folder)
                 return
+            paths = [one.path for one in frames]
             frames, sound = await self._prepare_inputs(frames, folder)
             names = folder / "frames.txt"
             await drives.wait(self._pattern, _write_list, names, frames, folder)
@@ -146,25 +147,26 @@ class _Video:
                 *args, *(_WITH_SOUND if sound else []),
                 "-r", str(self._rate),
             ]  # fmt: skip
-            async with saving_video(self._output, self._context) as output:
+            async with saving_video(self._output, paths, self._context) as output:
                 await self._run(argv, output)
 
     async def make_final(self) -> None:
         """Make the video in Blender, which knows the scene's settings, and only of all frames."""
         folders = self._context.folders
         frames = await self._all_frames(folders.lost if folders else ())
-        async with _temporary_folder(self._context) as folder:
+        async with (
+            _temporary_folder(self._context) as folder,
+            saving_video(self._output, [one.path for one in frames], self._context) as output,
+        ):
             request = self._video_request(
                 frames, folder, SCENE_SETTINGS, pictures=_needs_blender(frames)
             )
             request = replace(request, is_final=True, folder=str(folder))
-            videos = await self._encode_in_blender(request, folder)
-            async with saving_video(self._output, self._context) as output:
-                for made in videos:
-                    try:
-                        await drives.wait(output, copy_final_video, made, output)
-                    except OSError as error:
-                        raise cannot_write(self._output, error) from error
+            for made in await self._encode_in_blender(request, folder):
+                try:
+                    await drives.wait(output, copy_final_video, made, output)
+                except OSError as error:
+                    raise cannot_write(self._output, error) from error
         if folders and folders.may_lack_retouches:
             await self._context.remark(Notice(remarks.RETOUCHES_UNKNOWN))
 
@@ -205,7 +207,9 @@ class _Video:
         )
 
     async def _make_with_blender(self, frames: Sequence[Frame], folder: Path) -> None:
-        async with saving_video(self._output, self._context) as output:
+        async with saving_video(
+            self._output, [one.path for one in frames], self._context
+        ) as output:
             video = SCENE_SETTINGS if self._uses_scene_settings else output
             request = self._video_request(frames, folder, video, pictures=_needs_blender(frames))
             await self._encode_in_blender(replace(request, folder=str(Path(output).parent)), folder)

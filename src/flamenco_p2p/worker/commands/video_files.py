@@ -2,24 +2,30 @@
 
 from __future__ import annotations
 
+import os
 import shutil
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterable, Mapping
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
 
 from flamenco_p2p.in_blender.protocol.videos import FINAL_STEM
+from flamenco_p2p.in_blender.results.ledger import VideoFrames, ledger_of
 from flamenco_p2p.in_blender.results.staging import put_staged_in_place
+from flamenco_p2p.in_blender.results.writer import version_of
 from flamenco_p2p.system import disk, drives
 from flamenco_p2p.worker.blender.staged_files import delete_staging
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
 
 
 @asynccontextmanager
-async def saving_video(planned: str, context: CommandContext) -> AsyncIterator[str]:
+async def saving_video(
+    planned: str, frames: Iterable[str], context: CommandContext
+) -> AsyncIterator[str]:
     """Yield where to save a video; then put all files beside that path in place.
 
-    Raises `CommandFailed`.
+    In a shared folder, record the state of the `frames` that it is made from. Raises
+    `CommandFailed`.
     """
     if not context.staging_name:  # only this task has the folder
         yield planned
@@ -28,8 +34,11 @@ async def saving_video(planned: str, context: CommandContext) -> AsyncIterator[s
     staging, is_done = target.parent / context.staging_name, False
     try:
         await drives.wait(target, partial(staging.mkdir, parents=True, exist_ok=True))
+        states = await drives.wait(target, states_of, frames, target.parent)
         yield str(staging / target.name)
-        await context.remark_on_backups(await drives.wait(target, _put_in_place, staging))
+        await context.remark_on_backups(
+            await drives.wait(target, put_videos_in_place, staging, states)
+        )
         is_done = True
     except OSError as error:
         raise cannot_write(error.filename2 or planned, error) from error
@@ -53,7 +62,23 @@ def copy_final_video(made: str, planned: str) -> None:
     shutil.copyfile(made, target.with_name(name))
 
 
-def _put_in_place(staging: Path) -> list[Path]:
-    for file in drives.each(staging.iterdir()):
-        disk.flush(file)
-    return [*put_staged_in_place(staging, drives.progress)]
+def states_of(frames: Iterable[str], folder: Path) -> dict[str, str]:
+    """Return the states of files by their paths from a folder. Blocks."""
+    states = {}
+    for frame in drives.each(frames):
+        with suppress(ValueError):  # it is on another drive
+            if version := version_of(frame, follow_link=True):
+                states[Path(os.path.relpath(frame, folder)).as_posix()] = version.state
+    return states
+
+
+def put_videos_in_place(staging: Path, frames: Mapping[str, str]) -> list[Path]:
+    """Return the backups of files that have made room. `frames`: see `states_of`. Blocks."""
+    folder, names = staging.parent.parent, [file.name for file in staging.iterdir()]
+    for name in drives.each(names):
+        disk.flush(staging / name)
+    backups, ledger = [*put_staged_in_place(staging, drives.progress)], ledger_of(folder)
+    for name in names:
+        if ledger and (video := version_of(folder / name)):
+            ledger.set_video_frames(folder / name, VideoFrames(video.state, frames))
+    return backups

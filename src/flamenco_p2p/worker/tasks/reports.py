@@ -41,7 +41,7 @@ from flamenco_p2p.rules.released_sentences import (
     remark_sentence,
 )
 from flamenco_p2p.rules.units import describe_duration
-from flamenco_p2p.store.local import OutboxStore, StoredUpdate, Update
+from flamenco_p2p.store.local.outbox import OutboxStore, StoredUpdate, Update
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 from flamenco_p2p.wire.tasks import BatchTask
 

@@ -139,7 +139,7 @@ def test_a_deadline_is_checked_as_it_is_typed_and_ends_with_its_job():
     assert "in the past" in refused()
     conditions.done_by = "8:00"
     job = submit()
-    module("jobs").draw_newest(card := Layout(), 900, replace(job, notices=job.about("deadline")))
+    module("jobs").draw_main(card := Layout(), 900, replace(job, notices=job.about("deadline")))
     assert "08:00" in card.texts[-1], card.texts
     assert not submit().deadline.state
     conditions.done_by = "8:00"
@@ -171,7 +171,7 @@ def test_one_click_shows_the_three_test_frames_and_one_renders_their_fix():
     bpy.ops.wm.save_mainfile()
     until(lambda: "The scene has changed since this test" in viewed(), within_s=30)
     assert "Render All" not in viewed()
-    assert submit(**panel().button("Render New Scene")).id != tested
+    assert submit(**panel().button("Render Present Scene")).id != tested
     assert current.client.job(tested).status.startswith("cancel")
 
 
@@ -184,7 +184,7 @@ def test_the_card_of_a_job_keeps_its_rows_and_says_if_this_machine_must_stay_on(
     done = replace(job, status="completed", state="done", ended="2030-01-01T09:00:00.5Z")
     shown = []
     for one in (alone, helped, done):
-        module("jobs").draw_newest(card := Layout(), 900, one)
+        module("jobs").draw_main(card := Layout(), 900, one)
         module("farm").draw(line := Layout(), 900, replace(view, jobs=(one,)))
         shown.append((len(card.texts), "Open Folder" in card.texts, "keep it on" in line.texts[0]))
     assert shown == [(5, True, True), (5, True, False), (5, True, False)], shown
@@ -197,7 +197,7 @@ def test_a_button_says_before_the_click_that_it_takes_the_old_files():
         jobs.draw_menu(menu := Layout(), replace(job, status=status))
         [arguments] = (one for *_, one in menu.controls if getattr(one, "wish", "") == wish)
         tooltip = jobs.FLAMENCO_P2P_OT_change_job.description(None, arguments)
-        assert "files as they were submitted" in tooltip
+        assert "old scene, as it was submitted" in tooltip
 
 
 def test_a_row_is_not_plainly_done_if_its_job_has_a_warning():
@@ -213,7 +213,7 @@ def test_a_card_has_no_tick_and_no_full_bar_while_files_have_not_arrived():
     done = replace(submit(), status="completed", state="done", done=3, total=3, undelivered=0)
     shown = []
     for job in (done, replace(done, undelivered=1)):
-        module("jobs").draw_newest(card := Layout(), 900, job)
+        module("jobs").draw_main(card := Layout(), 900, job)
         shown.append(("CHECKMARK" in card.icons, job.share >= 1))
     assert shown == [(True, True), (False, False)], shown
 

@@ -217,4 +217,5 @@ def test_one_click_goes_back_to_an_earlier_version(tmp_path: Path) -> None:
         script = SCRIPT.with_name("versions_in_a_window.py")
         seen = _seen_in_blender(tmp_path, tmp_path / "node", scene, script)
     assert seen.pop("message").startswith("Back to shot v1: ")
+    assert seen.pop("folder") == "The folder has shot v1"
     assert seen == {"replaced": True, "offered": ["Back to This Version", "shot v1"], "back": True}

@@ -52,6 +52,8 @@ def steps():
     click(bpy.ops.flamenco_p2p.revert, job=look_at_jobs()[1].id)
     yield lambda: messages and look_at_jobs()[0].as_version.can_revert
     seen |= {"offered": offered[0], "message": messages[0], "back": FRAME.read_bytes() == first}
+    yield lambda: look_at_jobs()[0].in_folder.job_id == look_at_jobs()[1].id
+    seen["folder"] = look_at_jobs()[0].in_folder.notices[0].line
     Path(sys.argv[-1]).write_text(json.dumps(seen), encoding="utf-8")
 
 

@@ -22,7 +22,7 @@ from flamenco_p2p.files.output_folder import DiskNotMounted, Unwritable
 from flamenco_p2p.in_blender.submission.setting_values import evaluate_all
 from flamenco_p2p.library.arguments import path_text
 from flamenco_p2p.library.script_submission import _request
-from flamenco_p2p.store.local import OutputFolders
+from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.system.disk import flush, read_when_free, replace
 from tests.unit.files.blobs.test_store import blob_of
 from tests.unit.files.blobs.test_workspaces import Disk, content

@@ -1,30 +1,37 @@
-"""The numbers of jobs that have the same name."""
+"""The titles of the versions of a shot."""
 
 from __future__ import annotations
 
 from itertools import permutations
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.jobs import ShotVersion
+from flamenco_p2p.farm.levels import VERSION_NUMBERS
 from flamenco_p2p.manager.jobs.versions import JobVersions
 
+
+def version(job, created_ms, scene="", *, project="", number=0, submitter=""):
+    return ShotVersion(job, "shot", project, "shot", number, created_ms, scene, "", submitter)
+
+
 JOBS = [
-    (b"c", "shot", "", 1, "Day"),
-    (b"a", "shot", "", 2, "Day"),
-    (b"b", "shot", "", 2, ""),
-    (b"d", "shot", "x", 0, "Night"),
+    version(b"c", 1, "Day"),
+    version(b"a", 2, "Day"),
+    version(b"b", 2),
+    version(b"d", 0, "Night", project="x"),
 ]
 
 
 def test_nodes_agree_in_whichever_order_they_learn_of_jobs() -> None:
     for order in permutations(JOBS):
         versions = JobVersions(order * 2)
-        assert [versions.number(job) for job, *_ in JOBS] == [1, 2, 3, 0]
+        assert [versions.number(one.job) for one in JOBS] == [1, 2, 3, 0]
 
 
 def test_jobs_name_their_scene_while_a_version_renders_another_one() -> None:
     versions = JobVersions(JOBS)
     assert versions.title(b"a", "shot") == "shot v2"
-    versions.add(b"e", "shot", "", 3, "Night")
+    versions.add(version(b"e", 3, "Night"))
     titles = [versions.title(job, "shot") for job in (b"a", b"b", b"d", b"e")]
     assert titles == ["shot v2 (Day)", "shot v3", "shot", "shot v4 (Night)"]
     assert versions.renumbered_by({b"e"}) == {b"a", b"b", b"c"}
@@ -32,10 +39,29 @@ def test_jobs_name_their_scene_while_a_version_renders_another_one() -> None:
     assert versions.title(b"a", "shot") == "shot v2"
 
 
-def test_jobs_that_move_up_after_a_removal_are_sent_again() -> None:
+def test_jobs_that_move_up_in_an_older_farm_are_sent_again() -> None:
     versions = JobVersions(JOBS)
     versions.remove(b"a")
     assert (versions.number(b"b"), versions.renumbered(0, clock.now_ms())) == (2, {b"b"})
     versions.remove(b"b")
     assert versions.number(b"c") == 0
     assert b"c" in versions.renumbered(0, clock.now_ms())
+
+
+def test_counted_numbers_stay_once_the_farm_stores_them() -> None:
+    versions = JobVersions(JOBS)
+    versions.follow_level(VERSION_NUMBERS)
+    versions.remove(b"c")
+    assert [versions.number(job) for job in (b"a", b"b", b"d")] == [2, 3, 0]
+
+
+def test_only_the_jobs_with_one_number_are_told_apart() -> None:
+    jobs = [
+        version(bytes([at]) * 16, at, number=number, submitter=submitter)
+        for at, (number, submitter) in enumerate([(1, "anna"), (2, "anna"), (2, "bert")])
+    ]
+    versions = JobVersions(jobs)
+    titles = [versions.title(one.job, "shot") for one in jobs]
+    assert titles == ["shot v1", "shot v2 (anna)", "shot v2 (bert)"]
+    versions.add(third := version(b"x" * 16, 3, number=2, submitter="anna"))
+    assert len({versions.title(one.job, "shot") for one in (*jobs, third)}) == 4

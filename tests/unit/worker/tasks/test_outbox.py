@@ -15,7 +15,7 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.worker_client import WorkerClient
-from flamenco_p2p.store.local import OutboxStore, Update
+from flamenco_p2p.store.local.outbox import OutboxStore, Update
 from flamenco_p2p.worker.tasks.reports import DeliveryResult, Outbox
 from tests.unit.worker.fake_manager import CUT, FakeManager, serve_fake_manager
 

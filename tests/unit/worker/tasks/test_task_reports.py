@@ -10,7 +10,7 @@ import pytest
 
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.store.local import Update
+from flamenco_p2p.store.local.outbox import Update
 from flamenco_p2p.worker.tasks import reports as task_reports
 from flamenco_p2p.worker.tasks.reports import DeliveryResult, TaskReports
 

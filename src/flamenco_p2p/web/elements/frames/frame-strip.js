@@ -2,6 +2,7 @@
 /**
  * All frames of the open job as a strip, which is also a slider: bright frames are done, glowing ones
  * are being rendered, dark ones are waiting, and a red notch marks a failure, an orange one a frame that is out of date.
+ * A blue foot marks a frame that is retouched in its folder.
  *
  * With Shift and Ctrl, frames are selected. If there are more frames than pixels, each column shows
  * the most urgent status of its frames. With the attribute `shaded`, quicker frames are fainter.
@@ -13,6 +14,7 @@ import { colour, fitCanvas } from '../../lib/browser/theme.js';
 import { Component } from '../../lib/component.js';
 import { selectedFrames, selectionBy, showFrame, shownFrame, stepWithKeys } from '../../lib/jobs/shown-frame.js';
 import { outOfDateFrames } from '../../pages/job/changes.js';
+import { retouchedFrames } from '../../pages/job/folder.js';
 import { keptFrames } from '../../pages/job/task.js';
 import { statusText } from '../status.js';
 
@@ -52,9 +54,11 @@ class FrameStrip extends Component {
     const at = frame === null ? -1 : (tasks?.indexOfFrame(frame) ?? -1);
     this.#kept = keptFrames();
     const label = at < 0 || !tasks ? 'No frame selected' : `Frame ${frame}, ${this.#kept.has(frames[at]) ? 'kept' : statusText(tasks.statusAt(at))}`;
-    return html`<canvas title=${this.#kept.size ? 'Low bars are kept from an earlier version; tall ones are rendered anew' : nothing}
+    const isRetouched = retouchedFrames();
+    const legend = [this.#kept.size && 'Low bars are kept from an earlier version; tall ones are rendered', frames.some(isRetouched) && 'A blue foot marks a retouched frame'];
+    return html`<canvas title=${legend.filter(Boolean).join('. ') || nothing}
         tabindex="0" role="slider" aria-label="Frames" aria-valuemin=${frames[0] ?? 0}
-        aria-valuemax=${frames.at(-1) ?? 0} aria-valuenow=${frame ?? frames[0] ?? 0} aria-valuetext=${label + (outOfDateFrames()(frame ?? NaN) ? ', out of date' : '')}></canvas>`;
+        aria-valuemax=${frames.at(-1) ?? 0} aria-valuenow=${frame ?? frames[0] ?? 0} aria-valuetext=${label + (outOfDateFrames()(frame ?? NaN) ? ', out of date' : '') + (isRetouched(frame ?? NaN) ? ', retouched' : '')}></canvas>`;
   }
 
   afterDraw() {
@@ -117,6 +121,9 @@ class FrameStrip extends Component {
     const [people, isOutOfDate] = [colour('accent'), outOfDateFrames()];
     ctx.fillStyle = colour('works');
     tasks.frames.frames.forEach((each, at) => isOutOfDate(each) && ctx.fillRect(at * step, 0, Math.max(1, step - 1), NOTCH));
+    const isRetouched = retouchedFrames();
+    ctx.fillStyle = people;
+    tasks.frames.frames.forEach((each, at) => isRetouched(each) && ctx.fillRect(at * step, height - NOTCH, Math.max(2, step - 1), NOTCH));
     const chosen = selectedFrames();
     if (chosen.length) {
       ctx.fillStyle = people;

@@ -9,7 +9,7 @@ import { lossToConfirm, runningWork, statusOf } from '../machines/machines.js';
 import { refetchJob } from './job-search.js';
 import { jobsIn } from './sets.js';
 import { confirmWaiting } from './conditions.js';
-import { ENDED_KINDS, awaitsApproval, keepsItsFiles, summaryOf, titleOf } from './summary.js';
+import { ENDED_KINDS, awaitsApproval, keepsItsFiles, shotOf, summaryOf, titleOf } from './summary.js';
 import { viewOf } from './views.js';
 import { counted, joinNames } from '../format.js';
 
@@ -20,11 +20,11 @@ export const DELETED_JOBS = '/api/v3/jobs?bin=true&order=newest&limit=1000';
 export const PRIORITIES = [90, 70, 50, 30, 10];
 const RESULTS_SHOWN = 5;
 
-/** Return the other jobs that rendered the same .blend and have pictures: earlier ones first, the latest at the top. @param {Job} job */
+/** Return the other jobs of the same .blend or shot that have pictures: earlier ones first, the latest at the top. @param {Job} job */
 export function otherVersions(job) {
   if (!job.settings.blendfile) return [];
   const isVersion = (/** @type {Job} */ other) =>
-    other !== job && other.settings.blendfile === job.settings.blendfile && other.metadata.project === job.metadata.project && farm.thumbnails.has(other.id);
+    other !== job && (other.settings.blendfile === job.settings.blendfile || shotOf(other) === shotOf(job)) && other.metadata.project === job.metadata.project && farm.thumbnails.has(other.id);
   const isLater = (/** @type {Job} */ other) => Number(Date.parse(other.created) > Date.parse(job.created));
   const isOtherScene = (/** @type {Job} */ other) => Number(other.settings.scene !== job.settings.scene);
   return [...farm.jobs.values()].filter(isVersion).sort((a, b) => isOtherScene(a) - isOtherScene(b) || isLater(a) - isLater(b) || Date.parse(b.created) - Date.parse(a.created));

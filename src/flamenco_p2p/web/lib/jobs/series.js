@@ -3,7 +3,7 @@
 
 import { cachedGet } from '../farm/api.js';
 import { farm } from '../farm/farm.js';
-import { summaryOf } from './summary.js';
+import { shotOf, summaryOf } from './summary.js';
 
 /** @typedef {import('../farm/farm.js').Job} Job */
 
@@ -13,7 +13,7 @@ const numberOf = (job) => summaryOf(job).version ?? 0;
 /** Return the completed versions after a job, the last one first. @param {Job} job */
 export function laterVersions(job) {
   const isOfShot = (/** @type {Job} */ other) =>
-    other.name === job.name && other.type === job.type && other.metadata.project === job.metadata.project && other.settings.scene === job.settings.scene;
+    shotOf(other) === shotOf(job) && other.type === job.type && other.metadata.project === job.metadata.project && other.settings.scene === job.settings.scene;
   const later = numberOf(job) ? [...farm.jobs.values()].filter((other) => isOfShot(other) && other.status === 'completed' && numberOf(other) > numberOf(job)) : [];
   return later.sort((a, b) => numberOf(b) - numberOf(a));
 }

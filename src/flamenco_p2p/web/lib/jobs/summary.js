@@ -8,8 +8,8 @@ import { viewOf } from './views.js';
 
 /** @typedef {import('../farm/farm.js').Job} Job */
 /**
- * `can_retry`: what failed may be tried again. `version`: its number among the jobs of its name.
- * @typedef {{is_test?: boolean, has_deleted_tag?: boolean, can_retry?: boolean, deadline?: Deadline, version?: number, scene?: string, warnings?: number}} Summary
+ * `can_retry`: what failed may be tried again. `version`: its number among the jobs of its shot.
+ * @typedef {{is_test?: boolean, has_deleted_tag?: boolean, can_retry?: boolean, deadline?: Deadline, version?: number, scene?: string, origin?: string, shot?: string, warnings?: number}} Summary
  * @typedef {{state: string, sentence: string, samples?: number, offered?: number, compared?: ComparedFrame[]}} Deadline
  * @typedef {{samples: number, frame: number, task_id: string}} ComparedFrame
  */
@@ -17,8 +17,15 @@ import { viewOf } from './views.js';
 /** Return facts about a job that are not in its view; nodes of version 0.1.0 send none. @param {Job} job @returns {Summary} */
 export const summaryOf = (job) => job.summary ?? {};
 
-/** Return "v2" or "v2 (Night)" for the second job of its name and project; "" for the only one. @param {Job} job */
-export const versionOf = ({ summary }) => (summary?.version ? `v${summary.version}${summary.scene ? ` (${summary.scene})` : ''}` : '');
+/** Return "v2" or "v2 (Night)" for the second job of a shot; "" for the only one. @param {Job} job */
+export function versionOf(job) {
+  const { version, scene, origin } = summaryOf(job);
+  const details = [scene, origin].filter(Boolean).join(', ');
+  return version ? `v${version}${details && ` (${details})`}` : '';
+}
+
+/** Return the name that the versions of a job's shot share, also after Save Incremental. @param {Job} job */
+export const shotOf = (job) => summaryOf(job).shot || job.name;
 
 /** Return "shot010 v2". @param {Job} job */
 export const titleOf = (job) => `${job.name} ${versionOf(job)}`.trimEnd();

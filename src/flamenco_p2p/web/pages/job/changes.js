@@ -11,8 +11,8 @@ import { framesLabel } from '../../lib/jobs/shown-frame.js';
 import { runJobAction } from '../../lib/jobs/jobs.js';
 import { ENDED_KINDS, awaitsApproval } from '../../lib/jobs/summary.js';
 import { rangesText, spansOf } from '../../lib/jobs/tasks.js';
+import { folderContents } from './folder.js';
 import { renderFrames } from './task.js';
-import { versionFacts } from './version.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
 
@@ -31,13 +31,12 @@ export function changesOf(job) {
 
 /** @param {Job} job */
 export function changesLine(job) {
-  const { causes: own = [], since_skipped: skipped = [], lost_results: inFolder, newer_job: newer } = changesOf(job) ?? {};
+  const { causes: own = [], since_skipped: skipped = [], newer_job: newer } = changesOf(job) ?? {};
   const causes = newer ? [] : own.length ? own : skipped; // the newer job says what has changed in it
-  const lost = newer && versionFacts(job).is_replaced ? '' : inFolder; // a newer job is expected to replace them
-  const isEarlier = Date.parse(farm.jobs.get(newer)?.created ?? '') < Date.parse(job.created); // somebody has gone back to it
+  const isLater = Date.parse(farm.jobs.get(newer)?.created ?? '') > Date.parse(job.created); // else somebody has gone back to it
   return html`${causes.length ? html`<span title=${causes.slice(0, 30).join('\n')}><strong class="warns">${own.length ? 'Out of date:' : 'Frames that it has skipped are out of date:'}</strong>
       ${joinNames(causes)}.</span>` : ''}
-    ${lost ? html`<strong>In its folder, ${lost}.</strong>` : ''} ${newer ? html`<a href=${`/jobs/${newer}`}>${isEarlier ? 'Current version' : 'Newer job'}</a>` : ''}`;
+    ${isLater && folderContents(job).job_id !== newer ? html`<a href=${`/jobs/${newer}`}>Newer job</a>` : ''}`;
 }
 
 /** Return which frames a new version would keep and render, if this job is the last one. @param {Job} job */
@@ -52,7 +51,7 @@ export function outOfDateFrames() {
 }
 
 /** Return the end of the label of all that renders a job's own copies of files that have changed. @param {Job} job */
-export const fromOldFiles = (job) => (changesOf(job)?.causes.length && job.storage?.files ? ' from the old files' : '');
+export const fromOldFiles = (job) => (changesOf(job)?.causes.length && job.storage?.files ? ' from the old scene' : '');
 
 /** Return the ways to submit a job's files as they are now, the quickest first. @param {Job} job */
 export function versionActions(job) {
@@ -61,14 +60,14 @@ export function versionActions(job) {
   const { kept, is_estimate: mayKeep } = newVersionOf(job) ?? {};
   // The label has no number, as only the submission finds out which frames are the same.
   const changed = { kind: 'render-again', label: 'Render changed frames', value: 'changed_frames=true' };
-  return [...(kept || mayKeep ? [changed] : []), { kind: 'render-again', label: changes.causes.length ? 'Render all from the new scene' : 'Render again' }];
+  return [...(kept || mayKeep ? [changed] : []), { kind: 'render-again', label: 'Render all from the present scene' }];
 }
 
-/** Return the ways to render some frames again; the new scene comes first. @param {Job} job @param {number[]} frames */
+/** Return the ways to render some frames again; the present scene comes first. @param {Job} job @param {number[]} frames */
 export function frameActions(job, frames) {
   const [text, label] = [rangesText(frames), framesLabel(frames)];
   const again = { name: `Re-render ${label}${fromOldFiles(job)}`, run: () => renderFrames(job, text) };
-  const anew = { name: `Render ${label.replace(/^frames? /, '').replace(/(\d)-/g, '$1–')} from the new scene`, run: () => renderAgain(job, `only_frames=${text.replaceAll(' ', '')}`) };
+  const anew = { name: `Render ${label.replace(/^frames? /, '').replace(/(\d)-/g, '$1–')} from the present scene`, run: () => renderAgain(job, `only_frames=${text.replaceAll(' ', '')}`) };
   return frames.length ? [...(newVersionOf(job)?.job_id ? [anew] : []), again] : [];
 }
 

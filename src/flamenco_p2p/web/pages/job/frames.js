@@ -14,6 +14,7 @@ import { route, withQuery } from '../../lib/browser/route.js';
 import { counted } from '../../lib/format.js';
 import { openMenu } from '../../elements/menu.js';
 import { frameActions, outOfDateFrames } from './changes.js';
+import { retouchedFrames } from './folder.js';
 import { keptFrom } from './task.js';
 
 const WIDE = 190; // least width of a frame, in pixels
@@ -68,7 +69,7 @@ class JobFrames extends Component {
     const visible = Array.from(frames.subarray(first, last), (frame, at) => ({ frame, at: first + at }));
     const here = shownFrame().frame;
     const chosen = new Set(selectedFrames());
-    const [suspicious, isOutOfDate] = [suspiciousFrames(), outOfDateFrames()];
+    const [suspicious, isOutOfDate, isRetouched] = [suspiciousFrames(), outOfDateFrames(), retouchedFrames()];
     return html`${suspiciousLine(suspicious)}<div class="sheet" role="group" aria-label="All frames" @pointerdown=${this.#startRange} @pointerover=${this.#extendRange}
       .style="height: ${Math.ceil(frames.length / columns) * high}px">
       ${repeat(
@@ -81,11 +82,11 @@ class JobFrames extends Component {
           const [why, kept] = [suspicious.get(frame), keptFrom(frame)?.name];
           return html`<button class=${`frame ${style.tone}`} data-status=${status} data-frame=${frame} ?data-suspicious=${why}
             aria-pressed=${String(frame === here || chosen.has(frame))} title=${why ? `Suspicious: ${why}` : nothing}
-            aria-label=${`Frame ${frame}, ${statusText(status)}${why ? `, suspicious: ${why}` : ''}${kept ? `, kept from ${kept}` : ''}${isOutOfDate(frame) ? ', out of date' : ''}`} @click=${(/** @type {MouseEvent} */ event) => showFrame(frame, selectionBy(event))}
+            aria-label=${`Frame ${frame}, ${statusText(status)}${why ? `, suspicious: ${why}` : ''}${kept ? `, kept from ${kept}` : ''}${isOutOfDate(frame) ? ', out of date' : ''}${isRetouched(frame) ? ', retouched' : ''}`} @click=${(/** @type {MouseEvent} */ event) => showFrame(frame, selectionBy(event))}
             .style="width: ${wide}px; height: ${high - GAP}px;
             transform: translate(${(at % columns) * (wide + GAP)}px, ${Math.floor(at / columns) * high}px)">
             <span class="picture" .style="--rendered: ${status === 'active' ? 100 * (doneOf(tasks, at) ?? 0) : 0}%">${thumbnail ? html`<img src=${thumbnailUrl(tasks.job, frame, thumbnail)} alt="" loading="lazy" decoding="async" draggable="false">` : style.mark}</span>
-            <span class="caption ellipsis">${frame}${isOutOfDate(frame) ? html` · <span class="warns">out of date</span>` : kept ? ` · from ${kept}` : ''}</span></button>`;
+            <span class="caption ellipsis">${frame}${isRetouched(frame) ? html` · <strong>retouched</strong>` : ''}${isOutOfDate(frame) ? html` · <span class="warns">out of date</span>` : kept ? ` · from ${kept}` : ''}</span></button>`;
         },
       )}
     </div>`;

@@ -17,6 +17,7 @@ import { about, viewOf, wholeAnswer, wholeView } from '../../lib/jobs/views.js';
 import { html, keyed } from '../../vendor/lit-html.js';
 import { jobMenu } from '../jobs/actions.js';
 import { changesLine, changesPath } from './changes.js';
+import { folderContents, folderNotices, folderPath, hasOtherVersion } from './folder.js';
 import { versionLine } from './version.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
@@ -32,7 +33,7 @@ class JobHeader extends Component {
 
   connectedCallback() {
     super.connectedCallback();
-    this.listen(window, 'focus', () => refetch(changesPath(route.id))); // files mostly change while another program is in front
+    this.listen(window, 'focus', () => [changesPath(route.id), folderPath(route.id)].forEach(refetch)); // files mostly change while another program is in front
   }
 
   draw() {
@@ -66,10 +67,12 @@ const noticesOf = (job) => (wholeView(job).notices ?? []).filter(({ topic, sever
 function notices(job) {
   const [all, tab, isDone] = [noticesOf(job), route.query.get('tab'), job.status === 'completed'];
   const listed = [...about(all, 'failure').slice(1), ...about(all, 'submission'), ...(isDone && tab !== 'problems' && tab !== 'log' ? [] : about(all, 'remark'))];
-  const outdated = isDone && laterVersions(job).length ? all.filter(({ severity }) => severity === 'info') : []; // people open it for its picture
+  // People open an earlier version for its picture. What a folder has is read there, not told from what the job once did.
+  const isEarlier = isDone && (hasOtherVersion(job) || laterVersions(job).length > 0);
+  const outdated = all.filter(({ code, severity }) => (isEarlier && severity === 'info') || (code === 'final-video' && folderContents(job).folder));
   const { warnings, deadline } = summaryOf(job);
   return html`${isDone && warnings ? html`<a href=${withQuery({ tab: 'problems' })}>${counted(warnings, 'warning')}</a>` : ''}
-    ${all.filter((one) => !listed.includes(one) && !outdated.includes(one)).map((one) => noticeLine(one))}
+    ${[...folderNotices(job), ...all.filter((one) => !listed.includes(one) && !outdated.includes(one))].map((one) => noticeLine(one))}
     ${deadline?.offered && tab ? html`<a href=${withQuery({ tab: '' })}>Compare and choose</a>` : ''}`;
 }
 

@@ -16,6 +16,7 @@ import { ENDED_KINDS, awaitsApproval, isInTest, keepsItsFiles, runsScript } from
 import { viewOf, wholeAnswer } from '../../lib/jobs/views.js';
 import { FRAMES, NAME, NO, SECONDS, STATUS, WORKER, countFrames, spansOf, taskId } from '../../lib/jobs/tasks.js';
 import { counted, formatDateTime, formatDuration, formatNumber } from '../../lib/format.js';
+import { retouchedFrames } from './folder.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
 
@@ -48,7 +49,8 @@ function taskDetails(job) {
   const kept = frame === null ? undefined : keptFrom(frame);
   const head = html`<h2>${frame === null ? cell[NAME] : `${isTest ? 'Test frame' : 'Frame'} ${frame}`}</h2>
     <p>${status === 'completed' && viewOf(job).undelivered ? chip('waiting', 'rendered') : chip(status)}${status === 'completed' && cell[SECONDS] ? html` in ${took}` : ''} <span>${status === 'active' ? interruption(workOn(id)) || frameText(workOn(id)) : ''}</span></p>
-    ${kept ? html`<p class="dim small">Kept from <a href=${`/jobs/${kept.job_id}?frame=${frame}`}>${kept.name}</a></p>` : ''}`;
+    ${kept ? html`<p class="dim small">Kept from <a href=${`/jobs/${kept.job_id}?frame=${frame}`}>${kept.name}</a></p>` : ''}
+    ${frame !== null && retouchedFrames()(frame) ? html`<p class="dim small">The folder has your retouch of this frame.</p>` : ''}`;
   if (followsNewest) return head;
   const listed = settled ? (polledGet(`/api/p2p/v1/tasks/${id}/attempts`, `${cell[STATUS]} ${cell[WORKER]} ${farm.taskResets}`).data?.attempts ?? []) : [];
   // The status arrives before the end of its attempt has been fetched.

@@ -7,6 +7,7 @@ import { farm } from '../../lib/farm/farm.js';
 import { laterVersions } from '../../lib/jobs/series.js';
 import { summaryOf } from '../../lib/jobs/summary.js';
 import { html } from '../../vendor/lit-html.js';
+import { folderPath } from './folder.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
 /** @typedef {{changes?: string, is_replaced?: boolean, is_reverted_to?: boolean, can_revert?: boolean, obstacle?: string, has_scene?: boolean}} Version */
@@ -65,10 +66,11 @@ async function ask({ id }, action, meanwhile) {
   dismissToast(waiting);
 }
 
-/** @param {Job} job */
+/** Deliver what the folder lacks of a version. @param {Job} job */
 export async function revert(job) {
   await ask(job, 'revert', 'Bringing its files back…');
   for (const id of farm.jobs.keys()) {
+    refetch(folderPath(id));
     refetch(versionPath(id));
     refetch(`/api/p2p/v1/jobs/${id}/changes`);
   }

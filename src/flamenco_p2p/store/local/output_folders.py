@@ -1,205 +1,38 @@
-"""The databases that only this machine uses: file digests, output folders, the worker's outbox."""
+"""The output folders on this machine, and what this node has delivered there (`homes.db`)."""
 
 from __future__ import annotations
 
-import asyncio
-import logging
 import os
 import re
 import secrets
 import sqlite3
 from base64 import urlsafe_b64decode, urlsafe_b64encode
-from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping, Set
-from contextlib import closing, suppress
+from collections.abc import Callable, Collection, Iterable, Mapping, Set
 from functools import partial
 from pathlib import Path
-from threading import Lock
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeVar
+from typing import Any, Final
 from uuid import uuid4
 
-from msgspec import Struct, json
+from msgspec import json
 from nacl.exceptions import CryptoError
 from nacl.secret import SecretBox
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.files import Blob, Retouches
+from flamenco_p2p.farm.files import Blob, OutputFile, Retouches
 from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.in_blender.results.places import Place, read_place, write_place
 from flamenco_p2p.in_blender.results.writer import Version
 from flamenco_p2p.store import database
-from flamenco_p2p.store.quarantine import move_to_quarantine
+from flamenco_p2p.store.local.local_database import LocalDatabase
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import is_mounted, mount_of
 
-if TYPE_CHECKING:
-    import aiosqlite
+FOLDERS = database.queries("homes")
 
-log = logging.getLogger(__name__)
-
-DIGESTS, FOLDERS, OUTBOX = map(database.queries, ("digests", "homes", "outbox"))
-
-DIGESTS_KEPT_MS: Final = 90 * 86_400_000
 ANY_JOB: Final = "f" * 12  # the latest time: files of older versions have times instead of a job
 LOST_FOR_MS: Final = 7 * 86_400_000  # people see it after a weekend, and need not dismiss it
 _DIGEST_DIGITS: Final = 32
-_CHANGES_BEFORE_CHECKPOINT: Final = 500
 _MARK_OF_OLDER_VERSIONS: Final = re.compile(r" \(farm( [0-9]+)?\)(?=(\.[^./]*)?$)")
-
-T = TypeVar("T")
-_Act = Callable[["aiosqlite.Connection"], Awaitable[T]]
-
-
-class LocalDatabase:
-    """A small database that recovers from damage. All methods block; any thread may call them.
-
-    A damaged file goes to the quarantine, and a new one gets all rows that can still be read.
-    `prepare` is called with each new connection, before others use it.
-    """
-
-    def __init__(
-        self, path: Path, kind: str, *, durable: bool, prepare: Callable[[sqlite3.Connection], None]
-    ) -> None:
-        self._path = path
-        self._kind = kind
-        self._durable = durable
-        self._prepare = prepare
-        self._lock = Lock()
-        self._db: sqlite3.Connection | None = self._open_or_replace()
-
-    def run(self, act: Callable[[sqlite3.Connection], T]) -> T:
-        """Call `act` with the connection, alone; call it again if the file turns out damaged."""
-        with self._lock:
-            if self._db is None:  # the disk was too full for a new file
-                self._db = self._open_or_replace()
-            try:
-                return act(self._db)
-            except sqlite3.DatabaseError as error:
-                if not database.is_damage(error):
-                    if self._db.in_transaction:
-                        self._db.execute("ROLLBACK")
-                    raise
-                damage = str(error)
-            self._db.close()
-            self._db = None
-            self._db = self._replace_damaged(damage)
-            return act(self._db)
-
-    def rows(self, statement: str, *values: object) -> list[Any]:
-        return self.run(lambda db: db.execute(statement, values).fetchall())
-
-    def run_without_flush(self, act: Callable[[sqlite3.Connection], object]) -> None:
-        """Call `act` as `run` does. Its changes survive a crash, but perhaps no power failure."""
-
-        def act_quickly(db: sqlite3.Connection) -> None:
-            db.execute("PRAGMA synchronous = NORMAL")
-            try:
-                act(db)
-            finally:
-                db.execute(f"PRAGMA synchronous = {'FULL' if self._durable else 'NORMAL'}")
-
-        self.run(act_quickly)
-
-    def close(self) -> None:
-        with self._lock:
-            if self._db is not None:
-                self._db.close()
-
-    def _open_or_replace(self) -> sqlite3.Connection:
-        try:
-            return self._open()
-        except sqlite3.DatabaseError as error:
-            damage = database.require_damage(error)
-        return self._replace_damaged(damage)
-
-    def _open(self) -> sqlite3.Connection:
-        db = database.open_database(self._path, self._kind, durable=self._durable)
-        with database.closed_on_error(db):
-            self._prepare(db)
-        return db
-
-    def _replace_damaged(self, damage: str) -> sqlite3.Connection:
-        quarantined = move_to_quarantine(self._path)
-        db = self._open()
-        copied = 0 if quarantined is None else _copy_readable_rows(quarantined, db)
-        log.error(
-            "%s is damaged (%s) and was moved to %s; %d of its rows could be read",
-            self._path, damage, quarantined, copied,
-        )  # fmt: skip
-        return db
-
-
-def _copy_readable_rows(damaged: Path, db: sqlite3.Connection) -> int:
-    before = db.total_changes
-    tables = database.table_names(db)
-    with suppress(sqlite3.Error), closing(database.open_reader(damaged)) as old:
-        for table in tables:
-            columns = [f'"{name}"' for _, name, *_ in db.execute(f'PRAGMA table_info("{table}")')]
-            places = ", ".join("?" * len(columns))
-            db.execute("BEGIN")
-            for row in _readable_rows(old, table, ", ".join(columns)):
-                with suppress(sqlite3.Error):  # a damaged value in an intact page
-                    db.execute(f'INSERT OR IGNORE INTO "{table}" VALUES ({places})', row)  # noqa: S608 -- from the schema
-            db.execute("COMMIT")
-    return db.total_changes - before
-
-
-def _readable_rows(
-    db: sqlite3.Connection, table: str, columns: str
-) -> Iterator[tuple[object, ...]]:
-    """Yield the rows before and after the damage; some may come twice."""
-    for order in ("ASC", "DESC"):
-        first = columns.partition(",")[0]
-        query, count = f'SELECT {columns} FROM "{table}" ORDER BY {first} {order}', 0  # noqa: S608 -- from the schema
-        with suppress(sqlite3.Error):
-            for row in db.execute(query):
-                count += 1
-                yield row
-        with suppress(sqlite3.Error):  # Python reads ahead, and drops the row before the damage
-            yield from db.execute(f"{query} LIMIT 1 OFFSET {count}")
-
-
-class FileVersion(NamedTuple):
-    """A file in its present state: nearly any change of the file changes one of the numbers.
-
-    `edits`: the digest of what a copy of the file should have changed, or empty.
-    """
-
-    path: bytes
-    edits: bytes
-    size: int
-    mtime_ns: int
-    inode: int
-
-
-class DigestCache:
-    """Spares reading an artist's unchanged files again. Callers must check that blobs exist."""
-
-    def __init__(self, path: Path, now_ms: int) -> None:
-        def prepare(db: sqlite3.Connection) -> None:
-            db.execute("PRAGMA wal_autocheckpoint = 1000")
-            db.execute(DIGESTS["forget_old"], (now_ms - DIGESTS_KEPT_MS,))
-
-        self._database = LocalDatabase(path, "digests", durable=False, prepare=prepare)
-
-    def lookup(self, contents: Iterable[tuple[FileVersion, int]]) -> list[Blob | None]:
-        """`contents`: each with its `st_ctime` in milliseconds, which `cp -p` cannot preserve."""
-        asked = [(*file, changed_ms) for file, changed_ms in contents]
-        rows = self._database.run(
-            lambda db: [db.execute(DIGESTS["known"], one).fetchone() for one in asked]
-        )
-        return [None if row is None else Blob(*row) for row in rows]
-
-    def store(self, contents: Iterable[tuple[FileVersion, Blob]], now_ms: int) -> None:
-        rows = [(*file, *blob, now_ms) for file, blob in contents]
-
-        def write(db: sqlite3.Connection) -> None:
-            db.execute("BEGIN")
-            db.executemany(DIGESTS["keep"], rows)
-            db.execute("COMMIT")
-
-        self._database.run(write)
-
-    def close(self) -> None:
-        self._database.close()
 
 
 class OutputFolders:
@@ -356,6 +189,10 @@ class OutputFolders:
             self.withhold(job, set(), self.withheld_paths(job))
         for job in {job for job, _ in self._database.rows(FOLDERS["reverts"])} - jobs:
             self._database.rows(FOLDERS["forget_revert"], job)
+        for job in {
+            job for (job,) in self._database.rows(FOLDERS["jobs_with_video_retouches"])
+        } - jobs:
+            self._database.rows(FOLDERS["forget_video_retouches"], job)
         rows = self._database.rows(FOLDERS["folders_and_disks"])
         used = {folder for folder, _, job in rows if job in jobs}
         disks = {folder: disk for folder, disk, _ in rows if folder not in used}
@@ -368,6 +205,8 @@ class OutputFolders:
         if missing and (disk is None or is_mounted(disk)):
             self._database.run(lambda db: db.executemany(FOLDERS["forget_delivery"], missing))
             self._database.run(lambda db: db.executemany(FOLDERS["forget_written"], missing))
+            places = [os.path.split(folder / path) for _, path in missing]
+            self._database.run(lambda db: db.executemany(FOLDERS["forget_place"], places))
             self._database.rows(FOLDERS["forget_other_names"])
 
     def release(self, folder: Path, files: Mapping[str, Blob], of_jobs: Collection[str]) -> None:
@@ -386,8 +225,34 @@ class OutputFolders:
 
     def add_retouches(self, folder: Path, retouches: Retouches) -> None:
         """Record people's changes to results of which a new job has taken notice."""
-        self.contents.add_retouches(blob.sha for blob in retouches.blobs)
+        self.contents.add_retouches(
+            {blob.sha: Path(path) for blob, path in retouches.found_at.items()}
+        )
         self.release(folder, retouches.in_place, ())
+
+    def retouches_among(self, blobs: Iterable[Blob]) -> set[Blob]:
+        """Return those results that are people's retouches, which a job has kept."""
+        return {blob for blob in blobs if self.contents.is_retouch(blob.sha)}
+
+    def note_video_frames(
+        self, job: JobId, attempt: str, results: Iterable[OutputFile], given: Iterable[OutputFile]
+    ) -> None:
+        """Record which files an attempt at a final video is given for some of a job's results."""
+
+        def note(db: sqlite3.Connection) -> None:
+            db.execute("BEGIN")
+            for result, file in zip(results, given, strict=True):
+                db.execute(FOLDERS["forget_video_retouch"], (job, attempt, file.path))
+                if file != result:
+                    db.execute(FOLDERS["add_video_retouch"], (job, attempt, file.path, *file.blob))
+            db.execute("COMMIT")
+
+        self._database.run(note)
+
+    def video_retouches(self, job: JobId, attempt: str) -> dict[str, Blob]:
+        """Return the retouches that a final video shows, by the paths of their results."""
+        rows = self._database.rows(FOLDERS["video_retouches"], job, attempt)
+        return {path: Blob(*blob) for path, *blob in rows}
 
     def close(self) -> None:
         self._database.close()
@@ -410,9 +275,29 @@ class Contents:
         row = _short_digest(digest), False
         self._database.run_without_flush(lambda db: db.execute(FOLDERS["add_content"], row))
 
-    def add_retouches(self, digests: Iterable[str]) -> None:
-        rows = [(_short_digest(digest), True) for digest in digests]
-        self._database.run(lambda db: db.executemany(FOLDERS["add_content"], rows))
+    def add_retouches(self, found_at: Mapping[str, Path]) -> None:
+        """Record retouches by their digests, each with the picture that it lies over."""
+        for digest, path in found_at.items():
+            self._database.rows(FOLDERS["add_content"], _short_digest(digest), 1)
+            if picture := self.places(path.parent, [path.name]).get(path.name, Place()).picture:
+                self._database.rows(
+                    FOLDERS["add_retouched_picture"], _short_digest(digest), picture
+                )
+
+    def picture_under(self, digest: str) -> str | None:
+        if not self.is_retouch(digest):
+            return None
+        rows = self._database.rows(FOLDERS["retouched_picture"], _short_digest(digest))
+        return str(rows[0][0]) if rows else ""
+
+    def places(self, folder: Path, names: Collection[str]) -> dict[str, Place]:
+        wanted = json.encode([*names]).decode()
+        rows = self._database.rows(FOLDERS["places"], self._text(folder), wanted)
+        return {name: read_place(record) for name, record in rows}
+
+    def set_place(self, path: Path, place: Place) -> None:
+        row = self._text(path.parent), path.name, write_place(place)
+        self._database.run_without_flush(lambda db: db.execute(FOLDERS["set_place"], row))
 
     def content_at(self, folder: Path, path: str, version: Version) -> Blob | None:
         state = version.size, version.mtime_ns, str(version.inode)
@@ -526,153 +411,7 @@ def _prepare_folders(db: sqlite3.Connection) -> None:
     db.execute(FOLDERS["written_table"])
     db.execute(FOLDERS["withheld_table"])
     db.execute(FOLDERS["reverts_table"])
+    db.execute(FOLDERS["places_table"])
+    db.execute(FOLDERS["retouched_pictures_table"])
+    db.execute(FOLDERS["video_retouches_table"])
     db.execute("PRAGMA wal_autocheckpoint = 100")
-
-
-class Update(Struct, frozen=True):
-    """A report about a task. `body` is JSON; `final`: it tells how the run ended."""
-
-    task: str
-    body: bytes
-    final: bool
-
-
-class StoredUpdate(Struct, frozen=True):
-    """A stored update. `may_have_arrived`: it was sent before, but no answer came."""
-
-    id: int
-    update: Update
-    may_have_arrived: bool
-
-
-class OutboxStore:
-    """The worker's undelivered updates, and the files that its present run has finished.
-
-    For use from one event loop. What is added survives a power failure. What is removed may come
-    back after one, so an update may be delivered twice.
-
-    A damaged file is replaced: losing an old report is better than losing the worker.
-    """
-
-    def __init__(self, path: Path) -> None:
-        self._path = path
-        self._db: aiosqlite.Connection | None = None
-        self._changes = 0
-        # One statement at a time: each sets before whether it waits for the disk.
-        self._lock = asyncio.Lock()
-        self._durable: bool | None = None  # the present setting; None: unknown
-
-    @classmethod
-    async def open(cls, path: Path) -> Self:
-        store = cls(path)
-        store._db = await store._open_or_replace()
-        return store
-
-    async def _open_or_replace(self) -> aiosqlite.Connection:
-        try:
-            return await _connect_outbox(self._path)
-        except sqlite3.DatabaseError as error:
-            damage = database.require_damage(error)
-        return await self._replace_damaged(damage)
-
-    async def _replace_damaged(self, damage: str) -> aiosqlite.Connection:
-        try:
-            quarantined = await asyncio.to_thread(move_to_quarantine, self._path)
-        except OSError as error:  # callers expect only SQLite's errors
-            raise sqlite3.OperationalError(f"{damage}; {error}") from error
-        log.error("%s is damaged and was moved to %s (%s)", self._path, quarantined, damage)
-        return await _connect_outbox(self._path)
-
-    async def append(self, update: Update, *, may_have_arrived: bool) -> int:
-        """Store an update durably, after all others; return its id."""
-        row = (update.task, update.body, update.final, may_have_arrived)
-        added = await self._run(lambda db: db.execute_insert(OUTBOX["append"], row), durable=True)
-        return int(added[0]) if added else 0
-
-    async def first(self) -> StoredUpdate | None:
-        for update_id, task, body, final, may_have_arrived in await self._execute("first"):
-            return StoredUpdate(update_id, Update(task, body, bool(final)), bool(may_have_arrived))
-        return None
-
-    async def count(self) -> int:
-        ((number,),) = await self._execute("count")
-        return int(number)
-
-    async def remove(self, update_id: int) -> None:
-        await self._execute("forget", update_id, durable=False)
-
-    async def move_to_end(self, update_id: int) -> None:
-        await self._execute("put_last", update_id, durable=True)
-
-    async def add_finished_file(self, run: str, path: str) -> None:
-        await self._execute("add_finished_file", run, path, durable=False)
-
-    async def begin_run(self, run: str) -> tuple[list[str], int]:
-        """Return the files that a run has finished before, and how often it has begun by now.
-
-        The files of all other runs are forgotten.
-        """
-        await self._execute("forget_other_runs", run, durable=False)
-        await self._execute("add_begun_run", run, durable=False)
-        await self._execute("forget_old_runs", durable=False)
-        ((times,),) = await self._execute("count_begun", run)
-        return [path for (path,) in await self._execute("finished_files", run)], int(times)
-
-    async def close(self) -> None:
-        if self._db is None:
-            return
-        with suppress(sqlite3.Error):  # the next start does it again
-            await self._db.execute_fetchall("PRAGMA wal_checkpoint(TRUNCATE)")
-        await self._db.close()
-
-    async def _execute(
-        self, query: str, *values: object, durable: bool | None = None
-    ) -> Iterable[Any]:
-        return await self._run(
-            lambda db: db.execute_fetchall(OUTBOX[query], values), durable=durable
-        )
-
-    async def _run(self, act: _Act[T], *, durable: bool | None) -> T:
-        """Run a statement. `durable`: whether a change waits for the disk; None: no change."""
-        async with self._lock:
-            if self._db is None:  # the disk was too full for a new file
-                self._db, self._durable = await self._open_or_replace(), None
-            try:
-                return await self._run_once(self._db, act, durable=durable)
-            except sqlite3.DatabaseError as error:
-                damage = database.require_damage(error)
-            await self._db.close()
-            self._db = None
-            self._db, self._durable = await self._replace_damaged(damage), None
-            return await self._run_once(self._db, act, durable=durable)
-
-    async def _run_once(self, db: aiosqlite.Connection, act: _Act[T], *, durable: bool | None) -> T:
-        if durable is not None and self._durable is not durable:
-            self._durable = None
-            mode = "FULL" if durable else "NORMAL"
-            await db.execute_fetchall(f"PRAGMA synchronous = {mode}")
-            self._durable = durable
-        result = await act(db)
-        self._changes += durable is not None
-        if self._changes >= _CHANGES_BEFORE_CHECKPOINT:
-            self._changes = 0
-            await db.execute_fetchall("PRAGMA wal_checkpoint(PASSIVE)")
-        return result
-
-
-async def _connect_outbox(path: Path) -> aiosqlite.Connection:
-    """Open the file, and start the thread that runs its statements."""
-    import aiosqlite  # commands use the other databases, and start without it
-
-    # Not in aiosqlite's thread: after a failure nobody waits for that to end, and it may then
-    # report to an event loop that has closed.
-    db = await asyncio.to_thread(_open_outbox, path)
-    return await aiosqlite.Connection(lambda: db, iter_chunk_size=64)
-
-
-def _open_outbox(path: Path) -> sqlite3.Connection:
-    db = database.open_database(path, "outbox", durable=True)
-    with database.closed_on_error(db):
-        # Nobody knows which of them the previous process has sent.
-        db.execute(OUTBOX["all_may_have_arrived"])
-    return db

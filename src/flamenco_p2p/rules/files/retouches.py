@@ -1,0 +1,26 @@
+"""What people are told about their retouches before a job renders these frames again.
+
+The add-on contains a copy of this file, so it uses only the standard library of Python 3.10.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from flamenco_p2p.farm.text import join_names
+
+
+def retouches_text(retouched: Collection[str], frames: Mapping[str, int]) -> str:
+    """Name files, whose paths have slashes, by their `frames` or else by their names."""
+    numbers = sorted({frames[one] for one in retouched if one in frames})
+    names = [
+        *map(str, numbers),
+        *sorted(one.rpartition("/")[2] for one in retouched if one not in frames),
+    ]
+    if not names:
+        return ""
+    noun = f"Frame{'s' * (len(numbers) > 1)} " if numbers else ""
+    return (
+        f"{noun}{join_names(names, 6)} {'are' if names[1:] else 'is'} retouched. A retouch stays "
+        "unless its picture changes; then it is kept with the ending .old."
+    )

@@ -1,0 +1,45 @@
+"""How the jobs of a shot get their version numbers, which never change and never return.
+
+The only job of a shot has no number until a second one follows. A merge can therefore still number
+it, and its row needs no new level in another branch.
+"""
+
+from __future__ import annotations
+
+from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.farm.levels import VERSION_NUMBERS
+from flamenco_p2p.store import schema
+from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
+from flamenco_p2p.store.database import queries
+from flamenco_p2p.store.rows import JobRow
+
+JOBS = queries("jobs")
+
+
+def number_versions(work: UnitOfWork, job: JobRow) -> None:
+    """Number the jobs of a shot that have no number yet. `job` has just become complete."""
+    if work.level < VERSION_NUMBERS:
+        return
+    shot = job.spec.shot_name, job.spec.project
+    (last,) = work.db.execute(JOBS["last_version"], shot).fetchone()
+    unnumbered = work.db.execute(JOBS["unnumbered"], (*shot, job.id)).fetchall()
+    if not last and len(unnumbered) == 1:
+        return
+    for number, (job_id,) in enumerate(unnumbered, start=last + 1):
+        row = work.job(JobId(job_id))
+        row.version, row.mod = number, work.mod
+        row.save(work.db)
+        if row is not job:
+            work.announce_job(row.id)
+
+
+def retire_number(work: UnitOfWork, job_id: JobId) -> None:
+    """Copy the number of a job that is about to be removed to its tombstone."""
+    if (job := work.find_job(job_id)) is not None and job.version:
+        work.update(
+            schema.RemovedJobs,
+            job_id=job_id,
+            shot=job.spec.shot_name,
+            project=job.spec.project,
+            version=job.version,
+        )

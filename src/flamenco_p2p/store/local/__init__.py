@@ -1,0 +1,1 @@
+"""The databases that only this machine uses."""

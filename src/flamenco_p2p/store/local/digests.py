@@ -1,0 +1,61 @@
+"""The digests of artists' files, so that unchanged files are not read again."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.store import database
+from flamenco_p2p.store.local.local_database import LocalDatabase
+
+DIGESTS = database.queries("digests")
+
+DIGESTS_KEPT_MS: Final = 90 * 86_400_000
+
+
+class FileVersion(NamedTuple):
+    """A file in its present state: nearly any change of the file changes one of the numbers.
+
+    `edits`: the digest of what a copy of the file should have changed, or empty.
+    """
+
+    path: bytes
+    edits: bytes
+    size: int
+    mtime_ns: int
+    inode: int
+
+
+class DigestCache:
+    """Spares reading an artist's unchanged files again. Callers must check that blobs exist."""
+
+    def __init__(self, path: Path, now_ms: int) -> None:
+        def prepare(db: sqlite3.Connection) -> None:
+            db.execute("PRAGMA wal_autocheckpoint = 1000")
+            db.execute(DIGESTS["forget_old"], (now_ms - DIGESTS_KEPT_MS,))
+
+        self._database = LocalDatabase(path, "digests", durable=False, prepare=prepare)
+
+    def lookup(self, contents: Iterable[tuple[FileVersion, int]]) -> list[Blob | None]:
+        """`contents`: each with its `st_ctime` in milliseconds, which `cp -p` cannot preserve."""
+        asked = [(*file, changed_ms) for file, changed_ms in contents]
+        rows = self._database.run(
+            lambda db: [db.execute(DIGESTS["known"], one).fetchone() for one in asked]
+        )
+        return [None if row is None else Blob(*row) for row in rows]
+
+    def store(self, contents: Iterable[tuple[FileVersion, Blob]], now_ms: int) -> None:
+        rows = [(*file, *blob, now_ms) for file, blob in contents]
+
+        def write(db: sqlite3.Connection) -> None:
+            db.execute("BEGIN")
+            db.executemany(DIGESTS["keep"], rows)
+            db.execute("COMMIT")
+
+        self._database.run(write)
+
+    def close(self) -> None:
+        self._database.close()

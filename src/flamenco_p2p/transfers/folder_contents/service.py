@@ -1,0 +1,142 @@
+"""Answer what the folder of a job has, without keeping page or panel waiting for a large one."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from msgspec import structs
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.folders import FolderContents
+from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.files import output_folder
+from flamenco_p2p.in_blender.results.ledger import ledger_of
+from flamenco_p2p.rules.files.folder_contents import unreadable_folder
+from flamenco_p2p.rules.jobs.shots import shot_version
+from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.folders import FolderReads
+from flamenco_p2p.system import drives
+from flamenco_p2p.system.background import FailureLog
+from flamenco_p2p.system.errors import file_error_text
+from flamenco_p2p.transfers.context import TransferContext, TransferPart
+from flamenco_p2p.transfers.delivery import Delivery
+from flamenco_p2p.transfers.folder_contents.look import FolderLook
+from flamenco_p2p.transfers.folder_contents.observers import DeliveredFiles, ReadFiles, SharedFiles
+
+MOST_VERSIONS: Final = 20  # frames of older ones count as those of another job
+MOST_ANSWERS: Final = 50
+RESTS_PER_LOOK: Final = 5  # a slow look takes at most a sixth of the time
+LONGEST_REST_S: Final = 60.0
+
+
+class _Answer(NamedTuple):
+    contents: FolderContents
+    lasts_until_s: float
+
+
+class FolderReader(TransferPart):
+    """`to_local`: returns a path of a shared folder as this machine has it."""
+
+    def __init__(
+        self,
+        context: TransferContext,
+        delivery: Delivery,
+        title: Callable[[JobId, str], str],
+        to_local: Callable[[str], str],
+    ) -> None:
+        super().__init__(context)
+        self._delivery, self._title, self._to_local = delivery, title, to_local
+        self._reads: FarmReads = context.files.farm
+        self._folder_reads, self._read_files = FolderReads(self._reads), ReadFiles()
+        self._looks: dict[JobId, asyncio.Task[FolderContents]] = {}
+        self._slow_answers: dict[JobId, _Answer] = {}
+        self._group: asyncio.TaskGroup | None = None  # while the node runs
+        self._failures = FailureLog("reading an output folder")
+
+    async def contents(self, job: Job) -> FolderContents:
+        """Read a job's folder now, however long that takes."""
+        try:
+            look = await (self._of_copied if job.spec.checkout else self._of_shared)(job)
+            return await look.contents() if look else FolderContents()
+        except FarmError as error:
+            return unreadable_folder(error.problem)
+        except OSError as error:
+            return unreadable_folder(f"{file_error_text(error)}.")
+
+    async def contents_within(self, job: Job, wait_s: float) -> FolderContents:
+        """Return the last answer if reading takes longer; the look goes on for a later request."""
+        last = self._slow_answers.get(job.id, _Answer(FolderContents(), 0.0))
+        if clock.steady_s() < last.lasts_until_s:
+            return last.contents
+        if self._group is not None:
+            if (look := self._looks.get(job.id)) is None:
+                look = self._looks[job.id] = self._group.create_task(self._look(job, wait_s))
+            await asyncio.wait([look], timeout=wait_s)
+            if look.done() and not look.cancelled():
+                return look.result()
+        return structs.replace(last.contents, is_being_read=True)
+
+    def forget_answers(self) -> None:
+        """Read folders again at the next request, as the farm has changed one."""
+        self._slow_answers = {
+            job: one._replace(lasts_until_s=0.0) for job, one in self._slow_answers.items()
+        }
+
+    async def run(self) -> None:
+        """Keep the looks going that outlast their requests."""
+        async with asyncio.TaskGroup() as self._group:
+            try:
+                await asyncio.Event().wait()
+            finally:
+                self._group = None
+
+    async def _look(self, job: Job, wait_s: float) -> FolderContents:
+        began_s, contents = clock.steady_s(), FolderContents()
+        with self._failures:
+            contents = await self.contents(job)
+        del self._looks[job.id]
+        self._slow_answers.pop(job.id, None)
+        if (took_s := clock.steady_s() - began_s) >= wait_s:
+            answer = _Answer(
+                contents, clock.steady_s() + min(RESTS_PER_LOOK * took_s, LONGEST_REST_S)
+            )
+            self._slow_answers = dict(
+                [*self._slow_answers.items(), (job.id, answer)][-MOST_ANSWERS:]
+            )
+        return contents
+
+    async def _of_copied(self, job: Job) -> FolderLook | None:
+        own = next((one for one in await self._files.jobs_with_files() if one.job == job.id), None)
+        if own is None or own.checkout.submitting_node != self._node:
+            return None
+        folder, disk = await asyncio.to_thread(self._delivery.folder_for, job.id, own.checkout)
+        await drives.run(folder, output_folder.require_mounted, folder, disk)
+        in_place = [own, *await self._delivery.jobs_in_its_place(own)]
+        await asyncio.to_thread(in_place.sort, key=self._delivery.rank, reverse=True)
+        versions = await self._versions(job, [one.job for one in in_place])
+        observer = await asyncio.to_thread(
+            DeliveredFiles, folder, self._output_folders, self._read_files, self._platform
+        )
+        return FolderLook(job, versions, folder, observer, self._folder_reads, self._title)
+
+    async def _of_shared(self, job: Job) -> FolderLook | None:
+        folder = Path(self._to_local(shot_version(job).output_path)).parent
+        if not folder.is_absolute():
+            return None
+        ledger = await drives.run(folder, ledger_of, folder)
+        if ledger is None and not await drives.run(folder, folder.is_dir):
+            return None  # this machine may lack the shared folder
+        others = await self._folder_reads.sharing_output(job.id)
+        versions = sorted(await self._versions(job, others), key=lambda one: -one.created_ms)
+        observer = SharedFiles(ledger, self._read_files, self._to_local)
+        return FolderLook(job, versions, folder, observer, self._folder_reads, self._title)
+
+    async def _versions(self, job: Job, ids: Sequence[JobId]) -> list[Job]:
+        found = [await self._reads.job(one) for one in ids[:MOST_VERSIONS]]
+        versions = [*filter(None, found)]
+        return versions if any(one.id == job.id for one in versions) else [*versions, job]
