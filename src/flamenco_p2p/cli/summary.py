@@ -104,7 +104,7 @@ def notice_lines(id_: str, view: JobView, *topics: Topic) -> list[str]:
     return [*dict.fromkeys(filter(None, reversed(lines)))][::-1]  # a command follows all causes
 
 
-async def folder_of(farm: FarmClient, job_id: str, **query: int) -> FolderContents:
+async def folder_of(farm: FarmClient, /, job_id: str, **query: int) -> FolderContents:
     """Return what a job's folder has; nothing if the node cannot tell, or is too old."""
     with suppress(FarmSaid):
         return await farm.call(routes.FETCH_JOB_FOLDER, job_id, query=query)
