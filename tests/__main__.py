@@ -16,7 +16,7 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from tempfile import TemporaryFile
 
-from tests.tools.lanes import blenders, table
+from tests.tools.lanes import blenders, newest_python, table
 from tests.tools.lanes.results import collecting_results, summary
 from tests.tools.lanes.running import (
     ROOT,
@@ -37,7 +37,8 @@ LINTERS = (
     ("python", "-m", "tests.tools.linters"),
     ("pre-commit", "validate-config", ".pre-commit-config.yaml"),
 )
-OTHERS = (*(name for name in table.PACKAGES if name != "quick"), *blenders.PARTS, "windows")
+OWN_OTHERS = tuple(name for name in table.PACKAGES if name != "quick")
+OTHERS = (*OWN_OTHERS, *blenders.PARTS, newest_python.NAME, "windows")
 NAMES = {name: (name,) for name in ("quick", *OTHERS)}
 NAMES |= {"blenders": blenders.PARTS, "others": OTHERS}
 
@@ -76,6 +77,8 @@ def run_lanes(names: Sequence[str], options: Sequence[str]) -> int:
             failed |= run_side_by_side(own, options, variables)
         if parts := [name for name in blenders.PARTS if name in names]:
             failed |= blenders.run(parts, [*in_parallel(), *options], variables)
+        if newest_python.NAME in names:
+            failed |= newest_python.run([*in_parallel(), *options], variables)
         if "windows" in names:
             windows = [sys.executable, "-m", "tests.integration.windows"]
             failed |= bool(subprocess.call(windows, cwd=ROOT))

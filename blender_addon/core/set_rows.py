@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+from flamenco_p2p.in_blender.formats.prefixes import shared_length
 from flamenco_p2p.rules.jobs.plain_views import set_view_of
 
 from .answers import Job, with_view
@@ -48,7 +48,7 @@ def set_row(jobs: Sequence[Job]) -> Job:
         failed=sum(job.status == "failed" for job in jobs),
         ended=max(job.ended for job in jobs),
         is_test=any(job.is_test for job in jobs),
-        settings={"render_output_path": os.path.commonprefix(paths)},  # noqa: RUF071 -- for its folder
+        settings={"render_output_path": paths[0][: shared_length(paths)]},  # for its folder
         deadline=first_late(jobs).deadline,
     )
     return with_view(row, set_view_of(row.listed))

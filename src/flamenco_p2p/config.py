@@ -274,7 +274,7 @@ def _read_file(path: Path, safe_values: Mapping[str, Any], warnings: list[str]) 
         values = _read_toml(decode_text(content))
     except FileNotFoundError:
         return {}
-    except (OSError, UndecodableText, tomllib.TOMLDecodeError) as error:
+    except (OSError, UndecodableText, _InvalidToml) as error:
         why = error.strerror if isinstance(error, OSError) else error
         warnings.append(
             f"{path} is not used: {why}. {_restriction_text(safe_values)} Correct it, then restart."
@@ -287,8 +287,12 @@ def _read_file(path: Path, safe_values: Mapping[str, Any], warnings: list[str]) 
     return values
 
 
+class _InvalidToml(ValueError):
+    pass
+
+
 def _read_toml(text: str) -> dict[str, Any]:
-    """Return the values of a settings file. Raises `TOMLDecodeError` with the line."""
+    """Return the values of a settings file. Raises `_InvalidToml` with the line."""
     text = _WINDOWS_PATH.sub(r"'\1'", text)  # "C:\blender" contains no escapes
     try:
         return tomllib.loads(text)
@@ -301,7 +305,7 @@ def _read_toml(text: str) -> dict[str, Any]:
             number = min(int(match[1]) if match else len(lines), len(lines))
             reason = str(error).partition(" (at ")[0]
             line = lines[number - 1].strip()[:80]
-            raise tomllib.TOMLDecodeError(f"line {number}, “{line}”: {reason}") from None
+            raise _InvalidToml(f"line {number}, “{line}”: {reason}") from None
 
 
 def _restriction_text(restrictions: Iterable[str]) -> str:

@@ -228,7 +228,8 @@ def _sql_findings(file: _File, code: str) -> Iterator[Finding]:
 
 def findings(sources: Mapping[str, str]) -> list[Finding]:
     """Return the places that match the farm's own text, given the text of each file by its name."""
-    files = [_File(name, text) for name, text in sources.items()]
+    # Of constants with one name, the last counts; the order of a folder's files may differ.
+    files = [_File(name, sources[name]) for name in sorted(sources, reverse=True)]
     scripts = [one for one in files if not one.name.endswith(".sql")]
     matches = []
     for language in _TOKENS:

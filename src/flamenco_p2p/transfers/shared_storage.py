@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import os
 import secrets
+import stat
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -133,12 +134,12 @@ def why_unusable(path: str) -> str:
     """Return why jobs cannot be stored in a folder, as a sentence; "" if they can. Blocks."""
     folder = Path(path)
     try:
-        if not folder.exists():
-            return "The folder does not exist."
-        if not folder.is_dir():
+        if not stat.S_ISDIR(folder.stat().st_mode):  # `is_dir` would hide why it fails
             return "This is not a folder."
         if real_path(folder).is_relative_to(PROGRAM_FOLDER):
             return "The program itself is in this folder. Choose another one."
+    except (FileNotFoundError, NotADirectoryError):
+        return "The folder does not exist."
     except (OSError, ValueError) as error:
         return f"The folder cannot be opened: {file_error_text(error)}."
     probe = unused_path(folder, "flamenco-writability-test-")

@@ -20,10 +20,12 @@ WITH_BLENDER = {
 }
 
 
-@pytest.mark.parametrize("python", ["3.11", "3.12", "3.13", "3.14"])
+@pytest.mark.parametrize("python", ["3.11", "3.12", "3.13", "3.14", "3.15"])
 @pytest.mark.parametrize("platform", WITH_BLENDER)
 def test_all_packages_have_wheels(platform: str, python: str) -> None:
     compiled = ("--no-binary", "quickjs-ng") if platform == INTEL_MAC else ()
+    if (platform, python) == (INTEL_MAC, "3.15"):
+        compiled += ("--no-binary", "zeroconf")
     with in_the_machines_network():
         done = run(
             "uv", "pip", "compile", str(ROOT / "pyproject.toml"), "--extra=embedded",

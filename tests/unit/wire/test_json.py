@@ -74,7 +74,7 @@ def test_any_json_is_read_or_refused(
     [
         b"[" * 100_000,
         b'{"settings":' * 50_000,
-        b'{"settings":' + b"[" * 100_000 + b"]" * 100_000 + b"}",
+        b'{"settings":' + b"[" * 3_000_000 + b"]" * 3_000_000 + b"}",
         b'{"name":"\xff"}',
         b'{"settings":{"a":"\xff"}}',
         b'{"name":"\\ud800"}',

@@ -20,6 +20,7 @@ from typing import Any
 from urllib.parse import urlencode
 
 from ..formats.path_templates import PathTemplates, safe_name
+from ..formats.prefixes import shared_length
 from ..scene.compositor import nodes as compositor_nodes
 from ..scene.saved_files import extension_of, node_files, node_path, path_names_file, view_suffixes
 from ..scene.sequencer import all_strips, renders_sequencer
@@ -213,7 +214,7 @@ def _with_all_names(
         own = named_for(scene.camera)
         other = named_for(marker.camera)
         # After the part that they share come Blender's number and extension.
-        end = len(os.path.commonprefix([own, path]))  # noqa: RUF071
+        end = shared_length([own, path])
         first_frame = max(0, marker.frame) if index else 0  # the first camera also applies before
         cuts[first_frame] = other.removesuffix(own[end:]) + path[end:]
     if template and render.filepath.startswith("{") and not template.startswith(("{", "//")):

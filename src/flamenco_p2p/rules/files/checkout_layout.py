@@ -15,6 +15,7 @@ import unicodedata
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
+from flamenco_p2p.in_blender.formats.prefixes import shared_length
 from flamenco_p2p.rules.files.file_names import (
     LONG_PATHS_FOLDER,
     RESERVED_NAMES,
@@ -60,7 +61,7 @@ class CheckoutLayout:
         self._fixed: set[Parts] = set()
         for folder, path in found_by_name:
             start, end = self._parts(folder), self._parts(path)
-            shared = len(posixpath.commonprefix([start, end]))
+            shared = shared_length([start, end])
             self._fixed.update(start[:depth] for depth in range(shared + 1, len(start) + 1))
             self._fixed.update(end[:depth] for depth in range(shared + 1, len(end) + 1))
         self._collisions = {
@@ -142,7 +143,7 @@ def _droppable_top(paths: Iterable[str]) -> int:
     folders = [_split_path(path)[:-1] for path in paths]
     excess = max((len(path) for path in paths), default=0) - MAX_PATH_LENGTH
     dropped = 0
-    for name in posixpath.commonprefix(folders):
+    for name in folders[0][: shared_length(folders)] if folders else ():
         if excess <= 0:
             break
         excess -= len(name) + 1

@@ -11,13 +11,13 @@ submitted (`checkout_layout`), and this is only needed for other clients.
 from __future__ import annotations
 
 import hashlib
-import posixpath
 import re
 import unicodedata
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.text import truncate
+from flamenco_p2p.in_blender.formats.prefixes import shared_length
 from flamenco_p2p.in_blender.formats.windows_names import DEVICE, escaped, with_stand_ins
 
 MAX_PATH_LENGTH: Final = 160  # characters below the checkout; version 0.2.0 submits such paths
@@ -69,7 +69,7 @@ class PlatformFileNames:
     def _enter_folder(self, folders: list[str]) -> None:
         """Open a folder, and forget the open ones that do not contain it."""
         known = [folder.name for folder in self._open_folders[1:]]
-        shared_depth = len(posixpath.commonprefix([known, folders]))
+        shared_depth = shared_length([known, folders])
         del self._open_folders[shared_depth + 1 :]
         for name in folders[shared_depth:]:
             local = f"{self._open_folders[-1].local}{self._unique_name(name)}/"

@@ -17,6 +17,7 @@ from flamenco_p2p.farm.notices import jobs as codes
 from flamenco_p2p.farm.text import count_noun, join_names, truncate
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.in_blender.formats.image_names import is_image
+from flamenco_p2p.in_blender.formats.prefixes import shared_length
 from flamenco_p2p.in_blender.formats.windows_names import without_stand_ins
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
@@ -61,9 +62,9 @@ def has_same_files(old: Settings, new: Settings) -> bool:
 
 def _distinguishing_parts(paths: Sequence[str]) -> list[str]:
     """Return paths without the start and the end that all share. Only these tell a pass."""
-    start = len(posixpath.commonprefix(paths))
+    start = shared_length(paths)
     backwards = [path[start:][::-1] for path in paths]
-    end = len(posixpath.commonprefix(backwards))
+    end = shared_length(backwards)
     return [path[end:][::-1] for path in backwards]
 
 

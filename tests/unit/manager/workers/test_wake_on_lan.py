@@ -32,7 +32,7 @@ class SleepyFarm:
         self.farm = farm
         self.called = called
         self.waker = farm.manager.machine_waker
-        self.now_s = clock.steady_s()
+        self.now_s = round(clock.steady_s())  # sums of fractions would be rounded
 
     async def called_within(self, seconds: int) -> list[NetworkCard]:
         """Let time pass; return the cards that were called."""

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import numpy
-import OpenEXR
 import pytest
 
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
+
+numpy = pytest.importorskip("numpy", reason="only the Pythons with an embedded Blender get it")
+OpenEXR = pytest.importorskip("OpenEXR")
 
 
 def save(path: Path, **channels: numpy.ndarray) -> Path:
