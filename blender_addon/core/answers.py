@@ -149,6 +149,7 @@ class FolderContents:
     notices: tuple[Notice, ...] = ()
     action: Action = Action()
     offers: tuple[Action, ...] = ()
+    set_aside: Sequence[Json] = ()  # retouches
     is_being_read: bool = False
 
 
@@ -181,6 +182,7 @@ class Job:
     speed_ups: Mapping[str, float] = field(default_factory=dict)  # factors, by `SPEED_UPS`
     in_folder: FolderContents = FolderContents()
     unchecked: str = ""  # says why its files could not be compared
+    has_copies: bool = True  # of its files; in a shared folder, machines open the present ones
     is_outdated: bool = False  # its files have changed since it was submitted
     as_version: JobVersion = JobVersion()
     done_by: str = ""
@@ -402,6 +404,7 @@ def read_job(raw: Json) -> Job:
             for setting, (key, _) in SPEED_UPS.items()
             if (factor := (summary.get(key) or {}).get("factor"))
         },
+        has_copies=bool(raw.get("storage")),
         listed=(raw,),
     )
     return with_view(job, view_of(raw))

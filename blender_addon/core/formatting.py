@@ -7,7 +7,7 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 
 from flamenco_p2p.farm.notices import jobs as codes
-from flamenco_p2p.farm.notices.remarks import KEPT_DIFFERS
+from flamenco_p2p.farm.notices.remarks import KEPT_DIFFERS, SET_ASIDE
 from flamenco_p2p.rules.units import size_text
 
 from .answers import NO_CONNECTION, ChangedFrames, Job, Notice, Submission, Worker
@@ -90,6 +90,7 @@ def job_notes(job: Job, *, is_submitting: bool = False) -> list[Notice]:
         replace(one, line=due) if due and one.code == codes.DEADLINE else one
         for one in job.notices
         if not (job.in_folder.job_id and one.code == codes.FINAL_VIDEO)  # the folder tells better
+        if not (job.in_folder.set_aside and one.code == SET_ASIDE)
         if one.topic != "speed-up" and not (is_submitting and one.code == codes.MISSING_JOBS)
     ]
     if job.has_ended and job.undelivered and not job.about("delivery"):

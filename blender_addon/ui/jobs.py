@@ -40,7 +40,11 @@ WIDE = 260  # pixels; then there is room for text beside the picture
 CHANGE, SAMPLES = "flamenco_p2p.change_job", "flamenco_p2p.choose_samples"
 SUBMIT, FRAMES = "flamenco_p2p.submit_job", "frames"
 FINAL_VIDEO, MAKES_VIDEO = "flamenco_p2p.make_final_video", "make-final-video"
-FETCHES, RENDERS_FRAMES = "fetch-missing", "render-frames"
+RENDERS_FRAMES = "render-frames"
+FOLDER_BUTTONS = {  # operator and icon
+    MAKES_VIDEO: (FINAL_VIDEO, "FILE_MOVIE"),
+    "fetch-missing": ("flamenco_p2p.revert", "IMPORT"),
+}
 MAX_PROBLEMS = 3  # lines
 OLD_FILES = "from the old scene, as it was submitted. For the present one, press Render"
 ACTIONS_BY_STATUS = {
@@ -67,8 +71,7 @@ def draw_main(layout, width, job, left_out=()):
         row = layout.split(factor=(PICTURE + 0.6) * widgets.UNIT / (width - widgets.MARGINS))
         row.template_icon(icon_value=widgets.picture_icon(), scale=PICTURE)
     column = row.column()
-    is_current = new_version.is_current(bpy.context.scene, job)
-    _draw_name(column, job, "Up to date" if is_current else time_left_text(job))
+    _draw_name(column, job, _scene_state(job) or time_left_text(job))
     widgets.draw_progress(column, job_text(job), job.share)
     buttons = column.row(align=True)
     if job.as_version.is_replaced:
@@ -89,6 +92,17 @@ def draw_main(layout, width, job, left_out=()):
         layout.label(text=f"Ended at {clock_text(job.ended)}", icon="TIME")
     else:  # a note must not move what is below it
         layout.label(text=f"On {counted(job.machines, 'machine')}", icon="NETWORK_DRIVE")
+
+
+def _scene_state(job):
+    """Return how the frames in a completed job's folder compare with the open scene, if known."""
+    folder = job.in_folder
+    if job.status != "completed" or job.as_version.is_replaced or folder.job_id not in ("", job.id):
+        return ""
+    if job.is_outdated:
+        return "Out of date"
+    is_whole = not any(one.is_problem for one in folder.notices)
+    return "Up to date" if is_whole and new_version.is_current(bpy.context.scene, job) else ""
 
 
 def draw_row(layout, job, *, is_replaced):
@@ -139,15 +153,13 @@ def _draw_folder_action(layout, job):
     action = next((one for one in (folder.action, *folder.offers) if one.kind), None)
     if not folder.job_id:  # the node cannot tell
         _draw_final_video(layout, job, () if job.as_version.is_replaced else job.offers)
-    elif action and action.kind == MAKES_VIDEO:
-        draw_button(layout, FINAL_VIDEO, action.label.title(), "FILE_MOVIE", job=folder.job_id)
-    elif action and action.kind == FETCHES:
-        draw_button(
-            layout, "flamenco_p2p.revert", action.label.title(), "IMPORT", job=folder.job_id
+    elif action and action.kind in FOLDER_BUTTONS:
+        (operator, icon), other = (
+            FOLDER_BUTTONS[action.kind],
+            session().watch.view.job(folder.job_id),
         )
-    elif action and action.kind == RENDERS_FRAMES:
-        text = "Re-render Missing Frames"
-        draw_button(layout, CHANGE, text, job=folder.job_id, wish=FRAMES, frames=action.value)
+        whose = f" of v{other.version}" if other and other.version and other.id != job.id else ""
+        draw_button(layout, operator, action.label.title() + whose, icon, job=folder.job_id)
 
 
 def _draw_remedy(layout, job):
@@ -202,7 +214,9 @@ def draw_menu(layout, job):
         draw_button(layout, CHANGE, *ACTIONS[wish][:2], job=job.id, wish=wish)
     for notice in () if job.members else job.notices:
         for action in (one for one in notice.actions if one.kind == RENDERS_FRAMES):
-            text = f"Re-render {action.value} from the Old Scene"
+            text = (
+                f"Re-render {action.value} from the {'Old' if job.has_copies else 'Present'} Scene"
+            )
             draw_button(layout, CHANGE, text, job=job.id, wish=FRAMES, frames=action.value)
 
 

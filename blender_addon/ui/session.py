@@ -51,6 +51,7 @@ class Session:
         self.changes = ""  # of the last submission: which frames it keeps, or why none
         self.file_problems: list[str] = []
         self.submitted_file = ""
+        self._file_of_job = ""  # differs from that until a submission has succeeded
         self.saves = 0  # how often a file was saved or opened
         self.edited_s = -math.inf  # when edits since the last submission were saved; inf: not yet
         self.submitted_saves = self.saves_of_job = 0  # when the last submission, and job, began
@@ -86,7 +87,7 @@ class Session:
     @property
     def job_of_file(self) -> str:
         """Return the job that was submitted last, unless another file is open by now."""
-        is_open = self.submitted_file == bpy.data.filepath
+        is_open = self._file_of_job == bpy.data.filepath
         return bpy.context.window_manager.flamenco_p2p_job if is_open else ""
 
     def run_in_background(
@@ -112,6 +113,7 @@ class Session:
     def note_submitted(self, work: Background[Submission, str]) -> None:
         """Its deadline was for this job, and must not go on to later ones."""
         bpy.context.window_manager.flamenco_p2p_job = job = work.result
+        self._file_of_job = self.submitted_file
         self.changes, self.saves_of_job = work.progress.changes, self.submitted_saves
         scene = bpy.data.scenes.get(self.deadline[0])
         if job and scene and scene.flamenco_p2p_conditions.done_by == self.deadline[1] != "":

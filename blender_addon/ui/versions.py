@@ -19,7 +19,7 @@ def is_in_folder(job):
 
 def draw_changes(layout, job):
     if changes := job.as_version.changes:
-        line = changes[0].upper() + changes[1:]
+        line = f"In v{job.version}: {changes}" if job.version else changes
         draw_line(layout, short_text(line), "GREASEPENCIL", line)
 
 

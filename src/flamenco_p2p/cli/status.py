@@ -118,7 +118,7 @@ def status() -> None:
         offer = summary.notice_lines(job.id, view_of(job), Topic.SPEED_UP)
         print_line(" ".join((f"{summary.label(job)}:", *offer)))
     for folder in farm.folders:
-        print_line(f"{folder.folder}: {' '.join(summary.folder_lines(folder))}")
+        print_lines(f"{folder.folder}:", *(f"  {one}" for one in summary.folder_lines(folder)))
     print_lines(*map(summary.trouble_line, farm.failing_workers), *status_lines(farm.cluster))
     if has_unit_of_root():
         print_line(f"{RUNS_AS_ROOT} {GIVE_OWN_USER}")
@@ -168,7 +168,9 @@ async def _folders_of_shots(farm: FarmClient) -> list[FolderContents]:
             newest.setdefault((job.summary.shot or job.name, job.metadata.get("project")), job)
     last = [*newest.values()][:_MAX_FOLDERS]
     found = [await summary.folder_of(farm, job.id, wait=1) for job in last]
-    return [one for one in found if one.folder and one.notices]
+    return [
+        *{(one.folder, one.job_id): one for one in found if one.folder and one.notices}.values()
+    ]
 
 
 async def _failing_jobs(farm: FarmClient, jobs: list[AnyJson]) -> list[AnyJson]:

@@ -131,7 +131,9 @@ def test_frames_of_earlier_jobs_are_replaced_without_copies(
     }  # fmt: skip
     assert Path(f"{own}.old").read_bytes() == b"painted"
     own.write_bytes(b"painted again")
-    assert "2 frames are replaced. Frame 9 is retouched" in run(*submit, *NO_VIDEO).stderr
+    # This shared folder has no ledger, so nothing tells a retouch from another file.
+    said = "Frame 9 is retouched" if way == "peer" else "3 frames are replaced; 1 of the old files"
+    assert said in run(*submit, *NO_VIDEO).stderr
     assert len(frames(file.parent)) == 5
 
 

@@ -160,7 +160,7 @@ def _reverted_sentence(title: str, done: Reverted) -> str:
     if done.returned:
         sentences = [f"Back to {title}: {count_noun(done.returned, 'file')} returned."]
     if done.moved_aside:
-        sentences.append(f"Your own files are kept as {named(done.moved_aside)}.")
+        sentences.append(f"Files that had to make room are kept as {named(done.moved_aside)}.")
     if done.left:
         sentences.append(f"Still there from a later version: {named(done.left)}.")
     return " ".join(sentences)

@@ -21,14 +21,15 @@ MISSING = row("results-are-missing", "Missing in the folder: {count}",
     "Missing in the folder: {what}.", section="files#frames-do-not-arrive")
 SET_ASIDE = _retouch("retouch-is-set-aside", "The retouch of frame {frame} is set aside",
     "Frame {frame} has changed; its retouch is now {file}.")
-SEVERAL_SET_ASIDE = _retouch("retouches-are-set-aside", "{count} are set aside",
+SEVERAL_SET_ASIDE = _retouch("retouches-are-set-aside", "Retouches set aside: {frames}",
     "Frames {frames} have changed; their retouches are now {files}.")
-VIDEO_FITS = _video("final-video-fits", "The final video shows these frames")
+VIDEO_FITS = _video("final-video-fits", "The final video shows these frames",
+    "The final video shows these frames; you find it as {file}.")
 VIDEO_IS_MISSING = _video("final-video-is-missing", "The final video is missing")
 VIDEO_IS_OUTDATED = _video("final-video-is-outdated", "The final video does not show these frames",
-    "The final video {file} does not show these frames.")
+    "The final video does not show these frames. Outdated: {file}.")
 VIDEO_IS_LEFT = _video("final-video-is-left", "An outdated final video is still in the folder",
-    "The outdated final video {file} is still in the folder.", "Delete or move it.")
+    "An outdated final video is still in the folder: {file}.", "Delete or move it.")
 VIDEO_IS_EDITED = _video("video-is-edited", "A video was changed outside the farm",
     "The video {file} was changed outside the farm.")
 PREVIEW_IS_OUTDATED = row("preview-is-outdated", "The preview video does not show these frames",

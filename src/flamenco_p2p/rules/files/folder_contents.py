@@ -106,7 +106,8 @@ def folder_contents(
     is_obvious = is_only_job and not retouched and all(one.job_id for one in parts)
     lacks_final = not any(one.is_final and one.fits for one in videos)
     make_final = [_for(main, ActionKind.MAKE_FINAL_VIDEO, "Make final video")]
-    if not (main.can_make_final_video and lacks_final):
+    is_whole = not missing and all(one.is_whole for one in parts[:1])
+    if not (main.can_make_final_video and lacks_final and is_whole):
         make_final = []
     notices = [
         *(() if is_obvious else _version_notices(parts, retouched, is_arriving=is_arriving)),
@@ -172,17 +173,14 @@ def _missing_notices(
 ) -> Iterator[JobNotice]:
     if not missing:
         return
-    frames, own = _frames(missing.values()), [missing[at] for at in main.paths & missing.keys()]
+    frames = _frames(missing.values())
     what, count = named_frames(frames), count_noun(len(listed_frames(frames)), "frame")
     if not frames:
         what = join_names(sorted(one.rpartition("/")[2] for one in missing), _MOST_NAMED)
         count = count_noun(len(missing), "file")
-    actions = []
-    if own and main.is_completed and not is_shared:
-        actions.append(_for(main, ActionKind.FETCH_MISSING, "Fetch missing results"))
-    elif _frames(own) and main.is_completed:
-        label = "Re-render missing frames"
-        actions.append(_for(main, ActionKind.RENDER_FRAMES, label, _frames(own)))
+    # A shared job is offered no re-render: it would mix in frames of the present scene.
+    can_fetch = main.is_completed and not is_shared and not main.paths.isdisjoint(missing)
+    actions = [_for(main, ActionKind.FETCH_MISSING, "Fetch missing results")] if can_fetch else []
     yield _shown(codes.MISSING, {"what": what, "count": count}, Severity.WARNING, *actions)
 
 
@@ -192,7 +190,6 @@ def _set_aside_notices(set_aside: Sequence[SetAsideRetouch]) -> Iterator[JobNoti
         yield _shown(codes.SET_ASIDE, values, Severity.INFO)
     elif set_aside:
         values = {
-            "count": f"{len(set_aside):,} retouches",
             "frames": join_names(format_frames(one.frame for one in set_aside).split(",")),
             "files": join_names([one.name for one in set_aside], _MOST_NAMED),
         }
@@ -209,7 +206,7 @@ def _video_notices(
     previews = [one for one in videos if not (one.is_final or one.is_edited)]
     outdated = [one for one in finals if not one.fits]
     if len(outdated) < len(finals):
-        yield _shown(codes.VIDEO_FITS, {}, Severity.INFO)
+        yield _shown(codes.VIDEO_FITS, names([one for one in finals if one.fits]), Severity.INFO)
         if outdated:
             yield _shown(codes.VIDEO_IS_LEFT, names(outdated), Severity.WARNING)
     elif outdated:
@@ -234,8 +231,8 @@ def _shown(
     return shown(Notice(code, values), Topic.OTHER, severity, *actions, jobs=jobs)
 
 
-def _for(version: Version, kind: ActionKind, label: str, value: str = "") -> Action:
-    return Action(kind, label, value, jobs=(format_id(version.job),))
+def _for(version: Version, kind: ActionKind, label: str) -> Action:
+    return Action(kind, label, jobs=(format_id(version.job),))
 
 
 def _frames(files: Collection[SeenFile]) -> str:

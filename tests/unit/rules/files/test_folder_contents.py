@@ -68,8 +68,17 @@ def test_an_outdated_final_video_is_made_again_from_the_version_in_the_folder():
 def test_missing_frames_come_before_the_video():
     files = rendered({V2}, {V2}) | {"3": SeenFile(3, FileState.MISSING)}
     assert answer(files, FINAL).action.kind is ActionKind.FETCH_MISSING
-    action = answer(files, FINAL, is_shared=True).action
-    assert (action.kind, action.value) == (ActionKind.RENDER_FRAMES, "3")
+
+
+def test_a_shared_folder_with_a_gap_offers_nothing_that_could_spoil_its_film():
+    files = rendered({V2}, {V2}) | {"3": SeenFile(3, FileState.MISSING)}
+    contents = answer(files, FINAL, is_shared=True)
+    assert (contents.missing, contents.action, contents.offers) == ("3", None, ())
+
+
+def test_no_final_video_is_offered_of_a_mixed_folder():
+    assert answer(rendered({V2}, {V2}, {b"x" * 16}), FINAL).action is None
+    assert answer(rendered({V2}, {V2}, set()), FINAL).action is None
 
 
 def test_nothing_is_said_if_the_folder_has_just_the_only_job_of_its_shot():

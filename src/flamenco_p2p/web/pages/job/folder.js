@@ -12,7 +12,7 @@ import { spansOf } from '../../lib/jobs/tasks.js';
 /** @typedef {import('../../lib/jobs/views.js').Notice} Notice */
 /**
  * @typedef {{job_id: string, title: string, frames: string, is_whole: boolean}} Part
- * @typedef {{folder?: string, job_id?: string, parts?: Part[], retouched?: string, notices?: Notice[], action?: Action | null, offers?: Action[]}} Contents
+ * @typedef {{folder?: string, job_id?: string, parts?: Part[], retouched?: string, set_aside?: object[], notices?: Notice[], action?: Action | null, offers?: Action[]}} Contents
  */
 
 /** @param {string} id */
@@ -32,8 +32,9 @@ export function hasOtherVersion(job) {
 
 /** Return what the job's header says about its folder. The page of another version only names the one that is there. @param {Job} job @returns {Notice[]} */
 export function folderNotices(job) {
-  const { notices = [] } = folderContents(job);
-  const shown = hasOtherVersion(job) ? notices.slice(0, 1) : notices;
+  const { notices = [], parts = [] } = folderContents(job);
+  const isAbsent = hasOtherVersion(job) && !parts.some(({ job_id: id }) => id === job.id);
+  const shown = isAbsent ? notices.slice(0, 1) : notices;
   return shown.map((one) => ({ ...one, jobs: one.jobs?.filter(({ id }) => id !== job.id) }));
 }
 

@@ -69,7 +69,8 @@ function notices(job) {
   const listed = [...about(all, 'failure').slice(1), ...about(all, 'submission'), ...(isDone && tab !== 'problems' && tab !== 'log' ? [] : about(all, 'remark'))];
   // People open an earlier version for its picture. What a folder has is read there, not told from what the job once did.
   const isEarlier = isDone && (hasOtherVersion(job) || laterVersions(job).length > 0);
-  const outdated = all.filter(({ code, severity }) => (isEarlier && severity === 'info') || (code === 'final-video' && folderContents(job).folder));
+  const { folder, set_aside: setAside = [] } = folderContents(job);
+  const outdated = all.filter(({ code, severity }) => (isEarlier && severity === 'info') || (code === 'final-video' && folder) || (code === 'set-aside' && setAside.length));
   const { warnings, deadline } = summaryOf(job);
   return html`${isDone && warnings ? html`<a href=${withQuery({ tab: 'problems' })}>${counted(warnings, 'warning')}</a>` : ''}
     ${[...folderNotices(job), ...all.filter((one) => !listed.includes(one) && !outdated.includes(one))].map((one) => noticeLine(one))}

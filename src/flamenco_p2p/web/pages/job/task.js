@@ -50,7 +50,7 @@ function taskDetails(job) {
   const head = html`<h2>${frame === null ? cell[NAME] : `${isTest ? 'Test frame' : 'Frame'} ${frame}`}</h2>
     <p>${status === 'completed' && viewOf(job).undelivered ? chip('waiting', 'rendered') : chip(status)}${status === 'completed' && cell[SECONDS] ? html` in ${took}` : ''} <span>${status === 'active' ? interruption(workOn(id)) || frameText(workOn(id)) : ''}</span></p>
     ${kept ? html`<p class="dim small">Kept from <a href=${`/jobs/${kept.job_id}?frame=${frame}`}>${kept.name}</a></p>` : ''}
-    ${frame !== null && retouchedFrames()(frame) ? html`<p class="dim small">The folder has your retouch of this frame.</p>` : ''}`;
+    ${frame !== null && retouchedFrames()(frame) ? html`<p class="dim small">The folder has your retouch${job.storage?.files ? ' instead of this picture' : ''}.</p>` : ''}`;
   if (followsNewest) return head;
   const listed = settled ? (polledGet(`/api/p2p/v1/tasks/${id}/attempts`, `${cell[STATUS]} ${cell[WORKER]} ${farm.taskResets}`).data?.attempts ?? []) : [];
   // The status arrives before the end of its attempt has been fetched.
