@@ -13,7 +13,7 @@ from downloads.tools import run
 
 # In 3.3.1 to 3.3.3, `repeat` leaves a comment in the page for each row that it removes:
 # https://github.com/lit/lit/issues/5298
-VERSION = "3.3.3"
+VERSION = "3.3.0"
 ESBUILD = "esbuild@0.28.2"
 BUNDLE = Path(__file__).parents[1] / "src/flamenco_p2p/web/vendor/lit-html.js"
 # Not `styleMap`: it sets the attribute, which the page's content security policy forbids.

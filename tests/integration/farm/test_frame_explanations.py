@@ -46,11 +46,12 @@ def test_each_frame_of_a_fix_gets_its_reason(shot):
 def test_a_checked_frame_is_found_in_an_older_version_and_under_another_number(shot):
     shot.render(*SHORT)
     shot.save("brighter")
-    shot.render(*SHORT, "--changed-frames")
+    second = shot.render(*SHORT, "--changed-frames")["summary"]["version"]
     shot.save("retimed")
     third = shot.render(*SHORT, "--changed-frames")
     sentence, note = why(shot, third, 11)
-    assert sentence == "Frame 11 of “shot v3” does not differ from frame 8 of “shot v1”."
+    new, old = f"“shot v{second + 1}”", f"“shot v{second - 1}”"
+    assert sentence == f"Frame 11 of {new} does not differ from frame 8 of {old}."
     assert "as a check" in note
 
 

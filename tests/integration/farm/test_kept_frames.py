@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
+from flamenco_p2p.in_blender.results.ledger import MARKS
 from flamenco_p2p.system.node_search import read_token
 from tests.integration.farm import terminal
 from tests.integration.farm.api.requests import Farm
@@ -151,7 +152,7 @@ def test_the_check_finds_a_wrong_proof(farm: Studio, tmp_path: Path, way: str) -
 
 
 @pytest.mark.parametrize("way", ["peer", "shared"])
-def test_a_retouch_is_only_kept_on_request(
+def test_a_retouch_is_kept_with_its_frame(
     farm: Studio, tmp_path: Path, way: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("FLAMENCO_P2P_CHECK_KEPT", "0")
@@ -160,7 +161,7 @@ def test_a_retouch_is_only_kept_on_request(
     retouch(old / "000001.png")
     (old / "000002.png").unlink()
     proved = next_version(farm, first, UNCHANGED, proved=True)
-    assert proved["kept"]["frames"] == "3,6-8"
+    assert proved["kept"]["frames"] == "1,3,6-8"
     assert "some-not-kept" in codes(proved)
     asked = next_version(farm, first, UNCHANGED)
     assert asked["kept"]["frames"] == "1,3,6-8"
@@ -170,13 +171,14 @@ def test_a_retouch_is_only_kept_on_request(
     assert next_version(farm, asked["id"], "1-8", proved=True)["kept"]["frames"] == "2,4,5"
     versions = next_version(farm, proved["id"], "1-8", proved=True)["kept"]["versions"]
     assert {one["job_id"]: one["frames"] for one in versions} == {
-        first: "3,6-8",
-        proved["id"]: "1,2,4,5",
+        first: "1,3,6-8",
+        proved["id"]: "2,4,5",
     }
 
 
 @pytest.mark.parametrize("way", ["peer", "shared"])
 def test_the_scenes_own_files_stay_or_get_other_names(farm: Studio, tmp_path: Path, way) -> None:
+    (tmp_path / MARKS).mkdir()
     more = "scene.render.filepath = '//out/a_##'\n" + file_outputs("PNG")
     first = first_version(farm, tmp_path, "--way", way, "--output", "scene", more=more)
     before = contents(tmp_path / "out")
@@ -196,12 +198,12 @@ def test_the_scenes_own_files_stay_or_get_other_names(farm: Studio, tmp_path: Pa
     names = {name.replace("a_", "b_"): one for name, one in after.items()}
     assert contents(tmp_path / "other") == names
 
-    # The retouch is a result of two jobs now, and still a person's file.
+    # The retouch is a result of two jobs now, and stays over the same picture.
     for job, frame in ((second["id"], "out/a_01.png"), (third["id"], "other/b_01.png")):
         farm.ask("POST", f"{P2P}/jobs/{job}/frames", {"frames": "1"}).says(200)
         when_done(farm, job)
-        assert (tmp_path / f"{frame}.old").read_bytes() == retouched
-        assert (tmp_path / frame).read_bytes() != retouched
+        assert (tmp_path / frame).read_bytes() == retouched
+        assert not (tmp_path / f"{frame}.old").exists()
 
 
 def test_a_scenes_own_video_is_whole(farm: Studio, tmp_path: Path) -> None:

@@ -48,6 +48,8 @@ FIELDS_ELSEWHERE = {
     "PassOrder": {"checked", "names", "submitted"},
     "ContentName": {"sha", "size"},
     "JobSummary": {
+        "origin",
+        "shot",
         "can_retry",
         "failed_frames",
         "failure",
