@@ -88,7 +88,7 @@ class WeekGrid extends Component {
         <label><input type="checkbox" .checked=${schedule.is_active} @change=${(/** @type {any} */ event) => this.#set({ is_active: event.target.checked })}> Sleep schedule on</label>
         <label>Start of sleep <input type="time" .value=${schedule.start_time} @change=${(/** @type {any} */ event) => this.#setTime(event, 'start_time')}></label>
         <label>End of sleep <input type="time" .value=${schedule.end_time} @change=${(/** @type {any} */ event) => this.#setTime(event, 'end_time')}></label>
-        <span class="days" role="group" aria-label="Days on which the worker sleeps">${NAMES.map((name, day) => html`<button type="button" class="quiet" aria-label=${`${name} (${name.slice(0, 2)})`}
+        <span class="days" role="group" aria-label="Days on which the worker sleeps">${NAMES.map((name, day) => html`<button type="button" class="quiet" aria-label=${`${name.slice(0, 2)}, ${name}`}
           aria-pressed=${String(schedule.is_active && days.has(day))} @click=${() => this.#toggle(day)}>${name.slice(0, 2)}</button>`)}</span>
         <label><input type="checkbox" .checked=${Boolean(schedule.is_lazy)} @change=${(/** @type {any} */ event) => this.#set({ is_lazy: event.target.checked })}> Finish the current frame first</label>
       </div>

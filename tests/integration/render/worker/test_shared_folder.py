@@ -117,17 +117,23 @@ async def test_scripts_find_their_frame_and_all_earlier_ones(
 
 
 @EACH_WAY
-async def test_peoples_frames_passes_and_notes_are_set_aside_and_the_farms_are_replaced(
+async def test_retouched_frames_and_passes_stay_until_their_pictures_change(
     shot: SharedShot, more: tuple[str, ...]
 ) -> None:
     shot.make("reading")
     await shot.render("1..2", *more)
     rendered = shot.files()
-    painted = {f"{name}.old": shot.paint(name) for name in ("0002.png", "passes/graded0001.png")}
+    painted = {name: shot.paint(name) for name in ("0002.png", "passes/graded0001.png")}
     (shot.out / "0001.png.txt").write_bytes(b"my notes")
     await shot.render("1..2", *more)
     assert shot.files() == rendered | painted | {"0001.png.txt.old": b"my notes"}
     assert ["It is kept as" in remark for remark in shot.context.remarks].count(True) == 1
+
+    smaller = "import bpy; bpy.context.scene.render.resolution_percentage = 50"
+    await shot.render("1..2", *more, "--python-expr", smaller)
+    files = shot.files()
+    assert {name: files[f"{name}.old"] for name in painted} == painted
+    assert all(files[name] not in (painted[name], rendered[name]) for name in painted)
 
 
 @pytest.mark.posix
