@@ -149,6 +149,7 @@ class FolderContents:
     notices: tuple[Notice, ...] = ()
     action: Action = Action()
     offers: tuple[Action, ...] = ()
+    missing_files: int = 0
     set_aside: Sequence[Json] = ()  # retouches
     is_being_read: bool = False
 

@@ -312,8 +312,11 @@ class Watch:
         is_new = main.id != self.view.main_id
         if now_s - self._viewed_s > VIEWED_FOR_S or not (is_new or now_s >= self._folder_due_s):
             return jobs
+        before = main.in_folder.job_id
         with suppress(FarmError):  # the node is older, or the job has just been deleted
             main = replace(main, in_folder=client.folder_contents(main.id))
+        if before not in ("", main.in_folder.job_id):  # somebody has gone back on the page
+            self._compared_ends = None
         self._folder_due_s = now_s + (0 if main.in_folder.is_being_read else RESULTS_EVERY_S)
         return tuple(main if one.id == main_id else one for one in jobs)
 

@@ -2,6 +2,7 @@
 
 import webbrowser
 from contextlib import suppress
+from pathlib import PurePath
 
 import bpy
 from bpy.props import BoolProperty, EnumProperty, IntProperty, StringProperty
@@ -97,11 +98,15 @@ def draw_main(layout, width, job, left_out=()):
 def _scene_state(job):
     """Return how the frames in a completed job's folder compare with the open scene, if known."""
     folder = job.in_folder
-    if job.status != "completed" or job.as_version.is_replaced or folder.job_id not in ("", job.id):
+    if job.status != "completed" or job.members:
         return ""
+    if job.as_version.is_replaced or folder.job_id not in ("", job.id):
+        return "Not in the folder"
+    if PurePath(str(job.settings.get("blendfile"))).name != PurePath(bpy.data.filepath).name:
+        return "From another file"
     if job.is_outdated:
         return "Out of date"
-    is_whole = not any(one.is_problem for one in folder.notices)
+    is_whole = not folder.missing_files
     return "Up to date" if is_whole and new_version.is_current(bpy.context.scene, job) else ""
 
 

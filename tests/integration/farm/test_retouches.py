@@ -59,7 +59,7 @@ def test_a_fix_sets_aside_only_the_retouch_of_a_changed_frame(shot, way, button)
     options = (*IN_PLACE, "--way", way)
     first = shot.render(*options)
     retouches = retouch(shot, 7, 10)
-    assert said(shot, first) == ["The folder has shot, with frames 7, 10 retouched."]
+    assert said(shot, first) == ["Retouched: frames 7, 10."]
     shot.save("fixed")
     second = shot.render(*options, *button)
     assert (in_place(shot, retouches), set_aside(shot)) == ([7], ["0010.png.old"])

@@ -90,7 +90,7 @@ def test_the_page_marks_a_retouch_and_fetches_a_missing_frame(
 
     page.goto(f"{farm.url}/jobs/{json.loads(done.stdout)['id']}")
     head, strip = page.locator("job-header"), page.get_by_role("slider", name="Frames")
-    expect(head).to_contain_text("with frame 2 retouched")
+    expect(head).to_contain_text("Retouched: frame 2.")
     strip.press("Home")
     expect(strip).not_to_have_attribute("aria-valuetext", re.compile("retouched"))
     strip.press("ArrowRight")

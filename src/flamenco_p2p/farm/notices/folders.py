@@ -19,6 +19,9 @@ MIXED = _version("folder-is-mixed", "The folder has frames of {count} versions",
 RETOUCHED = _retouch("frames-are-retouched", "The folder has {count}", "Retouched: {frames}.")
 MISSING = row("results-are-missing", "Missing in the folder: {count}",
     "Missing in the folder: {what}.", section="files#frames-do-not-arrive")
+MISSING_FOR_GOOD = row("shared-results-are-missing", "Missing in the folder: {count}",
+    "Missing in the folder: {what}.", "A shared folder has no copies, so render the shot again.",
+    section="files#frames-do-not-arrive")
 SET_ASIDE = _retouch("retouch-is-set-aside", "The retouch of frame {frame} is set aside",
     "Frame {frame} has changed; its retouch is now {file}.")
 SEVERAL_SET_ASIDE = _retouch("retouches-are-set-aside", "Retouches set aside: {frames}",
@@ -27,7 +30,7 @@ VIDEO_FITS = _video("final-video-fits", "The final video shows these frames",
     "The final video shows these frames; you find it as {file}.")
 VIDEO_IS_MISSING = _video("final-video-is-missing", "The final video is missing")
 VIDEO_IS_OUTDATED = _video("final-video-is-outdated", "The final video does not show these frames",
-    "The final video does not show these frames. Outdated: {file}.")
+    "The final video does not show these frames. This concerns {file}.")
 VIDEO_IS_LEFT = _video("final-video-is-left", "An outdated final video is still in the folder",
     "An outdated final video is still in the folder: {file}.", "Delete or move it.")
 VIDEO_IS_EDITED = _video("video-is-edited", "A video was changed outside the farm",

@@ -103,14 +103,14 @@ def folder_contents(
     parts = tuple(_parts(present, files))
     is_arriving = any(one.is_at_work for one in present)
     is_only_job = len(versions) == 1 and not main.is_numbered
-    is_obvious = is_only_job and not retouched and all(one.job_id for one in parts)
+    named_parts = () if is_only_job and all(one.job_id for one in parts) else parts
     lacks_final = not any(one.is_final and one.fits for one in videos)
     make_final = [_for(main, ActionKind.MAKE_FINAL_VIDEO, "Make final video")]
     is_whole = not missing and all(one.is_whole for one in parts[:1])
     if not (main.can_make_final_video and lacks_final and is_whole):
         make_final = []
     notices = [
-        *(() if is_obvious else _version_notices(parts, retouched, is_arriving=is_arriving)),
+        *_version_notices(named_parts, retouched, is_arriving=is_arriving),
         *_missing_notices(main, missing, is_shared=is_shared),
         *_set_aside_notices([set_aside[frame] for frame in sorted(set_aside)]),
         *(() if is_arriving else _video_notices(videos, make_final)),
@@ -181,7 +181,8 @@ def _missing_notices(
     # A shared job is offered no re-render: it would mix in frames of the present scene.
     can_fetch = main.is_completed and not is_shared and not main.paths.isdisjoint(missing)
     actions = [_for(main, ActionKind.FETCH_MISSING, "Fetch missing results")] if can_fetch else []
-    yield _shown(codes.MISSING, {"what": what, "count": count}, Severity.WARNING, *actions)
+    code = codes.MISSING_FOR_GOOD if is_shared else codes.MISSING
+    yield _shown(code, {"what": what, "count": count}, Severity.WARNING, *actions)
 
 
 def _set_aside_notices(set_aside: Sequence[SetAsideRetouch]) -> Iterator[JobNotice]:

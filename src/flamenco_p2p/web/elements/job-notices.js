@@ -13,7 +13,7 @@ import { about, viewOf, wholePath, wholeView } from '../lib/jobs/views.js';
 import { changeTags, runMachineAction } from '../lib/machines/machines.js';
 import { changesOf, fromOldFiles, renderAgain, versionActions } from '../pages/job/changes.js';
 import { fetchResults } from '../pages/job/fetch-results.js';
-import { folderActions } from '../pages/job/folder.js';
+import { folderActions, folderContents } from '../pages/job/folder.js';
 import { isOnNodesMachine } from '../lib/browser/route.js';
 import { renderFrames } from '../pages/job/task.js';
 import { awaitsFacts, revert, revertActions, saveScene, sceneActions, versionFacts } from '../pages/job/version.js';
@@ -79,7 +79,7 @@ export const offerButtons = (job, actions, look, from = '') => repeat(actions.fi
 function resultActions(job) {
   const { isKnown, isHere, path } = folderOf(job);
   const hasCopies = isKnown && jobsIn([job]).some(({ storage, tally }) => storage?.files && tally.done);
-  const [folder, download] = [isHere && { kind: 'open-folder', label: 'Open folder' }, hasCopies && { kind: 'download', label: 'Download all' }];
+  const [folder, download] = [isHere && { kind: 'open-folder', label: 'Open folder' }, hasCopies && { kind: 'download', label: `Download all${folderContents(job).retouched ? ' (may lack retouches)' : ''}` }];
   const copyPath = isKnown && path && { kind: 'copy-path', label: 'Copy path', value: path };
   const fetch = hasCopies && isOnNodesMachine && !job.members && { kind: 'fetch', label: 'Fetch results' };
   return [...revertActions(job), ...(versionFacts(job).is_replaced ? [download, folder] : [folder, download]), fetch, copyPath].filter(Boolean);
@@ -92,7 +92,8 @@ export function offersOf(job) {
   const { is_replaced: isReplaced, is_reverted_to: isChosen, can_revert: canRevert } = versionFacts(job);
   const isDue = changes?.causes.length && !changes.newer_job && !isChosen && !canRevert && versions.length;
   const folder = folderActions(job);
-  const main = folder.action ?? (isDue ? versions[0] : own.find((one) => !(isReplaced && FOLDER_ACTIONS.includes(one?.kind ?? ''))));
+  const needed = isDue && folder.action?.kind === 'make-final-video' ? undefined : folder.action; // its video would lack the fix
+  const main = needed ?? (isDue ? versions[0] : own.find((one) => !(isReplaced && FOLDER_ACTIONS.includes(one?.kind ?? ''))));
   const ofNotices = (view.notices ?? []).flatMap(({ actions = [] }) => actions).filter(({ kind }) => !folder.offers.some((one) => one.kind === kind));
   const all = [main, ...own, ...folder.offers, ...ofNotices, ...results, ...sceneActions(job), ...versions];
   const offers = /** @type {Action[]} */ (all.filter((one, at) => one && all.findIndex((other) => other?.label === one.label) === at));

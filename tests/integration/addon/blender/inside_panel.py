@@ -200,6 +200,18 @@ def test_a_button_says_before_the_click_that_it_takes_the_old_files():
         assert "old scene, as it was submitted" in tooltip
 
 
+def test_a_finished_card_says_why_its_frames_may_not_be_of_the_open_scene():
+    saved_scene()
+    done = replace(submit(), status="completed", state="done")
+    for job, state in (
+        (replace(done, is_outdated=True), "Out of date"),
+        (replace(done, settings={"blendfile": "earlier.blend"}), "From another file"),
+        (replace(done, in_folder=replace(done.in_folder, job_id="other")), "Not in the folder"),
+    ):
+        module("jobs").draw_main(card := Layout(), 900, job)
+        assert state in card.texts, card.texts
+
+
 def test_a_row_is_not_plainly_done_if_its_job_has_a_warning():
     saved_scene()
     job = replace(submit(), status="completed", state="done")

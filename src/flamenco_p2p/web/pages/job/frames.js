@@ -86,7 +86,7 @@ class JobFrames extends Component {
             .style="width: ${wide}px; height: ${high - GAP}px;
             transform: translate(${(at % columns) * (wide + GAP)}px, ${Math.floor(at / columns) * high}px)">
             <span class="picture" .style="--rendered: ${status === 'active' ? 100 * (doneOf(tasks, at) ?? 0) : 0}%">${thumbnail ? html`<img src=${thumbnailUrl(tasks.job, frame, thumbnail)} alt="" loading="lazy" decoding="async" draggable="false">` : style.mark}</span>
-            <span class="caption ellipsis">${frame}${isRetouched(frame) ? html` · <strong>retouched</strong>` : ''}${isOutOfDate(frame) ? html` · <span class="warns">out of date</span>` : kept ? ` · from ${kept}` : ''}</span></button>`;
+            <span class="caption ellipsis">${frame}${isRetouched(frame) ? html` · <strong>retouched in the folder</strong>` : ''}${isOutOfDate(frame) ? html` · <span class="warns">out of date</span>` : kept ? ` · from ${kept}` : ''}</span></button>`;
         },
       )}
     </div>`;
