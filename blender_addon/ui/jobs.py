@@ -159,10 +159,8 @@ def _draw_folder_action(layout, job):
     if not folder.job_id:  # the node cannot tell
         _draw_final_video(layout, job, () if job.as_version.is_replaced else job.offers)
     elif action and action.kind in FOLDER_BUTTONS:
-        (operator, icon), other = (
-            FOLDER_BUTTONS[action.kind],
-            session().watch.view.job(folder.job_id),
-        )
+        operator, icon = FOLDER_BUTTONS[action.kind]
+        other = session().watch.view.job(folder.job_id)
         whose = f" of v{other.version}" if other and other.version and other.id != job.id else ""
         draw_button(layout, operator, action.label.title() + whose, icon, job=folder.job_id)
 
@@ -219,9 +217,8 @@ def draw_menu(layout, job):
         draw_button(layout, CHANGE, *ACTIONS[wish][:2], job=job.id, wish=wish)
     for notice in () if job.members else job.notices:
         for action in (one for one in notice.actions if one.kind == RENDERS_FRAMES):
-            text = (
-                f"Re-render {action.value} from the {'Old' if job.has_copies else 'Present'} Scene"
-            )
+            which = "Old" if job.has_copies else "Present"
+            text = f"Re-render {action.value} from the {which} Scene"
             draw_button(layout, CHANGE, text, job=job.id, wish=FRAMES, frames=action.value)
 
 

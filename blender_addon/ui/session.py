@@ -51,7 +51,7 @@ class Session:
         self.changes = ""  # of the last submission: which frames it keeps, or why none
         self.file_problems: list[str] = []
         self.submitted_file = ""
-        self._file_of_job = ""  # differs from that until a submission has succeeded
+        self._file_of_job = ""  # of the last submission that has ended
         self.saves = 0  # how often a file was saved or opened
         self.edited_s = -math.inf  # when edits since the last submission were saved; inf: not yet
         self.submitted_saves = self.saves_of_job = 0  # when the last submission, and job, began

@@ -288,7 +288,7 @@ def _read_file(path: Path, safe_values: Mapping[str, Any], warnings: list[str]) 
 
 
 class _InvalidToml(ValueError):
-    pass
+    """A settings file has a syntax error; the message quotes its line."""
 
 
 def _read_toml(text: str) -> dict[str, Any]:

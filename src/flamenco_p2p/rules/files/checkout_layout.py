@@ -143,7 +143,8 @@ def _droppable_top(paths: Iterable[str]) -> int:
     folders = [_split_path(path)[:-1] for path in paths]
     excess = max((len(path) for path in paths), default=0) - MAX_PATH_LENGTH
     dropped = 0
-    for name in folders[0][: shared_length(folders)] if folders else ():
+    shared = folders[0][: shared_length(folders)] if folders else ()
+    for name in shared:
         if excess <= 0:
             break
         excess -= len(name) + 1
