@@ -7,7 +7,7 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 
 from flamenco_p2p.farm.notices import jobs as codes
-from flamenco_p2p.farm.notices.remarks import KEPT_DIFFERS, SET_ASIDE
+from flamenco_p2p.farm.notices.remarks import FAILED_CHECKS, SET_ASIDE
 from flamenco_p2p.rules.units import size_text
 
 from .answers import NO_CONNECTION, ChangedFrames, Job, Notice, Submission, Worker
@@ -114,7 +114,7 @@ def ended_text(job: Job) -> str:
         return f"{job.title} has failed: {job.cause.text or job.progress}"
     if job.status == "completed" and not job.awaits_delivery:
         # The message at its submission has said that frames are kept.
-        corrections = (one.line for one in job.notices if one.code == KEPT_DIFFERS)
+        corrections = (one.line for one in job.notices if one.code in FAILED_CHECKS)
         return ". ".join((f"{job.title} is {job.state or 'done'}", *corrections))
     if job.deadline.is_in_danger:
         return f"{job.title} is behind schedule."

@@ -11,7 +11,7 @@ import bpy
 from bpy.props import EnumProperty
 
 from flamenco_p2p.farm.notices import warnings, words
-from flamenco_p2p.in_blender.devices.device_choice import wants_card
+from flamenco_p2p.in_blender.devices.device_choice import denoises_with_optix, wants_card
 from flamenco_p2p.in_blender.scene import simulations
 from flamenco_p2p.in_blender.scene.compositor import composed_scenes
 from flamenco_p2p.in_blender.scene.sequencer import renders_sequencer
@@ -36,6 +36,7 @@ MEND = "flamenco_p2p.mend"
 BUTTONS = {
     warnings.CAMERA_TO_CHOOSE: ("Use the First", MEND, {"what": "CAMERA"}),
     warnings.NO_LAYER: ("Enable This One", MEND, {"what": "LAYER"}),
+    warnings.OPTIX_DENOISER: ("Use OpenImageDenoise", MEND, {"what": "DENOISER"}),
     warnings.UNBAKED: ("Select", MEND, {"what": "SIMULATIONS"}),
     warnings.SEVERAL_UNBAKED: ("Select", MEND, {"what": "SIMULATIONS"}),
     warnings.UNBAKED_BODIES: ("Bake", "ptcache.bake_all", {"bake": True}),
@@ -102,6 +103,7 @@ def _comes_with_job(base, identifier):
 def _check_engine(scene):
     if not _comes_with_job(bpy.types.RenderEngine, scene.render.engine):
         yield from _findings(SceneFacts(scene.name, engine=scene.render.engine))
+    yield from _findings(SceneFacts(scene.name, has_optix_denoiser=denoises_with_optix(scene)))
     if wants_card(scene) and not scene.flamenco_p2p.allow_cpu and _has_other_workers():
         yield Finding("Only graphics cards render this scene, if there are any", hint=True)
 
@@ -261,6 +263,7 @@ class FLAMENCO_P2P_OT_mend(bpy.types.Operator):
             ("FORMAT", "Format", "Save frames as PNG"),
             ("IMAGES", "Images", "Pack changed images into the .blend; their files do not change"),
             ("SIMULATIONS", "Simulations", "Select the objects whose simulation is not baked"),
+            ("DENOISER", "Denoiser", "Denoise with OpenImageDenoise, which works on all machines"),
         ]
     )
 
@@ -279,6 +282,8 @@ class FLAMENCO_P2P_OT_mend(bpy.types.Operator):
             if hasattr(images, "media_type"):  # Blender 5
                 images.media_type = "IMAGE"
             images.file_format = "PNG"
+        elif self.what == "DENOISER":
+            scene.cycles.denoiser = "OPENIMAGEDENOISE"
         elif self.what == "IMAGES":
             for image in list(unsaved_images()):
                 image.pack()

@@ -176,8 +176,9 @@ async def _assignment_response(
     holds = farm.manager.held_frames.order_for(worker, assignment)
     queue = farm.manager.ready_tasks.queue_of(job_id)
     passes = await farm.manager.raw_passes.order_for(worker, assignment, queue)
+    scene = await farm.manager.frame_plans.scene_order(worker, assignment)
     task = wire_tasks.render_assigned_task(
-        assignment, commands, steps, is_own=is_own, holds=holds, raw_passes=passes
+        assignment, commands, steps, is_own=is_own, holds=holds, raw_passes=passes, kept_scene=scene
     )
     return json_response(task)
 

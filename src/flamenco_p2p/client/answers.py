@@ -9,6 +9,7 @@ import msgspec
 from flamenco_p2p.farm.devices import CPU_ALLOWED, NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.holds import HoldOrder
 from flamenco_p2p.farm.jobs import PassOrder
+from flamenco_p2p.farm.kept_scenes import SceneOrder
 from flamenco_p2p.wire.blender_versions import BlenderNeed
 from flamenco_p2p.wire.tasks import BatchTask
 
@@ -99,6 +100,7 @@ class AssignedTask(msgspec.Struct, frozen=True):
     compared_setting: str = ""
     holds: HoldOrder | None = None
     raw_passes: PassOrder | None = None
+    kept_scene: SceneOrder | None = None
 
 
 class MayKeepRunning(msgspec.Struct, frozen=True, rename="camel"):

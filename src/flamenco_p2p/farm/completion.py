@@ -8,6 +8,7 @@ from msgspec import Meta, Struct
 
 from flamenco_p2p.farm.holds import HoldReport
 from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.farm.kept_scenes import SceneReport
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.in_blender.protocol.keys import KeySet
@@ -87,6 +88,7 @@ class Completion(Struct, frozen=True, omit_defaults=True):
     `kept`: its only frame is that of an earlier version; from `KEPT_FRAMES` on.
     `keys`: those of its frames that are known. `opened`: in a shared folder, the .blend and then
     its libraries. Both exist from `FRAME_KEYS` on, like `raw_passes`.
+    `kept_scene`: from `KEPT_SCENES` on.
     """
 
     peak_bytes: int = 0
@@ -101,6 +103,7 @@ class Completion(Struct, frozen=True, omit_defaults=True):
     keys: tuple[RecordedKey, ...] = ()
     opened: tuple[OpenedFile, ...] = ()
     raw_passes: PassReport | None = None
+    kept_scene: SceneReport | None = None
 
     @property
     def finished_again(self) -> int:

@@ -34,7 +34,8 @@ class DeviceNeed(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     `gpu`: the scene is set to GPU Compute. `cpu_allowed`: machines without a suitable card may
     render it with their processor. `larger_than_mib`: cards with this much memory were too small.
-    `eevee`: Blender must be able to draw. `memory_over_mib`: machines with only this much main
+    `eevee`: Blender must be able to draw. `draws_on_card`: not in software, as the farm had a card
+    for that at the submission. `memory_over_mib`: machines with only this much main
     memory are too small. `platform`: the only one on which the scene's add-ons run; "": all.
     `features`: those of `FEATURES` that the scene uses, sorted. `secondary`: those
     without which Blender only leaves out a part of the picture. `unfit`: series of Blender that
@@ -50,6 +51,12 @@ class DeviceNeed(Struct, frozen=True, kw_only=True, omit_defaults=True):
     features: tuple[str, ...] = ()
     secondary: tuple[str, ...] = ()
     unfit: tuple[str, ...] = ()
+    draws_on_card: bool = False
+
+    @property
+    def wants_card(self) -> bool:
+        """Whether machines without a graphics card need `cpu_allowed`."""
+        return self.gpu or self.draws_on_card
 
 
 NO_DEVICE_NEED: Final = DeviceNeed()
@@ -69,8 +76,8 @@ class RenderDevices(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """What a Blender can render with on its machine, besides the processor.
 
     `cards`: a card appears once for each type. `problem`: why cards are missing, such as an
-    old driver. `eevee_problem`: why it cannot render with EEVEE. `memory_mib`: the machine's
-    main memory; 0: unknown. `missing_features`: see `FEATURES`.
+    old driver. `eevee_problem`: why it cannot render with EEVEE, or not on all cards.
+    `memory_mib`: the machine's main memory; 0: unknown. `missing_features`: see `FEATURES`.
     """
 
     cards: tuple[GraphicsCard, ...] = ()
@@ -81,11 +88,20 @@ class RenderDevices(Struct, frozen=True, kw_only=True, omit_defaults=True):
     missing_features: tuple[str, ...] = ()
 
     def lacking_for(self, need: DeviceNeed) -> tuple[str, ...]:
-        return tuple(one for one in need.features if one in self.missing_features)
+        has_optix = any(one.type == OPTIX for one in self.cards)
+        missing = self.missing_features if has_optix else (*self.missing_features, OPTIX_DENOISER)
+        return tuple(one for one in need.features if one in missing)
 
     def capable_cards(self, need: DeviceNeed) -> tuple[GraphicsCard, ...]:
-        """Return the cards of any size that render a job correctly: only OptiX runs OSL."""
-        return tuple(one for one in self.cards if one.type == OPTIX or OSL not in need.features)
+        """Return the cards of any size that render a job correctly."""
+        needs_optix = OSL in need.features or OPTIX_DENOISER in need.features
+        return tuple(one for one in self.cards if one.type == OPTIX or not needs_optix)
+
+    def lacks_card_for(self, need: DeviceNeed) -> bool:
+        """Return whether it is known to have no card of any size for a job that wants one."""
+        if need.gpu:
+            return not self.capable_cards(need)
+        return self.eevee in (Drawing.CPU, Drawing.IMPOSSIBLE)
 
     def cards_for(self, need: DeviceNeed) -> tuple[GraphicsCard, ...]:
         """Return the cards with which Cycles renders a job: the suitable ones of the best type."""
@@ -106,6 +122,8 @@ DENOISER: Final = "OPENIMAGEDENOISE"
 VIDEOS: Final = "FFMPEG"
 OSL: Final = "OSL"
 """Open Shading Language on a graphics card. This depends on the card, so Blender is not asked."""
+OPTIX_DENOISER: Final = "OPTIX_DENOISER"
+"""Likewise. Without OptiX, Cycles silently takes another denoiser."""
 
 OVERRIDABLE: Final = (CYCLES, DENOISER)
 """Overrides of a job may turn these off. A Blender that lacks one of them fails with an error."""
@@ -155,7 +173,8 @@ FEATURES: Final[Mapping[str, str]] = MappingProxyType(
 
 def feature_names(features: Iterable[str]) -> str:
     """Return the names of features for people. A newer program may have reported unknown ones."""
-    return ", ".join(FEATURES.get(one, one) for one in features)
+    names = {**FEATURES, OPTIX_DENOISER: "the OptiX denoiser"}
+    return ", ".join(names.get(one, one) for one in features)
 
 
 PROCESSOR: Final = "processor"
@@ -178,7 +197,7 @@ def describe_cycles(devices: RenderDevices) -> str:
 def describe_eevee(devices: RenderDevices) -> str:
     """Return how EEVEE renders, in a sentence; "" if that is unknown."""
     return {
-        Drawing.GPU: "EEVEE uses the graphics card.",
+        Drawing.GPU: f"EEVEE uses the graphics card. {devices.eevee_problem}".rstrip(),
         Drawing.CPU: "EEVEE uses the processor, which is slow.",
         Drawing.IMPOSSIBLE: f"EEVEE cannot render. {devices.eevee_problem}".rstrip(),
     }.get(devices.eevee, "")

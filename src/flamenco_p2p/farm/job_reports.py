@@ -39,6 +39,7 @@ class RepairKind(StrEnum):
     CPU = "cpu"
     DENOISER = "denoiser"
     MEMORY = "memory"
+    OTHER_DENOISER = "other-denoiser"
     SAMPLES = "samples"
 
 

@@ -11,7 +11,7 @@ from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.checks import CheckPlan
 from flamenco_p2p.farm.completion import Completion, OpenedFile
 from flamenco_p2p.farm.deadlines import DeadlineOutlook
-from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
+from flamenco_p2p.farm.devices import NO_DEVICE_NEED, OPTIX_DENOISER, DeviceNeed
 from flamenco_p2p.farm.files import Checkout
 from flamenco_p2p.farm.holds import HoldFinding
 from flamenco_p2p.farm.ids import AttemptId, JobId, TagId, TaskKey, WorkerId
@@ -77,6 +77,14 @@ def overridden_engine(overrides: Mapping[str, object]) -> str:
 def _avoid_cycles_on_cards(overrides: Overrides) -> bool:
     is_cycles = overridden_engine(overrides) in ("", "CYCLES")
     return not is_cycles or _last_of(overrides, "device", "cycles.device") == "CPU"
+
+
+def _avoid_optix_denoiser(overrides: Overrides) -> bool:
+    return (
+        overridden_engine(overrides) not in ("", "CYCLES")
+        or _last_of(overrides, "cycles.denoiser") not in ("", "OPTIX")
+        or _last_of(overrides, "cycles.use_denoising") in ("FALSE", "0")
+    )
 
 
 def _last_of(overrides: Mapping[str, object], *names: str) -> str:
@@ -201,10 +209,16 @@ class JobSpec(Struct, frozen=True, kw_only=True):
 
     @property
     def overridden_device(self) -> DeviceNeed:
-        """Its `device`; processors are allowed for as long as an override avoids the cards."""
-        if self.device.gpu and _avoid_cycles_on_cards(self.overrides):
-            return structs.replace(self.device, cpu_allowed=True)
-        return self.device
+        """Its `device`, without the cards or the OptiX denoiser while an override avoids them."""
+        need = self.device
+        if need.gpu and _avoid_cycles_on_cards(self.overrides):
+            need = structs.replace(need, cpu_allowed=True)
+        if OPTIX_DENOISER in need.features and _avoid_optix_denoiser(self.overrides):
+            others = tuple(one for one in need.features if one != OPTIX_DENOISER)
+            need = structs.replace(need, features=others)
+        if need.draws_on_card and overridden_engine(self.overrides) == "CYCLES":
+            need = structs.replace(need, draws_on_card=False)
+        return need
 
     @property
     def device_of_frames(self) -> DeviceNeed:

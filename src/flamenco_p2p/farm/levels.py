@@ -70,3 +70,5 @@ CHECK_FOLDERS = FRAME_KEYS  # the copies for the check of kept frames are not am
 CHECK_PLANS: Final = 17
 """A job records which frames from earlier versions it checks, also those from raw passes."""
 VERSION_NUMBERS = CHECK_PLANS  # and its shot and version number, which are no longer counted
+KEPT_SCENES = CHECK_PLANS  # an attempt records the frames for which Cycles has kept the scene
+DRAWING_CARDS = CHECK_PLANS  # a job can need a graphics card for EEVEE and Workbench

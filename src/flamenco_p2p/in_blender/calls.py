@@ -105,6 +105,13 @@ def list_devices(types: str, features: str) -> None:
     device_list.list_devices(types, features)
 
 
+def list_drawing_setup() -> None:
+    """Print how this Blender draws by its preferences; see `protocol/devices`."""
+    from .devices import drawing_setup
+
+    drawing_setup.list_drawing_setup()
+
+
 def use_best_device(
     types: str, names: str, processor_allowed: str, number: str = "", processor_denoises: str = ""
 ) -> None:

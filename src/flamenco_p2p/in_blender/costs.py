@@ -24,6 +24,9 @@ class Costs:
 
     evaluating_s: float = 0.0  # the whole set
     keeps_set: bool = False  # the engine evaluates it once for each call, not for each frame
+    before_samples_s: float = 0.0  # how long Cycles has prepared the last frame
+    sampling_s: float = 0.0  # how long it has computed that frame's samples
+    kept_scene_s: float = 0.0  # preparing again the scene that the farm keeps; 0: it keeps none
     reading_s: float = 0.0  # what a first key takes after that evaluation
     key_s: float = 0.0  # each further one
     passes_s: deque[float] = field(default_factory=lambda: deque(maxlen=REMEMBERED_PASSES))
@@ -50,14 +53,19 @@ class Costs:
 
     @property
     def preparing_s(self) -> float:
-        """What the first frame of a new call takes in addition."""
-        return self.evaluating_s if self.keeps_set else 0.0
+        """What the first frame after an interruption takes in addition."""
+        return self.evaluating_s if self.keeps_set else self.kept_scene_s
 
     @property
     def frame_s(self) -> float:
         """A steady frame, or an estimate until there has been one."""
         least_s = _LEAST_FRAME_SHARE * self._prepared_s
         return self.steady_s or max(self._prepared_s - self.preparing_s, least_s)
+
+    @property
+    def waiting_share(self) -> float:
+        """The part of a frame in which Cycles prepares or saves, and its device waits."""
+        return max(0.0, 1 - self.sampling_s / self.frame_s) if self.sampling_s else 0.0
 
     @property
     def interruption_s(self) -> float:

@@ -19,6 +19,7 @@ from flamenco_p2p.farm.holds import HoldOrder, HoldReport
 from flamenco_p2p.farm.ids import AttemptId, WorkerId, format_id, format_task_id, parse_id
 from flamenco_p2p.farm.job_reports import BlenderCosts, JumpCost, Preparation
 from flamenco_p2p.farm.jobs import FrameProgress
+from flamenco_p2p.farm.kept_scenes import SceneOrder, SceneReport
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.farm.statuses import TaskStatus
@@ -90,6 +91,7 @@ class BatchResult(Struct, frozen=True, kw_only=True):
     holds: HoldReport | UnsetType = UNSET
     keys: Annotated[tuple[RecordedKey, ...], Meta(max_length=MAX_AT_ONCE)] = ()
     raw_passes: PassReport | UnsetType = UNSET
+    kept_scene: SceneReport | UnsetType = UNSET
 
 
 class BatchLog(Struct, frozen=True, kw_only=True):
@@ -118,7 +120,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     the `activity` of a failed task, each as a code and its values. `costs`: what its Blender has
     measured; older workers send `jump`. `keys`: those of its frames that are known. `opened`: in
     a shared folder, the .blend and its libraries as Blender has opened them. `raw_passes`: those
-    that its machine has of its frames.
+    that its machine has of its frames. `kept_scene`: its Blender keeps the scene.
     """
 
     task_status: TaskStatus | UnsetType = UNSET
@@ -150,6 +152,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     keys: Annotated[tuple[RecordedKey, ...], Meta(max_length=MAX_AT_ONCE)] = ()
     opened: Annotated[tuple[OpenedFile, ...], Meta(max_length=MAX_AT_ONCE)] = ()
     raw_passes: PassReport | UnsetType = UNSET
+    kept_scene: SceneReport | UnsetType = UNSET
 
     @property
     def attempt_id(self) -> AttemptId | None:
@@ -245,6 +248,7 @@ class AssignedTask(Struct, frozen=True, kw_only=True):
     compared_setting: str | UnsetType = UNSET
     holds: HoldOrder | UnsetType = UNSET
     raw_passes: farm_jobs.PassOrder | UnsetType = UNSET
+    kept_scene: SceneOrder | UnsetType = UNSET
 
 
 class MayKeepRunning(Struct, frozen=True, kw_only=True, rename="camel"):
@@ -332,6 +336,7 @@ def render_assigned_task(
     is_own: bool = True,
     holds: HoldOrder | None = None,
     raw_passes: farm_jobs.PassOrder | None = None,
+    kept_scene: SceneOrder | None = None,
 ) -> AssignedTask:
     """Return a task for its worker. `commands`: JSON list text without variables."""
     manifest = None if assignment.checkout is None else assignment.checkout.manifest
@@ -364,6 +369,7 @@ def render_assigned_task(
         batch=batch or UNSET,
         holds=holds or UNSET,
         raw_passes=raw_passes or UNSET,
+        kept_scene=kept_scene or UNSET,
     )
 
 

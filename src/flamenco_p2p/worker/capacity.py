@@ -97,12 +97,15 @@ class FrameMemory:
 
     def __init__(self) -> None:
         self.is_too_large = False  # it grows, or the machine has little memory left
-        self._first_bytes = 0
+        self.is_scene_too_large = False  # likewise, while Cycles keeps its scene
+        self._first_bytes: dict[bool, int] = {}  # with a kept scene, and without
 
-    def add(self, used_bytes: int, free_share: float) -> None:
-        self._first_bytes = self._first_bytes or used_bytes
-        has_grown = used_bytes > 2 * self._first_bytes + _GROWTH_BYTES
+    def add(self, used_bytes: int, free_share: float, *, keeps_scene: bool = False) -> None:
+        first_bytes = self._first_bytes.get(keeps_scene) or used_bytes
+        self._first_bytes[keeps_scene] = first_bytes
+        has_grown = used_bytes > 2 * first_bytes + _GROWTH_BYTES
         self.is_too_large = free_share < _SCARCE_SHARE or has_grown
+        self.is_scene_too_large = self.is_too_large and keeps_scene
 
 
 def with_oom_score(argv: Sequence[str], score: int | None) -> Sequence[str]:

@@ -24,19 +24,24 @@ _GAIN: Final = 0.9
 _LEAST_ROOM: Final = 0.2
 """Cycles tries a second frame if the idle cores are at least this part of those that one uses."""
 
-_LEAST_ROOM_TO_DRAW: Final = 0.7
-"""The same for each further Blender that draws. Without a card, drawing fills the cores itself."""
+_LEAST_ROOM_ON_CARD: Final = 0.7
+"""The same for each further Blender on a card. Without a card, drawing fills the cores itself."""
+
+_LEAST_WAITING: Final = 1 / 3
+"""Cycles shares a card only if preparing and saving take more than this part of a frame."""
 
 _STARTS_BEFORE_TRIAL: Final = 20
-"""A job must have been drawn here for as long as so many starts of a Blender take.
+"""A job must have been rendered here for as long as so many starts of a Blender take.
 
 A worker does not know how much work is left. If the job ends while a further Blender starts, it
 waits for that Blender's first frame, and so loses at most a twentieth of its time.
 """
 
+_STARTS_BEFORE_FURTHER_CARD: Final = 3  # the gain is as good as certain
+
 _WATCH_AHEAD_S: Final = 15.0  # so the card's memory is known when a trial is due
 _ROOMY_CARD_SHARE: Final = 0.8  # of its memory; Blenders are added up to this
-_FULL_CARD_SHARE: Final = 0.92  # NVIDIA's driver for Windows reports no error, but gets slow
+FULL_CARD_SHARE: Final = 0.92  # NVIDIA's driver for Windows reports no error, but gets slow
 
 
 class FrameCost(NamedTuple):
@@ -48,6 +53,7 @@ class FrameCost(NamedTuple):
     draws: bool = False  # with EEVEE or Workbench
     start_s: float = 0.0  # what a new Blender's first frame takes in addition
     card_assists: bool = False  # the processor renders, and a card composites or draws
+    waiting_share: float = 0.0  # of a frame of Cycles, in which it prepares or saves
 
 
 class _Sample(NamedTuple):
@@ -61,6 +67,7 @@ class FramesAtOnce:
 
     def __init__(self, cores: int) -> None:
         self._cores = cores
+        self.is_in_use = False  # a person works at the machine, and needs its card
         self._begin("")
 
     def _begin(self, series: str) -> None:
@@ -70,10 +77,25 @@ class FramesAtOnce:
         self._rendered_s = 0.0
         self._card_share: float | None = None  # the peak with the present count
         self._is_settled = False
-        self.count = 1  # frames to render at once, each in a Blender of its own
+        self._count = 1
+        self._uses_card = False
+        self._cards = 1  # among which the Blenders are spread
+        self._has_tried_cards = False
         self.batch = 1  # frames that each Blender should get in one go
-        self.uses_one_card_each = False
         self.watches_card = False  # `add_card_memory` should be called now and then
+
+    @property
+    def count(self) -> int:
+        """How many frames to render at once, each in a Blender of its own."""
+        return 1 if self._gives_way else self._count
+
+    @property
+    def _gives_way(self) -> bool:
+        return self.is_in_use and self._uses_card  # a low priority does not reach the card
+
+    def card_of(self, blender: int) -> int | None:
+        """Return the number of a Blender's card, both from 0; None: all, or else the best one."""
+        return blender % self._cards if self._cards > 1 else None
 
     def begin(self, series: str) -> None:
         if series != self._series:
@@ -104,10 +126,13 @@ class FramesAtOnce:
         `room_for_more`: how many more such Blenders fit into the machine's memory. `idle_cores`:
         how many cores nothing used, neither this program nor others. `frames`: those of its batch.
         """
-        if series != self._series or self._is_settled:
+        if series != self._series:
+            return
+        self._uses_card = bool(cost.cards) or cost.card_assists
+        if self._is_settled:
             return
         self._rendered_s += frames * cost.seconds / running
-        if running != self.count:
+        if running != self._count or self._gives_way:
             self._samples.clear()
             return
         self._samples.append(_Sample(ended_s, frames, idle_cores))
@@ -118,20 +143,20 @@ class FramesAtOnce:
         """Note which part of the card's memory is used, with so many Blenders open; 0: unknown."""
         if not self.watches_card:
             return
-        if used_share > _FULL_CARD_SHARE:
+        if used_share > FULL_CARD_SHARE:
             self.step_back(blenders)
         if self._samples:  # else some Blenders are still loading the scene
             self._card_share = max(used_share, self._card_share or 0.0)
 
     def step_back(self, blenders: int) -> None:
         """Stay below a number of Blenders for the rest of the series: they were too many."""
-        if 1 < blenders <= self.count:
+        if 1 < blenders <= self._count:
             self._settle(max((kept for kept in self._frame_s if kept < blenders), default=1))
 
     def _has_measured(self) -> bool:
         """Only whole rounds count: Blenders that began together also end their frames together."""
-        rounds, rest = divmod(len(self._samples) - 1, self.count)
-        needed = _ROUNDS_ALONE if self.count == 1 else _ROUNDS_TOGETHER
+        rounds, rest = divmod(len(self._samples) - 1, self._count)
+        needed = _ROUNDS_ALONE if self._count == 1 else _ROUNDS_TOGETHER
         seconds = self._samples[-1].ended_s - self._samples[0].ended_s
         return rounds >= needed and not rest and seconds >= _SHORTEST_MEASUREMENT_S
 
@@ -140,31 +165,41 @@ class FramesAtOnce:
         first, *samples = self._samples
         self._samples = samples[-1:]
         frame_s = (samples[-1].ended_s - first.ended_s) / sum(one.frames for one in samples)
-        is_trial = self.count > 1 and self.count not in self._frame_s
+        is_trial = self._count > 1 and self._count not in self._frame_s
         if is_trial and frame_s > _GAIN * self._frame_s[max(self._frame_s)]:
-            self.step_back(self.count)
+            self._end_trial()
             return
-        self._frame_s[self.count] = frame_s
+        self._frame_s[self._count] = frame_s
         idle_cores = sorted(one.idle_cores for one in samples)[len(samples) // 2]
         room_in_cores = self._room_in_cores(cost, idle_cores)
-        if cost.draws:
+        if cost.cards > 1 and room_for_more and not self._has_tried_cards:
+            self._try_all_cards(cost, room_for_more)
+        elif cost.cards:
             self._try_more_on_card(cost, room_in_cores, room_for_more)
-        elif self.count == 1:
-            self._try_filling_machine(cost, room_in_cores, room_for_more)
+        elif self._count == 1:
+            self._try_filling_processor(cost, room_in_cores, room_for_more)
         else:
-            self._settle(self.count)
+            self._settle(self._count)
+
+    def _end_trial(self) -> None:
+        """Go back to fewer Blenders. If further cards were of no use, one may still be shared."""
+        if self._count == self._cards:
+            self._cards = 1
+            self._try(1)
+        else:
+            self.step_back(self._count)
 
     def _room_in_cores(self, cost: FrameCost, idle_cores: float) -> float:
         """Return for how many more such Blenders cores are idle."""
         # At least one: on a busy machine, Blender waits for its turn.
         used_cores = max(cost.processor_s / max(cost.seconds, 0.001), 1.0)
-        return min(self._cores - self.count * used_cores, idle_cores) / used_cores
+        return min(self._cores - self._count * used_cores, idle_cores) / used_cores
 
-    def _try_filling_machine(
+    def _try_filling_processor(
         self, cost: FrameCost, room_in_cores: float, room_for_more: int
     ) -> None:
-        """Try one count, at once: Cycles gains with each card and each idle core."""
-        wanted = cost.cards or 1 + max(round(room_in_cores), int(room_in_cores >= _LEAST_ROOM))
+        """Try one count, at once: Cycles gains with each idle core."""
+        wanted = 1 + max(round(room_in_cores), int(room_in_cores >= _LEAST_ROOM))
         count = min(wanted, 1 + room_for_more, MOST)
         if count > 1 and cost.card_assists:
             self.watches_card = True
@@ -175,29 +210,38 @@ class FramesAtOnce:
             self._settle(1)
         else:
             self._try(count)
-            self.uses_one_card_each = cost.cards > 1
+
+    def _try_all_cards(self, cost: FrameCost, room_for_more: int) -> None:
+        """Try one Blender on each card."""
+        count = min(cost.cards, 1 + room_for_more, MOST)
+        if self._rendered_s >= _STARTS_BEFORE_FURTHER_CARD * cost.start_s:
+            self._cards, self._has_tried_cards = count, True
+            self._try(count)
 
     def _try_more_on_card(self, cost: FrameCost, room_in_cores: float, room_for_more: int) -> None:
-        """Try up to twice the count: only a trial shows when the card is busy."""
-        more = min(math.floor(room_in_cores + 1 - _LEAST_ROOM_TO_DRAW), room_for_more, self.count)
+        """Try up to twice as many on each card: only a trial shows when a card is busy."""
+        room = min(math.floor(room_in_cores + 1 - _LEAST_ROOM_ON_CARD), room_for_more)
+        on_each = self._count // self._cards
+        may_wait = cost.draws or cost.waiting_share > _LEAST_WAITING
+        more = min(min(room, MOST - self._count) // self._cards, on_each) if may_wait else 0
         wait_s = _STARTS_BEFORE_TRIAL * cost.start_s - self._rendered_s
-        self.watches_card = self.count > 1 or (more > 0 and wait_s < _WATCH_AHEAD_S)
+        self.watches_card = on_each > 1 or (more > 0 and wait_s < _WATCH_AHEAD_S)
         if more <= 0 or wait_s > 0 or self._card_share is None:
             return  # the next measurement looks again
-        count = min(self.count + more, _fitting_on_card(self._card_share, self.count))
-        if count > self.count:
+        count = self._cards * min(on_each + more, _fitting_on_card(self._card_share, on_each))
+        if count > self._count:
             self._try(count)
         else:
-            self._settle(self.count)
+            self._settle(self._count)
 
     def _try(self, count: int) -> None:
-        self.count, self._card_share = count, None
+        self._count, self._card_share = count, None
         self._samples.clear()
 
     def _settle(self, count: int) -> None:
-        self.count, self._is_settled = count, True
-        if count == 1:
-            self.uses_one_card_each = self.watches_card = False
+        self._count, self._is_settled = count, True
+        self._cards = min(self._cards, count)
+        self.watches_card &= count > self._cards
 
 
 def _fitting_on_card(used_share: float, blenders: int) -> int:

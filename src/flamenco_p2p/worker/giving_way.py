@@ -24,7 +24,7 @@ from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import parse_task_id
 from flamenco_p2p.farm.workers import Availability, Takes, UseSetting
-from flamenco_p2p.rules.workers.machine_use import Judgement, MachineUse, Presence
+from flamenco_p2p.rules.workers.machine_use import Judgement, MachineUse, Presence, is_person_there
 from flamenco_p2p.rules.workers.sleep import ALLOW_AWAKE, MAY_FALL_ASLEEP
 from flamenco_p2p.system.power import private_bus
 from flamenco_p2p.worker.blender.devices import uses_card
@@ -112,6 +112,7 @@ class GivingWay:
         self._reported: Availability | None = None
         self.settings = UseSettings()
         self.judgement = Judgement()
+        self.is_person_there = False
         self.runs: set[TaskRun] = set()
 
     def look_soon(self) -> None:
@@ -184,6 +185,7 @@ class GivingWay:
             log.info("%s %s", _RENDERS[judgement.takes], judgement.reason)
         is_needed = judgement.takes not in (Takes.EVERYTHING, self.judgement.takes)
         self.judgement = judgement
+        self.is_person_there = is_person_there(presence, settings.away_after_s)
         if is_needed:
             self._close_idle()
         for run in self.runs:

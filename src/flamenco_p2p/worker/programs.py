@@ -26,7 +26,9 @@ from flamenco_p2p.system.blender_variables import remembered_blenders
 from flamenco_p2p.system.disk import real_path
 from flamenco_p2p.system.node_search import user_folder
 from flamenco_p2p.system.process_activity import idle_timeout
+from flamenco_p2p.system.tools import runs_on
 from flamenco_p2p.worker import process
+from flamenco_p2p.worker.blender.drawing import FIRST_WITH_VULKAN, DrawingSetup
 from flamenco_p2p.worker.ffmpeg_arguments import H264
 
 BlenderKind = Literal["configured", "installed", "copied", "embedded"]  # in order of preference
@@ -86,6 +88,13 @@ class BlenderProgram(Struct, frozen=True):
     argv: tuple[str, ...]
     path: str  # as shown to people
     devices: RenderDevices | None = None  # None: not probed yet, see `blender/devices`
+    drawing: DrawingSetup | None = None  # likewise, or it has no choice
+
+    @property
+    def may_choose_backend(self) -> bool:
+        """Whether its command line can choose between Vulkan and OpenGL. That of `bpy` cannot."""
+        is_program = self.kind != "embedded" and not runs_on("darwin")
+        return is_program and self.version[:2] >= FIRST_WITH_VULKAN
 
     def lacking_for(self, need: DeviceNeed) -> tuple[str, ...]:
         """Return the features that a job needs and that it is known to lack."""
@@ -117,8 +126,10 @@ class Programs(Struct, frozen=True):
     `unsuitable`: by .blend and requirement, the commands of Blenders that turned out to lack
     something. `without_optix`: the .blend files, with their needs, that CUDA rendered after OptiX
     had failed. `denoised_by_processor`: those for which the card had no memory left to denoise.
+    `without_vulkan`: those that OpenGL drew after Vulkan had failed.
     `without_keys`: the rounds of jobs (`HoldOrder`) whose keys have ended a Blender.
     `in_safe_mode`: the jobs in which a Blender has given up, or saved a frame unasked.
+    `keeps_scene`: the jobs whose scene Cycles has kept here; False once it must not do so again.
     All copies share these.
     """
 
@@ -136,12 +147,17 @@ class Programs(Struct, frozen=True):
     )
     without_optix: set[tuple[str, DeviceNeed]] = field(default_factory=set)
     denoised_by_processor: set[str] = field(default_factory=set)
+    without_vulkan: set[str] = field(default_factory=set)
     without_keys: set[str] = field(default_factory=set)
     in_safe_mode: set[str] = field(default_factory=set)
+    keeps_scene: dict[str, bool] = field(default_factory=dict)
 
     def without(self, commands: Collection[tuple[str, ...]]) -> Programs:
         others = (one for one in self.blenders if one.argv not in commands)
         return structs.replace(self, blenders=tuple(others))
+
+    def started_by(self, argv: Sequence[str]) -> BlenderProgram | None:
+        return next((one for one in self.blenders if one.argv == tuple(argv)), None)
 
     def choose_blender(
         self, required: BlenderRequirement | None, device: DeviceNeed = NO_DEVICE_NEED

@@ -16,6 +16,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from flamenco_p2p import __version__
+from flamenco_p2p.clock import aligned_sleep
 from flamenco_p2p.config import Config, os_name
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
@@ -43,6 +44,8 @@ from flamenco_p2p.worker.state_machine import State
 log = logging.getLogger(__name__)
 
 BLENDER_COMMAND: Final = {"exe": "{blender}", "exeArgs": "{blenderArgs}"}  # as job types write it
+PREFERENCES_EVERY_S: Final = 15  # somebody may choose another back end in Blender
+
 INTERNAL_ERROR_STATUS: Final = 70
 """Exit status of a node with `once` whose task failed by an internal error (`EX_SOFTWARE`)."""
 
@@ -249,9 +252,15 @@ def use_settings(config: Config) -> UseSettings:
 
 
 async def _ask_for_devices(programs: Programs, worker: WorkerLoop) -> None:
-    """Ask the Blenders what they can render with, if that is not known, and tell the worker."""
-    if all(one.devices is not None and one.devices.eevee for one in programs.blenders):
-        return
-    answered = await devices.ask_for_devices(programs)
-    if answered != programs and worker.programs is programs:  # else more have arrived meanwhile
-        worker.update_programs(answered)
+    """Ask the Blenders what they can render with, and follow their preferences from then on."""
+
+    def tell_worker(asked: Programs, answered: Programs) -> None:
+        if answered != asked and worker.programs is asked:  # else more have arrived meanwhile
+            worker.update_programs(answered)
+
+    if not all(one.devices is not None and one.devices.eevee for one in programs.blenders):
+        tell_worker(programs, await devices.ask_for_devices(programs))
+    while True:
+        programs = worker.programs
+        tell_worker(programs, await devices.with_drawing_setups(programs))
+        await aligned_sleep(PREFERENCES_EVERY_S)

@@ -165,6 +165,12 @@ def add_character(size):
     bpy.context.scene.camera.parent.location.z = 0.8
 
 
+def add_set_with_character(size):
+    add_character(size)
+    add_set(size)
+    bpy.context.scene.camera.data.lens = 50
+
+
 def add_body(metarig, size):
     """Return one closed mesh around the bones."""
     balls = bpy.data.metaballs.new("Body")
@@ -294,6 +300,8 @@ SHOTS = {
     "workbench": (WORKBENCH, add_set),
     "workbench-script": (WORKBENCH, add_set_with_counter),
     "workbench-particles": (WORKBENCH, add_set_with_particles),
+    "cycles-flight": (CYCLES, add_set),
+    "cycles-character": (CYCLES, add_set_with_character),
     "cycles-changing": (CYCLES, add_changing_set),
     "cycles-script": (CYCLES, add_set_with_counter),
     "cycles-persistent": (CYCLES, add_persistent_set),

@@ -18,8 +18,8 @@ from downloads.retries import tries
 from downloads.tools import run
 
 PACKAGES = (
-    "blender", "libegl-mesa0", "libgl1-mesa-dri", "libglx-mesa0", "python3-cattr", "python3-numpy",
-    "python3-requests", "python3-zstandard",
+    "blender", "libegl-mesa0", "libgl1-mesa-dri", "libglx-mesa0", "mesa-vulkan-drivers",
+    "python3-cattr", "python3-numpy", "python3-requests", "python3-zstandard",
 )  # fmt: skip
 KEYS = "/usr/share/keyrings/debian-archive-keyring.gpg"
 LIBRARIES = "usr/lib/x86_64-linux-gnu"

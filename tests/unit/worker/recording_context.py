@@ -11,6 +11,7 @@ from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
 from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.farm.jobs import FrameProgress, PassOrder
+from flamenco_p2p.farm.kept_scenes import SceneOrder, SceneReport
 from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.in_blender.results.staging import new_staging_name
 from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
@@ -35,6 +36,7 @@ class RecordingContext:
     from_scratch: bool = False
     is_repeated: bool = False
     denoises_on_card: bool = False
+    draws: bool = False
     is_undivided: bool = False
     reads: tuple = ()
     keys: tuple = ()
@@ -44,6 +46,8 @@ class RecordingContext:
     frame_finished: None = None
     hold_order: HoldOrder | None = None
     pass_order: PassOrder | None = None
+    scene_order: SceneOrder | None = None
+    kept_scene: SceneReport | None = None
     file_provider: object = None
     raw_passes: PassReport = field(default_factory=PassReport)
     holds: HoldReport = field(default_factory=HoldReport)

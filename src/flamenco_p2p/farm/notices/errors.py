@@ -86,6 +86,10 @@ NO_CARD = row("no-card", "The machine has no suitable graphics card",
 NO_OSL_CARD = row("no-osl-card", "No graphics card can run Open Shading Language",
     _GPU + " with Open Shading Language, but this machine has no graphics card that can run it. "
     "That needs OptiX, and Blender 3.5 or newer.", _OTHER_CARD, _CARDS)
+NO_OPTIX = row("no-optix", "The machine cannot run the OptiX denoiser",
+    "The scene is set to the OptiX denoiser, but this machine has no graphics card with OptiX. "
+    "Another denoiser would make the shot flicker.",
+    "Use OpenImageDenoise for the whole job, or add a machine with a card from NVIDIA.", _CARDS)
 CARD_TOO_SMALL = row("card-too-small", "The graphics card has too little memory",
     "The scene does not fit into the memory of this machine's graphics card: "
     "Blender ran out of it.", _OTHER_CARD, _CARDS)
@@ -129,6 +133,9 @@ MISSING_FILE = row("missing-file", "A file is missing",
 
 CARD_FAILED = row("card-failed", "The graphics card has failed",
     "The graphics card or its driver failed while Blender was rendering.", _DRIVER, _CARDS)
+DEVICE_LOST = row("device-lost", "The graphics driver was reset",
+    "The graphics driver was reset while Blender drew, so the frame was discarded.",
+    "Restart {machines} and update the graphics driver, or simplify the scene.", _CARDS)
 USED_CARD = row("used-card", "The graphics card may have failed",
     "Cycles used the graphics card with {type}.", _DRIVER, _CARDS)
 TIME_LIMIT = row("time-limit", "It took longer than the limit",

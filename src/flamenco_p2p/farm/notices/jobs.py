@@ -82,6 +82,11 @@ EARLIER_RESULTS = row(
 )
 WARNINGS = row("warnings", "Submitted with {warnings}")
 HOLDS = row("holds", "Held frames are rendered once", section="holds")
+KEPT_SCENE = row(
+    "kept-scene", "Cycles keeps the scene, and saves {seconds} s a frame",
+    "Cycles has kept the prepared scene for {frames}, which saves about {seconds} s a frame.",
+    section="rendering#cycles-keeps-the-scene",
+)  # fmt: skip
 SPEED_UP = row("speed-up", "Faster with {setting}", section=_FASTER)
 KEPT = row("kept", "{frames} kept from {source}", "It has kept {frames} {why}: {versions}.{check}")
 FINISHED_AGAIN = row(

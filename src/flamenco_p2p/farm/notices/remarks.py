@@ -36,6 +36,11 @@ REPLACED = row("replaced", "A frame looked wrong, and was replaced",
 KEPT_DIFFERS = row("kept-differs", "All frames are rendered, as a check found a difference",
     "A frame that seemed unchanged has another picture, so every frame is rendered.{overlooked}",
     section="changed-frames#the-check")
+SCENE_DIFFERS = row("scene-differs", "All frames are rendered, as a check found a difference",
+    "A frame had another picture when Cycles kept the scene. So such frames are rendered again, "
+    "and the scene is now prepared for each frame.", section="rendering#cycles-keeps-the-scene")
+FAILED_CHECKS = frozenset({KEPT_DIFFERS, SCENE_DIFFERS})
+"""After one of these, a job takes no shortcuts."""
 SIMULATION_MAY_DIFFER = row("simulation-may-differ", "A simulation may jump between frames",
     "A machine could not repeat an unbaked simulation exactly, so it may jump between frames. "
     "Bake it, and render again.", section="rendering#frames-that-depend-on-earlier-ones")
@@ -61,6 +66,9 @@ VIDEO_GAPS = row("video-gaps", "The video lacks frames", "The video lacks {frame
 ON_PROCESSOR = row("on-processor", "Rendered without a graphics card",
     "The processor rendered this, as there was no suitable graphics card.",
     section="rendering#graphics-cards")
+SHADOWS_MISSING = row("shadows-missing", "Shadows may be missing",
+    "EEVEE's shadow buffer was full, so shadows may be missing or flicker. Raise “Shadow Pool” in "
+    "Render Properties > Performance > Memory, and render again.", section=_REPORTS)
 NO_DEVICE_TYPE = row("no-device-type", "Blender lacks the job type's device",
     "The job type asks for {what}, which this Blender does not have.")
 COLOURS = row("colours", "Colours may differ",

@@ -156,6 +156,11 @@ FORMER_ENGINE = _lasts("engine", "former-engine", "EEVEE replaces a former rende
     "The scene “{scene}” is set to “{engine}”, an add-on from before Blender 2.80. "
     "Without it, Blender renders it with EEVEE.",
     "If it should look different, choose another engine in Blender.")
+OPTIX_DENOISER = _informs("denoiser", "optix-denoiser", "The OptiX denoiser needs NVIDIA cards",
+    "The scene “{scene}” is set to the OptiX denoiser, so only machines with a card from NVIDIA "
+    "render it.",
+    "OpenImageDenoise works on all machines. Choose it in Render Properties > Sampling > Render > "
+    "Denoise, or submit with `--override cycles.denoiser=OPENIMAGEDENOISE`.")
 UNBAKED = _lasts("unbaked", "unbaked", "A simulation is not baked",
     "A simulation of the {used_by} is not baked: each machine evaluates all earlier frames, "
     "but the result may not be what the viewport shows. It may stand still, or be missing.", _BAKE)

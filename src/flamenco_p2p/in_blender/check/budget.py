@@ -9,7 +9,7 @@ from __future__ import annotations
 SHARE = 0.05  # of the time that reuse saves
 SHARE_OF_MINIATURES = SHARE / 2
 
-_FRAMES_PER_CHECK = round(1 / SHARE)
+FRAMES_PER_CHECK = round(1 / SHARE)
 
 
 def time_for_miniatures_s(reused: int, frame_s: float) -> float:
@@ -23,4 +23,4 @@ def most_checks(reused: int, spent_share: float = 0.0) -> int:
 
 def count_samples(reused: int) -> int:
     """Return how many frames are checked without any doubt: one more with each doubling."""
-    return max(1, (reused // _FRAMES_PER_CHECK).bit_length())
+    return max(1, (reused // FRAMES_PER_CHECK).bit_length())

@@ -13,12 +13,12 @@ from typing import Any
 
 import bpy
 
-from ..console import print_lines
+from ..console import end_answer, print_lines
 from ..handlers import forgets_frames
 from ..protocol import lines
 from ..scene import compositor, grease_pencil
 from ..scene.sequencer import all_strips
-from ..tables.engines import DRAWING_ENGINES
+from ..tables.engines import DRAWING_ENGINES, OPTIX_DENOISER_NUMBER
 from .device_list import card_name, cards_of_type, cycles_preferences, has_drawn_on_card
 
 _FIRST_WITH_OSL_ON_OPTIX = (3, 5)
@@ -37,24 +37,25 @@ def use_best_device(
     `processor_denoises` is "", the processor denoises, whatever the scene says.
     """
     is_chosen = "--cycles-device" in sys.argv
+    has_drawn = False
 
     @forgets_frames
     def choose(scene: Any, *_: Any) -> None:
-        nonlocal is_chosen
+        nonlocal is_chosen, has_drawn
+        if not has_drawn and any(map(_draws_besides, _rendered_scenes(scene))):
+            has_drawn = True
+            print_lines(lines.DRAWS)
         _choose_denoiser(scene, may_use_card=not processor_denoises)
         with_osl = list(filter(_uses_osl, _rendered_scenes(scene)))
         if with_osl and not bpy.app.build_options.cycles_osl:
             print_lines(lines.WITHOUT_OSL)
-        if is_chosen or not any(map(wants_card, _rendered_scenes(scene))):
-            return
-        needs_osl = any(map(wants_card, with_osl))
-        kinds = [kind for kind in types.split(",") if kind and (not needs_osl or _runs_osl(kind))]
-        for kind in kinds:
-            if used := _enable_cards(kind, names.splitlines(), number):
-                is_chosen = True
-                print_lines(f"{lines.RENDERS_WITH}{kind}: {', '.join(used)}")
-                return
-        _fall_back_to_processor(is_allowed=bool(processor_allowed), needs_osl=needs_osl)
+        is_chosen = is_chosen or _choose_cards(
+            list(_rendered_scenes(scene)),
+            types,
+            names,
+            number,
+            may_use_processor=bool(processor_allowed),
+        )
 
     # Until a render begins, scripts and arguments may still change the scene and its device.
     handlers = bpy.app.handlers.render_init
@@ -63,6 +64,27 @@ def use_best_device(
             handlers.remove(handler)  # an earlier job in the same Blender has added it
     vars(choose)["chooses_device"] = True  # jobtypes/run_script.js looks for this attribute
     handlers.append(bpy.app.handlers.persistent(choose))
+
+
+def _choose_cards(
+    scenes: list[Any], types: str, names: str, number: str, *, may_use_processor: bool
+) -> bool:
+    """Enable the cards that some scenes need; return whether there are any."""
+    on_card = list(filter(wants_card, scenes))
+    needs_optix, needs_osl = any(map(denoises_with_optix, scenes)), any(map(_uses_osl, on_card))
+    if not (on_card or needs_optix):
+        return False
+    for kind in filter(None, types.split(",")):
+        fits = (kind == "OPTIX" or not needs_optix) and (not needs_osl or _runs_osl(kind))
+        if fits and (used := _enable_cards(kind, names.splitlines(), number)):
+            if on_card:
+                print_lines(f"{lines.RENDERS_WITH}{kind}: {', '.join(used)}")
+            return True
+    if needs_optix:  # Cycles would take another denoiser without a word, and the shot would flicker
+        end_answer(lines.NO_OPTIX)
+        os._exit(1)
+    _fall_back_to_processor(is_allowed=may_use_processor, needs_osl=needs_osl)
+    return False
 
 
 def _fall_back_to_processor(*, is_allowed: bool, needs_osl: bool) -> None:
@@ -89,6 +111,18 @@ def _choose_denoiser(scene: Any, *, may_use_card: bool) -> None:
 def wants_card(scene: Any) -> bool:
     cycles = getattr(scene, "cycles", None)
     return scene.render.engine == "CYCLES" and getattr(cycles, "device", "CPU") == "GPU"
+
+
+def denoises_with_optix(scene: Any) -> bool:
+    """Return whether a scene is set to the denoiser that only runs on a card with OptiX."""
+    cycles = getattr(scene, "cycles", None) if scene.render.engine == "CYCLES" else None
+    if (
+        cycles is None
+        or not cycles.use_denoising
+        or cycles.get("denoiser") != OPTIX_DENOISER_NUMBER
+    ):
+        return False
+    return any(layer.use and layer.cycles.use_denoising for layer in scene.view_layers)
 
 
 def _runs_osl(kind: str) -> bool:
@@ -156,13 +190,15 @@ def uses_card(scene: Any) -> bool:
 
 
 def is_assisted_by_card(scene: Any) -> bool:
-    """Return whether a card has composited or drawn for a frame that the processor has rendered.
+    """Return whether a card has composited, drawn or denoised for a frame of the processor.
 
     A machine without a card does that in software, which is only known after a render.
     """
-    if count_cards(scene) or not any(map(_draws_besides, _rendered_scenes(scene))):
+    if count_cards(scene):
         return False
-    return has_drawn_on_card()
+    scenes = list(_rendered_scenes(scene))
+    has_drawn = any(map(_draws_besides, scenes)) and has_drawn_on_card()
+    return has_drawn or any(map(denoises_with_optix, scenes))
 
 
 def _draws_besides(scene: Any) -> bool:

@@ -22,7 +22,7 @@ def list_devices(types: str, features: str) -> None:
     Each of the three is a `DeviceFacts`. The card `types` and the `features` are separated by
     commas. Drawing comes last, because Blender aborts where that is impossible.
     """
-    _print_answer({"missing_features": _missing_features(features.split(","))})
+    print_answer({"missing_features": _missing_features(features.split(","))})
     cards: list[Card] = []
     outdated: dict[str, str] = {}
     for kind in filter(None, types.split(",")):
@@ -31,11 +31,11 @@ def list_devices(types: str, features: str) -> None:
         ]
         if names := [card_name(card) for card in cards_of_type(kind, usable=False)]:
             outdated |= dict.fromkeys(names, _needed_driver(kind))
-    _print_answer({"cards": cards, "outdated": outdated})
-    _print_answer({"eevee": _drawing_device()})
+    print_answer({"cards": cards, "outdated": outdated})
+    print_answer({"eevee": _drawing_device()})
 
 
-def _print_answer(answer: DeviceFacts) -> None:
+def print_answer(answer: DeviceFacts) -> None:
     print_lines(f"{lines.DEVICES}{json.dumps(answer)}")
 
 
@@ -133,5 +133,9 @@ def _named_drawer() -> Drawer:
     """Return what has drawn, by its name. Blender must have drawn before."""
     import gpu
 
-    renderer = gpu.platform.renderer_get().lower()  # older Blenders do not tell the device's type
-    return "cpu" if any(name in renderer for name in _SOFTWARE_RENDERERS) else "gpu"
+    return "cpu" if is_software(gpu.platform.renderer_get()) else "gpu"
+
+
+def is_software(renderer: str) -> bool:
+    """Judge by the name, as older Blenders do not tell the type of a device."""
+    return any(name in renderer.lower() for name in _SOFTWARE_RENDERERS)

@@ -22,7 +22,7 @@ from .equal_frames import EqualFrames
 from .hold_check import HoldCheck
 from .kept_frame import KeptFrame, is_retouched
 from .kept_pictures import KeptPictures
-from .key_search import KeySearch, keeps_data
+from .key_search import KeySearch
 
 _MOST_NAMED = 4
 
@@ -54,11 +54,12 @@ class HeldFrames:
     def wants_miniatures(self, frame: int) -> bool:
         """Return whether a frame could be copied, and the time that this saves pays for them."""
         kept = self._source_of(frame)
-        if kept is None or not self._check.may_afford_miniatures(frame, kept.seconds):
+        if kept is None or self._search is None or self._search.keeps_data:
+            return False
+        if not self._check.may_afford_miniatures(frame, kept.seconds):
             return False
         ahead = len(self._next_copies(frame))
-        has_time = self._check.time_for_miniatures_s(ahead, kept.seconds) > 0
-        return has_time and not keeps_data(self._scene)
+        return self._check.time_for_miniatures_s(ahead, kept.seconds) > 0
 
     def compare_miniatures(self, frame: int) -> None:
         """Check the next held frames by their miniatures, outside any render call."""

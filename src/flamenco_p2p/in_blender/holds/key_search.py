@@ -39,19 +39,20 @@ class KeySearch:
         self._animated = animated
         self._costs = costs
         self._resting_frame = first_resting_frame(equal.frames)
-        if self._resting_frame is None and keeps_data(scene):
+        self.keeps_data = _keeps_data(scene)  # by the artist's choice; the farm's own gives way
+        if self._resting_frame is None and self.keeps_data:
             print_lines(f"{lines.NO_HOLDS}{_NOTHING_RESTS}")
 
     def is_due(self, frame: int) -> bool:
         """Return whether a pass should follow a rendered frame."""
-        if keeps_data(self._scene):
+        if self.keeps_data:
             return False
         return self._next_pass(frame, interrupts=True) is not None
 
     @property
     def is_due_at_start(self) -> bool:
         """Whether `run_at_start` should come before the first frame of the open file."""
-        return self._resting_frame is not None and keeps_data(self._scene)
+        return self._resting_frame is not None and self.keeps_data
 
     def run_at_start(self, frame: int, most_s: float) -> None:
         """Look for a hold where keyframes rest, and go on if there is one. Raises `NoKeys`."""
@@ -102,7 +103,7 @@ class KeySearch:
         return list(dict.fromkeys([frames[0], *likely]))[:most]
 
 
-def keeps_data(scene: Any) -> bool:
+def _keeps_data(scene: Any) -> bool:
     """Return whether Cycles keeps what it has prepared for a frame, in any scene of the picture."""
     renders = (one.render for one in compositor.composed_scenes(scene))
     return any(render.engine == "CYCLES" and render.use_persistent_data for render in renders)

@@ -29,14 +29,26 @@ def check_persistent_data(scene: Any, survey: Survey) -> None:
 
 def _kept_part(block: Any) -> str:
     """Name the part of a shader that Cycles does not renew for each frame; "" if there is none."""
-    nodes = used_nodes(block.node_tree)
-    if _has_output(nodes, "Displacement") and _moves_vertices(block):
+    if displaces(block):
         return "the displacement"
-    if any(map(_shows_first_image, nodes)):
+    if any(map(_shows_first_image, used_nodes(block.node_tree))):
         return "the moving image without Auto Refresh"
-    # Cycles measures once where a volume is dense, and where the world is bright.
-    if any(map(_reads_camera, nodes)):
-        if _has_output(nodes, "Volume"):
+    return part_that_follows_camera(block)
+
+
+def displaces(block: Any) -> bool:
+    """Return whether a material has true displacement, which Cycles applies to a mesh only once."""
+    return _has_output(used_nodes(block.node_tree), "Displacement") and _moves_vertices(block)
+
+
+def has_volume(block: Any) -> bool:
+    return _has_output(used_nodes(block.node_tree), "Volume")
+
+
+def part_that_follows_camera(block: Any) -> str:
+    """Name what Cycles measures only once: where a volume is dense, or the world is bright."""
+    if any(map(reads_camera, used_nodes(block.node_tree))):
+        if has_volume(block):
             return "the volume"
         if isinstance(block, bpy.types.World) and block.cycles.sampling_method != "NONE":
             return "the light"
@@ -61,7 +73,7 @@ def _shows_first_image(node: Any) -> bool:
     return not node.image_user.use_auto_refresh
 
 
-def _reads_camera(node: Any) -> bool:
+def reads_camera(node: Any) -> bool:
     if node.bl_idname == "ShaderNodeTexCoord":
         return bool(node.outputs["Camera"].is_linked or node.outputs["Window"].is_linked)
     if node.bl_idname == "ShaderNodeVectorTransform":

@@ -15,6 +15,15 @@ class Card(TypedDict):
     id: str
 
 
+class VulkanCard(TypedDict):
+    """A device that draws. `id`: for `--gpu-device`. `is_preferred`: the preferences name it."""
+
+    id: str
+    name: str
+    is_software: bool
+    is_preferred: bool
+
+
 class DeviceFacts(TypedDict, total=False):
     """A part of the answer. Each part is printed at once, as a driver may crash Blender."""
 
@@ -22,3 +31,6 @@ class DeviceFacts(TypedDict, total=False):
     cards: list[Card]
     outdated: dict[str, str]  # by the name of a card: which driver it needs, if known
     eevee: Drawer
+    backend: str  # of the preferences, as for `--gpu-backend`
+    preferences: str  # the path of their file
+    vulkan_cards: list[VulkanCard]

@@ -35,6 +35,13 @@ class HoldRequest(TypedDict):
     is_checked: bool
 
 
+class SceneRequest(TypedDict):
+    """The permission to keep the scene, which the worker passes on from a `SceneOrder`."""
+
+    round: str
+    frames_ahead: int
+
+
 class ImageRequest(TypedDict):
     """The part of a shared image to render, which the worker passes on from an `ImagePart`."""
 
@@ -64,6 +71,7 @@ class RenderRequest(TypedDict):
     node_folders: str
     output_rules: str
     holds: HoldRequest | None
+    kept_scene: SceneRequest | None
     raw_passes: PassRequest | None
     image: ImageRequest | None
 
@@ -113,6 +121,9 @@ class RenderAnswer(NamedTuple):
     card_assists: bool = False  # the processor renders, and a card composites or draws
     frame_s: float = 0.0  # a steady frame, or an estimate of it
     costs: CostFacts | None = None
+    keeps_scene: bool = False  # by the farm's choice
+    is_steady: bool = True  # no scene was prepared to be kept, or for its check
+    waiting_share: float = 0.0  # of a frame of Cycles, for preparing and saving
 
 
 class HoldFinding(IntEnum):
@@ -133,6 +144,13 @@ class HoldFacts(TypedDict, total=False):
     found: int
     spans: Sequence[tuple[int, int]]
     repeats: Sequence[tuple[int, int]]
+
+
+class SceneFacts(TypedDict, total=False):
+    """A frame for which the scene is kept, which the worker adds up to a `SceneReport`."""
+
+    frames: int
+    saved_s: float
 
 
 class CheckFailure(TypedDict):

@@ -22,6 +22,9 @@ DENOISED = "Denoised by the processor in at most "
 PREVIEW = "Preview: "
 EMPTY_SLICES = "The slices stay empty: "
 NO_HOLDS = "Every frame is rendered, even if it is held: "
+KEEPS_SCENE = "Cycles keeps the scene from frame to frame."
+SCENE_NOT_KEPT = "Cycles prepares the scene for each frame, as "
+SCENE_DIFFERS = "The kept scene had another picture in frame "
 GIVES_UP = "Error: Blender ends, as "
 KEYS_BEGIN = "The keys of frames are being made."
 KEYS_END = "The keys of frames are made."
@@ -30,6 +33,7 @@ KEYS_END = "The keys of frames are made."
 FRAME_FINISHED = "This frame of the batch is finished: "  # the paths of its files
 RANGE_PICTURE = "Picture of a range: "  # its path, and `frames.RangeFacts`
 HOLDS = "Holds: "  # `frames.HoldFacts`
+KEPT_SCENE = "Kept scene: "  # `frames.SceneFacts`
 CHECK_FAILED = "A check has found a difference: "  # `frames.CheckFailure`
 FRAME_KEY = "Key of a frame: "  # the frame, its `keys.KeySet`, and their maker
 RAW_PASSES = "Raw passes: "  # `raw_passes.PassFacts`
@@ -48,6 +52,8 @@ DENOISES_ON_CARD = "Cycles denoises with the graphics card"
 ON_PROCESSOR = "No graphics card for Cycles: the processor renders"
 NO_CARD = "Error: No graphics card for Cycles"
 NO_OSL_CARD = "Error: No graphics card for OSL"
+NO_OPTIX = "Error: No graphics card for the OptiX denoiser"
+DRAWS = "Blender draws for this scene, with OpenGL, Vulkan or Metal"
 WITHOUT_OSL = "This Blender was built without OSL"
 
 # Warnings about files. The stored tasks of jobtypes/run_script.js print some of them, too.

@@ -49,6 +49,7 @@ _IGNORED_WITH_VALUE = {
     "--log-file",
     "-setaudio",
     "--gpu-backend",
+    "--gpu-device",
     "--debug-value",
     "--verbose",
     "--app-template",

@@ -21,6 +21,7 @@ from ..scene.motion_times import shows_motion
 from ..scene.simulations import simulates, unbaked_simulations
 from ..scripts.script_memory import drivers_remember, handlers_after_frame, handlers_remember
 from ..tables.engines import DRAWING_ENGINES
+from ..temporary_changes import changed
 from .earlier_frames import (
     goes_on_from_frame_to_frame,
     play,
@@ -60,6 +61,8 @@ class FrameSequence:
         self._is_in_row = True  # all frames so far have followed each other from the start
         self._played_to: int | None = None  # simulations have stored the frames up to this one
         self._fast_forwards = False  # simulations live in the open animation, and end with it
+        self._kept_scene: ExitStack | None = None
+        self.kept_scenes = 0  # how often Cycles has begun to keep one
         if self._simulates:  # the simulation in the file may be out of date in a later frame
             scene.frame_current = scene.frame_start
         if self._simulates and not files_may_change:
@@ -100,7 +103,28 @@ class FrameSequence:
     async def interrupt(self) -> None:
         """End the open animation for another engine, with which Cycles loses Persistent Data."""
         await self.close()
+        await self.let_scene_go()
         self._begins_anew = True
+
+    @property
+    def keeps_scene(self) -> bool:
+        """Whether Persistent Data is on by the farm's choice; see `kept_scene`."""
+        return self._kept_scene is not None
+
+    async def keep_scene(self) -> None:
+        """Let Cycles keep the scene that it prepares next. Only a new call reads that setting."""
+        await self.close()
+        self._kept_scene = ExitStack()
+        self._kept_scene.enter_context(changed(self._scene.render, use_persistent_data=True))
+        self.kept_scenes += 1
+        self._costs.begin_request()  # the frames before say nothing about the next ones
+
+    async def let_scene_go(self) -> None:
+        """Give the scene the artist's setting again, with which Cycles frees what it has kept."""
+        if self._kept_scene is not None:
+            await self.close()
+            self._kept_scene.close()
+            self._kept_scene, self._costs.kept_scene_s = None, 0.0
 
     async def render(self, frame: int, *, stays_open: bool) -> bool:
         """Render a frame of the animation; return whether it was saved."""

@@ -25,7 +25,7 @@ from ..outputs.staged_paths import stage_outputs
 from ..pictures import previews
 from ..pictures.previews import save_preview
 from ..protocol import lines
-from ..protocol.frames import HoldRequest, ImageRequest, RenderRequest
+from ..protocol.frames import HoldRequest, ImageRequest, RenderRequest, SceneRequest
 from ..protocol.shared_files import FileVersion
 from ..ranges.range_rendering import ImageSession
 from ..scene import viewport
@@ -39,10 +39,11 @@ from .missing_images import reporting_sequence_gaps
 from .render_calls import skips_existing
 from .set_timer import timing_set
 from .shared_files import FileStates, files_on_disk, opened_files
-from .timing import timing_denoising, timing_preparation
+from .timing import timing_cycles, timing_denoising
 
 if TYPE_CHECKING:
     from ..holds.held_frames import HeldFrames
+    from ..kept_scene.keeper import SceneKeeper
     from ..raw_passes.frame_passes import FramePasses
 
 _PROGRESS_EVERY_S = 1.0
@@ -63,6 +64,8 @@ class RenderSession:
         self._image: ImageSession | None = None
         self._holds: HeldFrames | None = None
         self._passes: FramePasses | None = None
+        self._keeper: SceneKeeper | None = None
+        self.is_steady = True  # the last request has prepared no scene that is kept
 
     @property
     def leaves_nothing(self) -> bool:
@@ -73,10 +76,15 @@ class RenderSession:
     def needs_earlier_frames(self) -> bool:
         return self._sequence is not None and self._sequence.needs_earlier_frames
 
+    @property
+    def keeps_scene(self) -> bool:
+        return self._sequence is not None and self._sequence.keeps_scene
+
     async def end_animation(self) -> None:
         """Return from the call that renders frames, so that Blender can do something else."""
         if self._sequence is not None:
             await self._sequence.close()
+            await self._sequence.let_scene_go()
 
     async def close(self) -> None:
         """End the session's animation, and drop its handlers, its held frames and its image."""
@@ -116,11 +124,15 @@ class RenderSession:
         finishes_again = await self._begin_passes(scene, sequence, request)
         # Where frames depend on others, one of them tells too little about Persistent Data.
         is_timed = batch is None and not (sequence.needs_earlier_frames or finishes_again)
-        timing = timing_preparation(scene, is_wanted=is_timed)
-        holds = self._holds_for(scene, sequence, request["holds"])
+        timing = timing_cycles(scene, self.costs, is_reported=is_timed)
+        holds = await self._holds_for(scene, sequence, request["holds"])
+        await self._follow_scene_order(scene, sequence, request["kept_scene"])
         denoising = timing_denoising(scene, is_wanted=is_timed)
-        with batch or timing, denoising, reporting_sequence_gaps(scene):
-            return await self._render_frames(scene, sequence, request, batch, holds)
+        kept_scenes = sequence.kept_scenes
+        with batch or nullcontext(), timing, denoising, reporting_sequence_gaps(scene):
+            rendered = await self._render_frames(scene, sequence, request, batch, holds)
+        self.is_steady = sequence.kept_scenes == kept_scenes
+        return rendered
 
     async def _open_file(self, request: RenderRequest) -> FrameSequence:
         """Return the frames that a request continues, after opening the file if that is needed."""
@@ -137,19 +149,20 @@ class RenderSession:
             is_stale = self._files != files or watched_files().reads.have_changed(request["output"])
             if not is_stale and sequence.can_continue(request["frames"][0]):
                 return sequence
-            await sequence.close()
+            await self.end_animation()
             self._forget_passes()
             stage_outputs("")
             _open_again(request["arguments"])
         self._files = files
         render_outputs.forget_file()
         self._forget_holds()
+        self._keeper = None
         may_change = request["files_may_change"]
         self._opened = opened_files(request["file"]) if may_change else []
         self._sequence = FrameSequence(bpy.context.scene, self.costs, files_may_change=may_change)
         return self._sequence
 
-    def _holds_for(
+    async def _holds_for(
         self, scene: Any, sequence: FrameSequence, order: HoldRequest | None
     ) -> HeldFrames | None:
         """Return the held frames that a request may copy. Each round begins with none."""
@@ -159,6 +172,7 @@ class RenderSession:
             from ..holds.held_frames import HeldFrames  # a single frame should not wait for it
 
             self._forget_holds()
+            await sequence.let_scene_go()  # holds must see the artist's own setting
             self._holds = HeldFrames(order, scene, self.costs)
         if sequence.needs_earlier_frames:
             self._holds.give_up("a simulation or a script may depend on earlier frames")
@@ -169,6 +183,21 @@ class RenderSession:
         if self._holds is not None:
             self._holds.close()
         self._holds = None
+
+    async def _follow_scene_order(
+        self, scene: Any, sequence: FrameSequence, order: SceneRequest | None
+    ) -> None:
+        """Let the scene go, unless a request allows keeping it for the same round as before."""
+        keeper = self._keeper
+        if order is not None and keeper is not None and keeper.round == order["round"]:
+            keeper.frames_ahead = order["frames_ahead"]
+            return
+        await sequence.let_scene_go()
+        self._keeper = None
+        if order is not None and (scene.render.engine == "CYCLES" or self._passes is not None):
+            from ..kept_scene.keeper import SceneKeeper  # other engines keep their scene anyway
+
+            self._keeper = SceneKeeper(order, scene, sequence, self.costs)
 
     async def _begin_passes(
         self, scene: Any, sequence: FrameSequence, request: RenderRequest
@@ -275,7 +304,8 @@ class RenderSession:
             changes_passes = passes is not None and passes.may_interrupt(
                 frame, request["raw_passes"]
             )
-            interrupts = changes_passes or not is_ready
+            changes_scene = self._keeper is not None and self._keeper.may_interrupt
+            interrupts = changes_passes or changes_scene or not is_ready
         return interrupts * self.costs.interruption_s
 
     async def _render_frame(
@@ -292,7 +322,8 @@ class RenderSession:
         costs = self.costs
         is_steady = sequence.is_ready_for(frame) if stays_open else sequence.has_begun
         is_timed = not (sequence.needs_earlier_frames or is_reused)
-        with timing_set(scene, costs) if is_timed else nullcontext():
+        timing = timing_set(scene, costs) if is_timed else nullcontext()
+        with timing, self._keeper.rendering() if self._keeper else nullcontext():
             if not await sequence.render(frame, stays_open=stays_open):
                 return False
         if not is_reused:
@@ -327,6 +358,10 @@ class RenderSession:
             return True
         if holds is not None and holds.needs_keys_at_start and not sequence.has_begun:
             await self._make_keys(sequence, frame, batch, holds)
+        if self._keeper is not None and self._keeper.may_interrupt:
+            await self._keeper.prepare(frame)
+            if batch is not None:  # the node must know of a kept scene if Blender crashes
+                batch.pass_on()
         return False
 
     async def _offer_for_holds(

@@ -27,28 +27,36 @@ class _Step(NamedTuple):
 
 
 @contextmanager
-def timing_preparation(scene: Any, *, is_wanted: bool) -> Iterator[None]:
-    """Time the frames that are rendered in this context, if Persistent Data could shorten that.
+def timing_cycles(scene: Any, costs: Costs, *, is_reported: bool) -> Iterator[None]:
+    """Time how long Cycles prepares and samples each frame that is rendered in this context.
 
-    Older Blenders give no text to handlers, but print the time of the first sample themselves.
+    `is_reported`: the node learns of the preparation, if Persistent Data could shorten that. Older
+    Blenders give no text to handlers, but print the time of the first sample themselves.
     """
-    if not is_wanted or scene.render.engine != "CYCLES" or scene.render.use_persistent_data:
+    if scene.render.engine != "CYCLES":
         yield
         return
+    is_reported &= not scene.render.use_persistent_data
     began_s: float | None = None
+    sampling_since_s: float | None = None
 
     def begin(*_: Any) -> None:
         nonlocal began_s
-        began_s = time.perf_counter()
+        began_s, costs.sampling_s = time.perf_counter(), 0.0
 
     def on_statistics(text: str | None, *_: Any) -> None:
-        nonlocal began_s
-        if began_s is not None and isinstance(text, str) and "Sample " in text:
-            seconds = time.perf_counter() - began_s
-            began_s = None
-            print_lines(f"{lines.PREPARING}Time:{seconds:.3f} | Sample 0")
+        nonlocal began_s, sampling_since_s
+        now_s = time.perf_counter()
+        if sampling_since_s is not None:
+            costs.sampling_s += now_s - sampling_since_s
+        sampling_since_s = now_s if "Sample " in str(text) else None
+        if began_s is not None and sampling_since_s is not None:
+            costs.before_samples_s, began_s = now_s - began_s, None
+            if is_reported:
+                print_lines(f"{lines.PREPARING}Time:{costs.before_samples_s:.3f} | Sample 0")
 
-    print_lines(f"{lines.PREPARING}each frame anew")
+    if is_reported:
+        print_lines(f"{lines.PREPARING}each frame anew")
     handlers = bpy.app.handlers
     with handling(handlers.render_pre, begin), handling(handlers.render_stats, on_statistics):
         yield

@@ -119,6 +119,7 @@ class JobReports(ManagerPart):
         job, summary = facts.job, facts.summary
         copies = await self._history.copies(job) if job.held_frames else (0, 0.0)
         videos = await self._videos.of_job(job)
+        kept_scene = await self._history.kept_scene(job) if _is_quick_to_read(job) else None
         frames = (one.frame for one in self._running(job.id))
         return structs.replace(
             facts,
@@ -126,6 +127,7 @@ class JobReports(ManagerPart):
             warnings=job.warnings,
             remarks=await self._remarks(job, videos),
             holds=hold_summary(job, *copies, summary.total if summary.noun == "frame" else 0),
+            kept_scene=kept_scene,
             kept=await self._keeping.summary(job),
             finished_again=await self._keeping.count_finished_again(job),
             videos=videos,
@@ -157,8 +159,7 @@ class JobReports(ManagerPart):
         if is_script and job.spec.checkout is not None:
             remarks.append(await self._remark_on_files(job))
         notices = [said(one) for one in remarks if one]
-        # The add-on asks every second.
-        if job.status is JobStatus.COMPLETED or is_script or job.tally.total <= MAX_TASKS_TO_NAME:
+        if is_script or _is_quick_to_read(job):
             noted = await self._history.completion_remarks(job.id)
             named = ((self._worker_name(by) if by else "", one) for by, one in noted)
             notices += (
@@ -411,3 +412,8 @@ class Repairs(ManagerPart):
 def _has_only(group: reports.ErrorGroup, tasks: Set[int]) -> bool:
     described = tasks_to_describe(group)
     return len(described) == group.tasks and tasks >= {*described}
+
+
+def _is_quick_to_read(job: Job) -> bool:
+    """Return whether all attempts of a job may be read; the add-on asks every second."""
+    return job.status is JobStatus.COMPLETED or job.tally.total <= MAX_TASKS_TO_NAME

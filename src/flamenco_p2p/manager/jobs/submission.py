@@ -26,6 +26,7 @@ from flamenco_p2p.farm.jobs import NO_CHANGE, ConditionsChange, Job, JobSpec
 from flamenco_p2p.farm.kept import Keep
 from flamenco_p2p.farm.levels import (
     CHECK_PLANS,
+    DRAWING_CARDS,
     HOLDS,
     LATEST_REQUESTS,
     SETS,
@@ -40,6 +41,7 @@ from flamenco_p2p.manager.jobs.control import JobControl, require_level, require
 from flamenco_p2p.manager.jobs.kept_frames import Keeping
 from flamenco_p2p.manager.queue.condition_changes import ConditionChanges
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING
+from flamenco_p2p.rules.jobs.blender_needs import has_drawing_card
 from flamenco_p2p.rules.jobs.job_sets import stopped_as
 from flamenco_p2p.rules.queue.waiting import combine
 from flamenco_p2p.store.reads.lists import JobQuery
@@ -133,7 +135,7 @@ class JobSubmitter(ManagerPart):
         async with self._compiler.compile(request) as compiled:
             desired = await self._desired_state(submitted)
             spec = structs.replace(_final_spec(submitted, compiled), desired=desired)
-            spec = await self._with_shot(spec)
+            spec = await self._with_drawing_card(await self._with_shot(spec))
             conditions = await self._checked_conditions(submission, compiled)
             begin = jd.BeginJob(job=job, spec=spec, created_ms=created_ms)
             async with self._reserve(job, submitted.settings, spec.settings) as is_free:
@@ -167,6 +169,15 @@ class JobSubmitter(ManagerPart):
             spec = await self._keeping.with_blender_of_passes(spec)
         levels = {"holds": HOLDS, "shared_files": SHARED_FILES, "check_plan": CHECK_PLANS}
         return structs.replace(spec, **{name: UNSET for name in levels if level < levels[name]})
+
+    async def _with_drawing_card(self, spec: JobSpec) -> JobSpec:
+        """Keep a job that draws from machines that would do so in software, if others need not."""
+        is_needed = (
+            spec.device.eevee
+            and has_drawing_card(spec, self._live_state.workers.values())
+            and await self._reads.level() >= DRAWING_CARDS
+        )
+        return structs.replace(spec, device=structs.replace(spec.device, draws_on_card=is_needed))
 
     async def _with_shot(self, spec: JobSpec) -> JobSpec:
         shot = self._live_state.versions.shot_for(spec)

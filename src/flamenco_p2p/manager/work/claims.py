@@ -31,6 +31,7 @@ from flamenco_p2p.farm.events import JobRemoved, TaskChanged, WorkerChanged
 from flamenco_p2p.farm.holds import HoldOrder
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, FrameProgress, Job, PassOrder
+from flamenco_p2p.farm.kept_scenes import SceneOrder
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S
@@ -79,6 +80,7 @@ class Claim(Struct, eq=False):
     is_beside: bool = False  # for another Blender than the worker's first
     hold_order: HoldOrder | UnsetType | None = UNSET  # as the worker has got it
     pass_order: PassOrder | UnsetType | None = UNSET  # likewise
+    scene_order: SceneOrder | UnsetType | None = UNSET  # likewise
 
     # From its confirmation on, as far as this node knows:
     name: str = ""

@@ -46,7 +46,8 @@ class _Measured:
     """A scene, a setting, and the latest `job`. `workers`: those that measured the phase.
 
     `was_idle`: an idle machine has begun a comparison. If that has to give way, a busy one may
-    still compare. `settled`: the places in the job that nobody compares any more.
+    still compare. `settled`: the places in the job that nobody compares any more. `is_automatic`:
+    the farm uses the setting by itself, so it is not offered.
     """
 
     job: Job
@@ -55,10 +56,13 @@ class _Measured:
     workers: set[WorkerId] = field(default_factory=set)
     starting_s: float = 0.0
     was_idle: bool = False
+    is_automatic: bool = False
     settled: set[float] = field(default_factory=set)
 
     def due_place(self, gain: float | None, *, is_idle: bool) -> float | None:
         job, setting = self.job, self.setting
+        if self.is_automatic:
+            return None
         if is_idle:
             is_due = not self.was_idle and rules.is_worth_idle_time(job, setting, self.samples)
         else:
@@ -158,14 +162,23 @@ class Comparisons(ManagerPart):
         if job is None or job.spec.checkout is None:
             return
         for setting in (one for one in rules.SETTINGS.values() if one.phase_s(sample)):
-            scene = rules.scene_key(job, setting)
-            measured = self._measured.setdefault(scene, _Measured(job, setting))
+            measured = self._measured_of(job, setting)
             measured.samples = [*measured.samples, sample][-_SAMPLES:]
             measured.workers.add(worker)
             if times is not None and times.starting:
                 measured.starting_s = times.starting
+
+    def note_kept_scene(self, job_id: JobId) -> None:
+        job = self._live_state.jobs.get(job_id)
+        if job is not None and job.spec.checkout is not None:
+            self._measured_of(job, rules.PERSISTENT_DATA).is_automatic = True
+
+    def _measured_of(self, job: Job, setting: rules.Setting) -> _Measured:
+        scene = rules.scene_key(job, setting)
+        measured = self._measured.setdefault(scene, _Measured(job, setting))
         while len(self._measured) > _MOST_SCENES:
             self._forget(next(iter(self._measured.values())).job.id)
+        return measured
 
     async def check(self, now_ms: int) -> None:
         """End comparisons that hang, or whose workers have left."""

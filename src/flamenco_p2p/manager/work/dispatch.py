@@ -179,6 +179,8 @@ class Dispatch(ManagerPart):
         Raises `Unknown` if there is no such task, `Conflict` if it is not this worker's.
         """
         self._live_state.mark_seen(worker, clock.now_ms())
+        if update.kept_scene or any(one.kept_scene for one in update.batch):
+            self._comparisons.note_kept_scene(task.job)
         if update.preparation is not UNSET:
             self._comparisons.add_sample(worker, task.job, update.preparation, update.times or None)
         find = partial(self._claims.find, worker, task, update.attempt_id)

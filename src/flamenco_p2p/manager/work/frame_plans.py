@@ -9,10 +9,15 @@ from collections import defaultdict
 from dataclasses import dataclass
 from functools import partial
 
+from msgspec import UNSET
+
 from flamenco_p2p import clock
 from flamenco_p2p.farm.completion import TaskTimes
-from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.job_reports import BlenderCosts
+from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.kept_scenes import SceneOrder
+from flamenco_p2p.farm.levels import KEPT_SCENES
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
@@ -20,6 +25,7 @@ from flamenco_p2p.manager.work.claims import Claim, Extra, Range, Stage
 from flamenco_p2p.manager.work.raw_passes import RawPasses
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.workers.availability import CapableWorkers
+from flamenco_p2p.rules.plan.kept_scenes import scene_order
 from flamenco_p2p.rules.plan.runs import Lane
 from flamenco_p2p.wire.tasks import TaskUpdate
 
@@ -44,6 +50,20 @@ class FramePlans(ManagerPart):
         left = [one.position for key, one in lease.batch.items() if key.no not in reported]
         runs.keep(lease.lane, left, now_s)
         return bool(left)
+
+    async def scene_order(self, worker: WorkerId, assignment: Assignment) -> SceneOrder | None:
+        """Return whether Cycles may keep a task's scene. It never does for a second attempt."""
+        queue = self._ready_tasks.queue_of(assignment.task.job)
+        claim = self._claims.last_of(worker, assignment.task)
+        if queue is None or claim is None or isinstance(claim, Extra):
+            return None
+        if claim.scene_order is UNSET:  # a worker begins a reserved task anew if it has changed
+            is_on = self._settings.now.keep_scenes and await self._reads.level() >= KEPT_SCENES
+            is_retry = claim.chosen is None or claim.chosen.again  # the kept scene may be the cause
+            epochs = assignment.epoch, *(one.epoch for one in assignment.batch)
+            order = scene_order(queue.job, epochs, len(queue.frames.by_lane))
+            claim.scene_order = order if is_on and not is_retry else None
+        return claim.scene_order
 
     async def check(self, _now_ms: int) -> None:
         """Let idle workers ask again: a run may have lost its Blender, or that may be slow."""

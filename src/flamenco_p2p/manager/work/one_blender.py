@@ -128,7 +128,9 @@ class OneBlender(ManagerPart):
         waiting = {
             job.id: job.spec.device
             for job in self._live_state.jobs.values()
-            if job.spec.device.gpu and not job.spec.device.cpu_allowed and is_schedulable(job)
+            if job.spec.device.wants_card
+            and not job.spec.device.cpu_allowed
+            and is_schedulable(job)
         }
         unmet = {need for need in set(waiting.values()) if _has_no_card(self._live_state, need)}
         if unmet and await self._reads.level() >= DEVICE_NEEDS:
@@ -140,7 +142,7 @@ class OneBlender(ManagerPart):
 def with_processors(job: Job, live_state: LiveState) -> Job:
     """Return a job as the next round of `allow_processors` leaves it."""
     need = job.spec.device
-    if need.gpu and _has_no_card(live_state, need):
+    if need.wants_card and _has_no_card(live_state, need):
         return job.with_device(structs.replace(need, cpu_allowed=True))
     return job
 
@@ -149,5 +151,5 @@ def _has_no_card(live_state: LiveState, need: DeviceNeed) -> bool:
     """Return whether all machines have told their cards, and none has one for such a scene."""
     blenders = [one for worker in live_state.workers.values() for one in worker.blenders]
     return bool(blenders) and all(
-        one.devices is not UNSET and not one.devices.capable_cards(need) for one in blenders
+        one.devices is not UNSET and one.devices.lacks_card_for(need) for one in blenders
     )

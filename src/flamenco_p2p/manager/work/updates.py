@@ -244,7 +244,11 @@ def completion_of(report: wire.TaskUpdate | wire.BatchResult) -> Completion:
             opened=report.opened,
         )
     return structs.replace(
-        completion, holds=holds, keys=report.keys, raw_passes=report.raw_passes or None
+        completion,
+        holds=holds,
+        keys=report.keys,
+        raw_passes=report.raw_passes or None,
+        kept_scene=report.kept_scene or None,
     )
 
 

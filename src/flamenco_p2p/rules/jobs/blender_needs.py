@@ -6,14 +6,21 @@ branches of history can be joined.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from msgspec import UNSET, structs
 
-from flamenco_p2p.farm.devices import FEATURES, OVERRIDABLE, DeviceNeed, Drawing, RenderDevices
+from flamenco_p2p.farm.devices import (
+    FEATURES,
+    OPTIX_DENOISER,
+    OVERRIDABLE,
+    DeviceNeed,
+    Drawing,
+    RenderDevices,
+)
 from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, JobSpec, overridden_engine
-from flamenco_p2p.farm.workers import InstalledBlender
+from flamenco_p2p.farm.workers import InstalledBlender, Worker
 
 BEST_BLENDER: Final = ("blender", "blender.exe")
 """They stand for the best Blender for the job; a person may choose another program instead."""
@@ -44,6 +51,8 @@ def device_fits(need: DeviceNeed, blender: InstalledBlender) -> bool:
     if need.cpu_allowed and not need.gpu:
         return True
     if need.eevee and devices.eevee is Drawing.IMPOSSIBLE:
+        return False
+    if need.draws_on_card and devices.eevee is Drawing.CPU and not need.cpu_allowed:
         return False
     return not need.gpu or need.cpu_allowed or bool(devices.cards_for(need))
 
@@ -90,12 +99,27 @@ def _need_with_overrides(spec: JobSpec) -> DeviceNeed:
     return structs.replace(need, features=features)
 
 
+def has_drawing_card(spec: JobSpec, workers: Iterable[Worker]) -> bool:
+    """Return whether a machine that suits a job, on or off, is known to draw with a card."""
+    suitable = (
+        one
+        for one in workers
+        if (spec.worker_tag is None or spec.worker_tag in one.tags)
+        and platform_fits(spec.device, one.platform)
+    )
+    blenders = (one for worker in suitable for one in worker.blenders)
+    on_cards = [one for one in blenders if one.devices and one.devices.eevee is Drawing.GPU]
+    return bool(on_cards) and blender_fits(spec, on_cards)
+
+
 def with_overridden_engine(need: DeviceNeed, overrides: Mapping[str, object]) -> DeviceNeed:
     """Return a scene's need with the engine that an override chooses, instead of its own."""
     if not (engine := overridden_engine(overrides)):
         return need
     draws = engine.removeprefix("BLENDER_").startswith(("EEVEE", "WORKBENCH"))
     features = tuple(one for one in need.features if one in FEATURES)
+    if OPTIX_DENOISER in need.features and not draws:
+        features = tuple(sorted((*features, OPTIX_DENOISER)))
     return structs.replace(need, features=features, eevee=draws, gpu=need.gpu and not draws)
 
 
@@ -110,6 +134,7 @@ def join_device_needs(one: DeviceNeed, other: DeviceNeed) -> DeviceNeed:
         features=tuple(sorted({*one.features, *other.features})),
         secondary=tuple(sorted({*one.secondary, *other.secondary})),
         unfit=tuple(sorted({*one.unfit, *other.unfit})),
+        draws_on_card=one.draws_on_card or other.draws_on_card,
     )
 
 

@@ -33,6 +33,7 @@ from flamenco_p2p.farm.job_views import (
 )
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.kept import KeptFrames
+from flamenco_p2p.farm.kept_scenes import SceneReport
 from flamenco_p2p.farm.notices import Notice, said, words
 from flamenco_p2p.farm.notices import jobs as codes
 from flamenco_p2p.farm.notices.errors import SCRIPT, SCRIPT_TO_RUN
@@ -54,6 +55,7 @@ from flamenco_p2p.rules.jobs.repairs import first_sentence
 from flamenco_p2p.rules.jobs.speed_ups import speed_ups
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE
 from flamenco_p2p.rules.jobs.waiting_reasons import PERMANENT_OBSTACLES
+from flamenco_p2p.rules.plan.kept_scenes import kept_scene_notice
 
 MAX_PRIORITY: Final = 100
 _MAY_REPAIR: Final = (*SCHEDULABLE, JobStatus.FAILED)  # a repair would resume the others
@@ -99,6 +101,7 @@ class JobFacts(Struct, frozen=True, kw_only=True):
     warnings: Sequence[Notice] | None = None  # None: only their number is shown
     remarks: Sequence[Notice] = ()
     holds: HoldSummary | None = None
+    kept_scene: SceneReport | None = None
     kept: KeptFrames | None = None
     finished_again: int = 0  # frames that are made from raw passes
     videos: JobVideos = JobVideos()
@@ -284,7 +287,7 @@ def _ways_out(facts: JobFacts, reason: Reason) -> list[Action]:
             actions.append(_for_machines(ActionKind.TAG_MACHINE, "Tag", [first]))
         actions.append(Action(ActionKind.REMOVE_TAG, "Allow all machines"))
     if kept_by(WorkerCode.DEVICE) and not (job.spec.device.cpu_allowed or facts.summary.machines):
-        label = "Render on CPUs" if job.spec.overridden_device.gpu else "Try anyway"
+        label = "Render on CPUs" if job.spec.overridden_device.wants_card else "Try anyway"
         actions.append(Action(ActionKind.ALLOW_CPU, label))
     is_behind = code is Code.BUSY and reason.remedy and job.status is JobStatus.QUEUED
     if is_behind and facts.top_priority < MAX_PRIORITY:
@@ -358,6 +361,8 @@ def _results(facts: JobFacts) -> Iterator[JobNotice]:
         yield shown(notice, Topic.OTHER, Severity.INFO)
     if facts.holds:
         yield shown(said(facts.holds.sentence, codes.HOLDS), Topic.OTHER, Severity.INFO)
+    if facts.kept_scene and facts.kept_scene.frames:
+        yield shown(kept_scene_notice(facts.kept_scene), Topic.OTHER, Severity.INFO)
     if earlier := facts.earlier_results:
         again = Action(ActionKind.RENDER_FRAMES, "Re-render the earlier frames", earlier.frames)
         actions = [again] if earlier.frames and facts.job.status is not JobStatus.CANCELED else []

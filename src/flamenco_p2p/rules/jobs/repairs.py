@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from msgspec import UNSET, structs
 
-from flamenco_p2p.farm.devices import DENOISER
+from flamenco_p2p.farm.devices import DENOISER, OPTIX_DENOISER
 from flamenco_p2p.farm.job_reports import Repair, RepairKind
 from flamenco_p2p.farm.jobs import Job, Overrides
 from flamenco_p2p.farm.notices import Notice, errors, warnings
@@ -28,6 +28,7 @@ _LABELS: Final = {
     RepairKind.CPU: "Render on CPUs",
     RepairKind.DENOISER: "Render without denoising",
     RepairKind.MEMORY: "Render with smaller textures",
+    RepairKind.OTHER_DENOISER: "Use OpenImageDenoise",
     RepairKind.SAMPLES: "Render with half the samples",
 }
 _CYCLES_WANTED_CARD: Final = (
@@ -37,6 +38,7 @@ _CYCLES_WANTED_CARD: Final = (
 _ERRORS: Final = {  # that each may fix, the best first
     RepairKind.CAMERA: (errors.NO_CAMERA,),
     RepairKind.DENOISER: (errors.NO_DENOISER,),
+    RepairKind.OTHER_DENOISER: (errors.NO_OPTIX,),
     RepairKind.CPU: (*_CYCLES_WANTED_CARD, errors.CARD_FAILED),
     RepairKind.MEMORY: MEMORY_ERRORS,
     RepairKind.SAMPLES: (errors.TIME_LIMIT,),
@@ -50,8 +52,14 @@ _SENTENCES: Final = {
     RepairKind.BLENDER: "No available machine has the Blender from which its other frames come.",
     RepairKind.CPU: "The scene is set to GPU Compute, and no available machine has a suitable "
     "graphics card.",
+    RepairKind.OTHER_DENOISER: "The scene is set to the OptiX denoiser, and no available machine "
+    "has a graphics card with OptiX.",
     RepairKind.DENOISER: "The scene is denoised, and no available machine has a Blender that can "
     "do it.",
+}
+_LACKED_DENOISERS: Final = {
+    RepairKind.DENOISER: DENOISER,
+    RepairKind.OTHER_DENOISER: OPTIX_DENOISER,
 }
 _ABSENT: Final = (WorkerStatus.OFFLINE, WorkerStatus.ERROR)
 _END_OF_SENTENCE: Final = re.compile(r"(?<=[.!?])\s+(?=[A-Z“])")
@@ -107,6 +115,8 @@ def overrides_of(kind: RepairKind, job: Job) -> Overrides:
         return next(({"camera": str(one["camera"])} for one in unchosen if "camera" in one), {})
     if kind is RepairKind.DENOISER:
         return {"cycles.use_denoising": False}
+    if kind is RepairKind.OTHER_DENOISER:
+        return {"cycles.denoiser": DENOISER}
     engine = str(job.spec.overrides.get("engine") or job.spec.metadata.get("engine", "")).upper()
     if kind is RepairKind.SAMPLES and _has_scene(job) and "WORKBENCH" not in engine:
         return _half_the_samples(job.spec.overrides)
@@ -139,7 +149,7 @@ def obstacle(job: Job, workers: Collection[Worker]) -> Obstacle | None:
     online = [one for one in workers if one.status not in _ABSENT]
     if any(can_render(job, one) for one in online):
         return None
-    for kind in (RepairKind.BLENDER, RepairKind.CPU, RepairKind.DENOISER):
+    for kind in _SENTENCES:
         changed = _repaired(job, kind, workers)
         if changed != job and any(can_render(changed, one) for one in online):
             return Obstacle(_SENTENCES[kind], Repair(kind=kind, label=_LABELS[kind]))
@@ -150,8 +160,8 @@ def _repaired(job: Job, kind: RepairKind, workers: Collection[Worker]) -> Job:
     device = job.spec.device
     if kind is RepairKind.BLENDER:
         return job.with_choice(None)
-    if kind is RepairKind.DENOISER:
-        features = tuple(one for one in device.features if one != DENOISER)
+    if kind in _LACKED_DENOISERS:
+        features = tuple(one for one in device.features if one != _LACKED_DENOISERS[kind])
         return job.with_device(structs.replace(device, features=features))
     if device.gpu and _has_cards(workers):
         return job.with_device(structs.replace(device, cpu_allowed=True))

@@ -15,7 +15,11 @@ from flamenco_p2p.in_blender.tables.engines import BUILT_IN_ENGINES
 ENGINES: Final = BUILT_IN_ENGINES | {""}  # "": Blender chooses it
 BAKES_FIRST: Final = "bake-then-render"  # the job type; in a step of its own
 
-_SOLVED_BY: Final = {"camera": {"camera", "scene.camera"}, "layers": {"view_layers"}}
+_SOLVED_BY: Final = {
+    "camera": {"camera", "scene.camera"},
+    "layers": {"view_layers"},
+    "denoiser": {"cycles.denoiser", "scene.cycles.denoiser"},
+}
 
 
 class SceneFacts(NamedTuple):
@@ -29,6 +33,7 @@ class SceneFacts(NamedTuple):
     is_before_eevee: bool = False  # its file
     is_reversed: bool = False  # its frame range
     has_empty_region: bool = False
+    has_optix_denoiser: bool = False
     unbaked: int = 0
     has_unbaked_bodies: bool = False
     in_order_because: str = ""
@@ -44,6 +49,7 @@ def scene_warnings(facts: SceneFacts) -> Iterator[Notice]:
         (facts.engine not in ENGINES, Notice(engine, {"engine": facts.engine})),
         (not facts.has_camera, Notice(camera, {"camera": next(iter(facts.cameras), "")})),
         (not facts.has_layer, Notice(warnings.NO_LAYER)),
+        (facts.has_optix_denoiser, Notice(warnings.OPTIX_DENOISER)),
         (facts.has_unbaked_bodies, Notice(warnings.UNBAKED_BODIES)),
         (facts.unbaked, Notice(unbaked, {"count": facts.unbaked})),
         (facts.in_order_because, Notice(warnings.IN_ORDER, {"why": facts.in_order_because})),

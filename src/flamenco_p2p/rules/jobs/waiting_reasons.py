@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 from msgspec import UNSET, Struct, structs
 
 from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.devices import feature_names
+from flamenco_p2p.farm.devices import OPTIX_DENOISER, Drawing, feature_names
 from flamenco_p2p.farm.ids import JobId, TagId, WorkerId
 from flamenco_p2p.farm.job_reports import Code, JobState, Reason, WorkerCode, WorkerEligibility
 from flamenco_p2p.farm.jobs import Job, Task
@@ -510,8 +510,13 @@ def _device_obstacle(job: Job, worker: Worker) -> tuple[WorkerCode, str]:
     if size_mib and not any(memory_fits(need, one) for one in known):
         size = _memory_text(size_mib)
         return WorkerCode.MEMORY, f"The job's frames need more memory than its {size}."
-    if features := lacking_features(job.spec, worker.blenders):
+    features = lacking_features(job.spec, worker.blenders)
+    if OPTIX_DENOISER in features:
+        text = "It has no graphics card for the OptiX denoiser."
+    elif features:
         text = f"Its Blender lacks {feature_names(features)}."
+    elif not need.gpu and any(one.eevee is Drawing.CPU for one in known):
+        text = "It would draw with its processor, which is far slower than a graphics card."
     elif not need.gpu:
         text = next(filter(None, (one.eevee_problem for one in known)), "It cannot draw.")
     elif not (names := dict.fromkeys(card.name for one in known for card in one.cards)):
@@ -618,7 +623,13 @@ def _how_to_get_blender(job: Job) -> str:
 
 def _missing_device(job: Job, suitable: Worker) -> tuple[str, str]:
     need = job.spec.device
-    if features := lacking_features(job.spec, suitable.blenders):
+    features = lacking_features(job.spec, suitable.blenders)
+    if OPTIX_DENOISER in features:
+        return (
+            "The scene is set to the OptiX denoiser, which needs a graphics card from NVIDIA.",
+            "Press “Use OpenImageDenoise”, or start flamenco-p2p on a machine with such a card.",
+        )
+    if features:
         return (
             f"The scene uses {feature_names(features)}, and no machine has a Blender with it.",
             f"Install {_required_blender(job)} from blender.org on a machine, then "
@@ -630,7 +641,7 @@ def _missing_device(job: Job, suitable: Worker) -> tuple[str, str]:
             "machine fits.",
             "Start flamenco-p2p on a machine with that system.",
         )
-    if not need.gpu or need.cpu_allowed:
+    if not need.wants_card or need.cpu_allowed:
         return (
             "No machine that can run it can draw, which EEVEE and Workbench need.",
             "Install a graphics driver on a machine, then restart the machine.",
@@ -638,6 +649,8 @@ def _missing_device(job: Job, suitable: Worker) -> tuple[str, str]:
     if need.larger_than_mib:
         size = _memory_text(need.larger_than_mib)
         sentence = f"The scene needs a graphics card with more than {size}, and no machine has one."
+    elif not need.gpu:
+        sentence = "The scene needs a graphics card to be drawn quickly, and no machine has one."
     else:
         sentence = "The scene is set to GPU Compute, but no machine has a suitable graphics card."
     return (

@@ -102,6 +102,9 @@ class FarmSettings(Struct, frozen=True, kw_only=True):
     raw_passes: bool = _extension(True, "files.raw_passes", _Kind.FLAG,
         "Whether machines keep the raw passes of frames, so that another look needs no render.",
         level=16)
+    keep_scenes: bool = _extension(True, "keep_scenes", _Kind.FLAG,
+        "Whether Cycles keeps a scene from frame to frame (Persistent Data) where that is faster "
+        "and known to give the same pixels.", level=17)
     copy_programs: bool = _extension(True, "copy_programs", _Kind.FLAG,
         "Whether a machine that lacks Blender or FFmpeg copies it from another one.", level=9)
     canary_ms: int = _extension(300_000, "update_trial", _Kind.DURATION,

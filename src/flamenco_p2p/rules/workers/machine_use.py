@@ -73,6 +73,12 @@ class MachineUse:
         return _in_use("in use") if presence.idle_s < away_after_s else Judgement()
 
 
+def is_person_there(presence: Presence, away_after_s: float) -> bool:
+    """Return whether somebody is seen to use a machine, whomever it renders for."""
+    has_input = presence.idle_s is not None and presence.idle_s < away_after_s
+    return has_input or (bool(presence.occupied_by) and presence.idle_s != math.inf)
+
+
 def _in_use(reason: str) -> Judgement:
     return Judgement(takes=Takes.OWN, reason=reason, is_gentle=True)
 

@@ -1,4 +1,4 @@
-"""How the checks of held and kept frames in completed tasks change their job.
+"""How the checks of held frames, kept frames and kept scenes in completed tasks change their job.
 
 Wrong copies are requeued by the decision that reveals them, so no job is ever completed with one.
 """
@@ -8,6 +8,7 @@ from __future__ import annotations
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.holds import HoldFinding
+from flamenco_p2p.farm.levels import KEPT_SCENES
 from flamenco_p2p.rules.frames.holds import first_epoch
 from flamenco_p2p.store.apply import kept, requeueing, tasks
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
@@ -34,9 +35,11 @@ def _requeue_wrong_copies(
     _requeue(work, job, kept.disproved(work, job, decision), why)
     if job.hold_finding is HoldFinding.DIFFERS:
         values = job.id, first_epoch(job.requeued, job.restarted)
-        numbers = tuple(no for (no,) in work.db.execute(tasks.TASKS["may_have_copies"], values))
+        rows = work.db.execute(tasks.TASKS["may_have_shortcuts"], values)
         why = "Rendered again, as a frame that seemed held had another picture"
-        _requeue(work, job, numbers, why)
+        if work.level >= KEPT_SCENES:  # all members must store the same words
+            why = "Rendered again, as a check has found a difference"
+        _requeue(work, job, tuple(no for (no,) in rows), why)
 
 
 def _requeue(work: UnitOfWork, job: JobRow, numbers: tuple[int, ...], why: str) -> None:

@@ -11,7 +11,7 @@ from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import AttemptId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import FIRST_EPOCH
-from flamenco_p2p.farm.notices.remarks import KEPT_DIFFERS
+from flamenco_p2p.farm.notices.remarks import FAILED_CHECKS
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.store.apply import tasks
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
@@ -63,7 +63,7 @@ def disproved(
         return ()
     results = (decision, *(decision.batch if isinstance(decision, jd.CompleteWithResults) else ()))
     completions = [one.completion for one in results if one.completion]
-    differs = any(notice.code == KEPT_DIFFERS for one in completions for notice in one.notices)
+    differs = any(notice.code in FAILED_CHECKS for one in completions for notice in one.notices)
     is_late = job.epoch > FIRST_EPOCH and any(one.finished_again for one in completions)
     rows = work.db.execute(tasks.TASKS["finished_again"], (job.id,)) if differs or is_late else ()
     numbers = (*(no for (no,) in rows), *(_kept_tasks(work, job) if differs else ()))

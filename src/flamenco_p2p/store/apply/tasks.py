@@ -22,6 +22,7 @@ from flamenco_p2p.farm.levels import (
     CAUSES,
     DEVICE_NEEDS,
     FRAME_KEYS,
+    KEPT_SCENES,
     LATEST_REQUESTS,
     MEASURED_ATTEMPTS,
     OUTDATED_BATCHES,
@@ -238,6 +239,8 @@ def _complete_attempt(
         completion = structs.replace(completion, notices=())
     if completion and work.level < FRAME_KEYS:
         completion = structs.replace(completion, keys=(), opened=(), raw_passes=None)
+    if completion and work.level < KEPT_SCENES:
+        completion = structs.replace(completion, kept_scene=None)
     if completion and completion.undivided:
         _note_if_undivided(work, task.job)
         completion = structs.replace(completion, undivided=False)  # older members store none

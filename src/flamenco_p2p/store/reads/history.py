@@ -18,6 +18,7 @@ from flamenco_p2p.farm import job_reports as reports
 from flamenco_p2p.farm.completion import OpenedFile, Read, TaskTimes
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
+from flamenco_p2p.farm.kept_scenes import SceneReport
 from flamenco_p2p.farm.levels import OUTDATED_RESULTS, VERDICTS, VIDEO_INPUTS
 from flamenco_p2p.farm.notices import Notice, causes
 from flamenco_p2p.farm.statuses import JobStatus, TaskState
@@ -106,6 +107,12 @@ class TaskHistory(Reads):
         """Return how many of a job's frames are copies, and the seconds that this has saved."""
         count, saved_s = db.execute(HISTORY["copies"], (job.id,)).fetchone()
         return int(count), saved_s
+
+    @query
+    def kept_scene(self, db: sqlite3.Connection, job: Job) -> SceneReport:
+        """Return the sum of a job's frames that were rendered from a kept scene."""
+        frames, saved_s = db.execute(HISTORY["kept_scene"], (job.id,)).fetchone()
+        return SceneReport(frames=int(frames), saved_s=saved_s)
 
     @query
     def may_have_copies(self, db: sqlite3.Connection, job: Job) -> bool:

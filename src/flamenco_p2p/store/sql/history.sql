@@ -28,6 +28,10 @@ SELECT json_extract(nullif(completion, ''), '$.opened') AS opened, group_concat(
 SELECT total(@copied), total(json_extract(completion, '$.holds.saved_s'))
   FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
  WHERE job_id = ? AND @copied AND @is_counted
+-- name: kept_scene
+SELECT total(@from_kept_scene), total(json_extract(completion, '$.kept_scene.saved_s'))
+  FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
+ WHERE job_id = ? AND @from_kept_scene AND @is_counted
 -- name: kept_frames
 SELECT json_extract(nullif(completion, ''), '$.kept') AS source, group_concat(tasks.frames)
   FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)

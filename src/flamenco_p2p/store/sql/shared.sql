@@ -28,6 +28,8 @@ tasks.task_no, tasks.role, tasks.frames, steps, state, coalesce(completion, ''),
   FROM jobs CROSS JOIN tasks USING (job_id) @join_counted
 -- part: copied
 coalesce(json_extract(nullif(completion, ''), '$.holds.copied'), 0)
+-- part: from_kept_scene
+coalesce(json_extract(nullif(completion, ''), '$.kept_scene.frames'), 0)
 -- part: finished_again
 coalesce(json_extract(nullif(completion, ''), '$.raw_passes.finished_again'), 0)
 -- part: is_kept

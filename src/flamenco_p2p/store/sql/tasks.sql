@@ -19,11 +19,11 @@ SELECT d.before_no, d.task_no, tasks.frames FROM dependencies d
  WHERE d.job_id = ?1 AND d.task_no = (
        SELECT max(task_no) FROM tasks
         WHERE job_id = ?1 AND type = ?2 AND (state = 3 OR ready OR repeats_test))
--- name: may_have_copies
--- An attempt that was not completed may have left copies, which the next one has skipped.
+-- name: may_have_shortcuts
+-- An attempt that was not completed may have left such frames, which the next one has skipped.
 SELECT DISTINCT task_no FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
  WHERE job_id = ?1 AND state = 3
-   AND (@copied OR (outcome <> 'completed' AND epoch <= ?2))
+   AND (@copied OR @from_kept_scene OR (outcome <> 'completed' AND epoch <= ?2))
 -- name: kept
 SELECT task_no FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
  WHERE job_id = ? AND state = 3 AND @is_kept ORDER BY task_no

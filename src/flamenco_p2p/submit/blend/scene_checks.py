@@ -14,9 +14,16 @@ from blender_asset_tracer.blendfile import BlendFileBlock
 from blender_asset_tracer.blendfile.iterators import dynamic_array
 from msgspec import structs
 
-from flamenco_p2p.farm.devices import CYCLES, DENOISER, NO_DEVICE_NEED, OSL, DeviceNeed
+from flamenco_p2p.farm.devices import (
+    CYCLES,
+    DENOISER,
+    NO_DEVICE_NEED,
+    OPTIX_DENOISER,
+    OSL,
+    DeviceNeed,
+)
 from flamenco_p2p.farm.notices import warnings
-from flamenco_p2p.in_blender.tables.engines import DRAWING_ENGINES
+from flamenco_p2p.in_blender.tables.engines import DRAWING_ENGINES, OPTIX_DENOISER_NUMBER
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.rules.jobs.scene_warnings import SceneFacts, scene_warnings
 from flamenco_p2p.submit import problems
@@ -30,6 +37,7 @@ _FORMER_ENGINES: Final = (b"", b"BLENDER_RENDER", b"BLENDER_GAME")
 _EEVEE_VERSION: Final = 280
 _GPU: Final = 1  # as Cycles' add-on numbers its devices
 _OPENIMAGEDENOISE: Final = 4  # and its denoisers
+_DENOISERS: Final = {_OPENIMAGEDENOISE: (DENOISER,), OPTIX_DENOISER_NUMBER: (OPTIX_DENOISER,)}
 _DENOISES_BY_DEFAULT: Final = 300  # version of Blender
 _CAMERA: Final = 11  # type of an object
 _SCENE_STRIP, _SOUND_STRIP = 2, 4
@@ -53,6 +61,7 @@ def scene_problems(blend: Blend, address: int) -> Iterator[Problem]:
         is_before_eevee=blend.version < _EEVEE_VERSION,
         is_reversed=scene.head[(b"r", b"sfra")] > scene.head[(b"r", b"efra")],
         has_empty_region=is_empty and bool(scene.head[(b"r", b"mode")] & _USE_BORDER),
+        has_optix_denoiser=OPTIX_DENOISER in _own_device_need(blend, scene).features,
     )
     for facts in (own, *_view_facts(blend, scene, set())):
         yield from map(problems.problem_of, scene_warnings(facts))
@@ -125,7 +134,8 @@ def _own_device_need(blend: Blend, scene: DataBlock) -> DeviceNeed:
         return DeviceNeed(features=(engine,) if engine else ())
     settings = _cycles_settings(blend, scene.head)
     gpu = settings.get(b"device") == _GPU
-    denoiser = (DENOISER,) if _uses_denoiser(blend, scene, settings) else ()
+    number = settings.get(b"denoiser", _OPENIMAGEDENOISE)
+    denoiser = _DENOISERS.get(number, ()) if _uses_denoiser(blend, scene, settings) else ()
     osl = (OSL,) if gpu and settings.get(b"shading_system") else ()
     return DeviceNeed(gpu=gpu, features=(CYCLES, *denoiser, *osl))
 
@@ -141,7 +151,7 @@ def _uses_denoiser(blend: Blend, scene: DataBlock, settings: Mapping[bytes, int]
     if not settings.get(b"use_denoising", blend.version >= _DENOISES_BY_DEFAULT):
         return False
     layers = blend.pieces_of(scene, b"ViewLayer")
-    return settings.get(b"denoiser", _OPENIMAGEDENOISE) == _OPENIMAGEDENOISE and any(
+    return any(
         layer[b"flag"] & visibility.LAYER_RENDERS
         and _cycles_settings(blend, layer).get(b"use_denoising", 1)
         for layer in layers

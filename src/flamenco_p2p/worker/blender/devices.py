@@ -24,7 +24,9 @@ from flamenco_p2p.data_folder import cache_folder
 from flamenco_p2p.farm.devices import (
     CARD_TYPES,
     FEATURES,
+    NO_DEVICE_NEED,
     OPTIX,
+    OPTIX_DENOISER,
     OSL,
     UNKNOWN_SIZE_MIB,
     DeviceNeed,
@@ -35,13 +37,16 @@ from flamenco_p2p.farm.devices import (
 from flamenco_p2p.farm.notices import Notice, errors
 from flamenco_p2p.in_blender import calls, loader
 from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.in_blender.protocol.devices import Card, DeviceFacts
+from flamenco_p2p.in_blender.protocol.devices import Card, DeviceFacts, VulkanCard
 from flamenco_p2p.in_blender.protocol.lines import DEVICES
 from flamenco_p2p.rules.errors import quote_error
 from flamenco_p2p.system import hardware, resources
+from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.system.hardware import GraphicsDrivers, card_memory_mib, graphics_drivers
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.worker import process
+from flamenco_p2p.worker.blender import drawing
+from flamenco_p2p.worker.blender.drawing import DrawingCard, DrawingSetup
 from flamenco_p2p.worker.programs import (
     BlenderProgram,
     Programs,
@@ -50,11 +55,16 @@ from flamenco_p2p.worker.programs import (
 
 log = logging.getLogger(__name__)
 
-_PROBE: Final = loader.FOLDER / "devices" / "device_list.py"
+_PROBES: Final = [
+    loader.FOLDER / "devices" / name for name in ("device_list.py", "drawing_setup.py")
+]
 _IDLE_LIMIT_S: Final = 15.0
 _ANSWER_LIMIT_S: Final = 120.0
 _NO_DISPLAY: Final = re.compile(
     r"No OpenGL vendor detected|Unable to open a display|epoxy_get_proc"
+)
+_ONE_CARD: Final = (
+    "It uses only one card. To use all, choose Vulkan in Blender's Preferences > System."
 )
 _CLOCK_CHANGES_S: Final = 60.0  # setting the clock shifts the time of the machine's start
 
@@ -92,6 +102,7 @@ async def with_known_devices(programs: Programs) -> Programs:
 
 async def ask_for_devices(programs: Programs) -> Programs:
     """Add the devices of all Blenders, and probe those that are not cached."""
+    programs = await with_drawing_setups(programs)
     drivers = await asyncio.to_thread(graphics_drivers)
     answers = []
     for blender in programs.blenders:  # one after the other: they share the cards
@@ -107,6 +118,28 @@ async def ask_for_devices(programs: Programs) -> Programs:
     return _with_devices(programs, answers)
 
 
+async def with_drawing_setups(programs: Programs) -> Programs:
+    """Add how each Blender draws. It is only asked again once its preferences have changed."""
+    blenders = []
+    for blender in programs.blenders:
+        is_due = blender.may_choose_backend
+        is_due = is_due and not await asyncio.to_thread(_is_current, blender.drawing)
+        setup = await _drawing_setup(blender) if is_due else blender.drawing
+        blenders.append(_with_advice(structs.replace(blender, drawing=setup)))
+    return structs.replace(programs, blenders=tuple(blenders))
+
+
+def _with_advice(blender: BlenderProgram) -> BlenderProgram:
+    """Tell people if Vulkan would let EEVEE use further cards."""
+    devices, setup = blender.devices, blender.drawing
+    if devices is None or setup is None or devices.eevee is not Drawing.GPU:
+        return blender
+    has_choice = blender.version[:2] >= drawing.FIRST_WITH_CARD_CHOICE
+    has_more = len(devices.cards_for(NO_DEVICE_NEED)) > 1 and setup.backend == drawing.OPENGL
+    advice = _ONE_CARD if has_choice and has_more else ""
+    return structs.replace(blender, devices=structs.replace(devices, eevee_problem=advice))
+
+
 def device_choice(
     argv: Sequence[str], programs: Programs, need: DeviceNeed, card: int | None = None
 ) -> tuple[str, ...]:
@@ -115,7 +148,7 @@ def device_choice(
     Blender itself looks for cards if it was not asked yet. `card`: the number of the only one to
     use; None: all.
     """
-    blender = next((one for one in programs.blenders if one.argv == tuple(argv)), None)
+    blender = programs.started_by(argv)
     processor_allowed = "yes" if need.cpu_allowed else ""
     number = () if card is None else (str(card),)
     if need.larger_than_mib >= UNKNOWN_SIZE_MIB:
@@ -161,7 +194,7 @@ def fallback_after_failure(
     if not has_failed or not need.cpu_allowed or (missing is not None and missing.larger_than_mib):
         return None
     processor = structs.replace(need, larger_than_mib=UNKNOWN_SIZE_MIB)
-    return None if need == processor else processor
+    return None if need == processor or OPTIX_DENOISER in need.features else processor
 
 
 def missing_device(
@@ -175,6 +208,8 @@ def missing_device(
         return DeviceNeed(gpu=True)
     if errors.NO_OSL_CARD in codes:
         return DeviceNeed(gpu=True, features=(OSL,))
+    if errors.NO_OPTIX in codes:
+        return DeviceNeed(features=(OPTIX_DENOISER,))
     if errors.NO_DRAWING in codes:
         return DeviceNeed(eevee=True)
     if errors.CARD_TOO_SMALL in codes:
@@ -186,13 +221,64 @@ def missing_device(
 
 def _with_devices(programs: Programs, answers: Sequence[RenderDevices | None]) -> Programs:
     blenders = zip(programs.blenders, answers, strict=True)
-    probed = (structs.replace(one, devices=answer) for one, answer in blenders)
+    probed = (_with_advice(structs.replace(one, devices=answer)) for one, answer in blenders)
     return structs.replace(programs, blenders=tuple(probed))
 
 
 async def _ask(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevices:
     types = ",".join(CARD_TYPES) if drivers.may_render else ""
     call = call_arguments(calls.list_devices, types, ",".join(FEATURES))
+    options = drawing.drawing_arguments(
+        blender.drawing or DrawingSetup(), has_factory_settings=True
+    )
+    facts, lines, status = await _run((*blender.argv, *options, "-b", "--factory-startup", *call))
+    if "cards" in facts and facts.get("eevee", "none") == "none" and drawing.VULKAN in options:
+        opengl = (*blender.argv, drawing.BACKEND_OPTION, drawing.OPENGL)
+        facts, lines, status = await _run((*opengl, "-b", "--factory-startup", *call))
+    return await asyncio.to_thread(_evaluate, facts, lines, status)
+
+
+async def _drawing_setup(blender: BlenderProgram) -> DrawingSetup:
+    """Return a Blender's setup from the cache, or else ask it with its machine's preferences."""
+    try:
+        drivers = await asyncio.to_thread(graphics_drivers)
+        file = (await asyncio.to_thread(_cache_file, blender, drivers)).with_suffix(".drawing")
+    except OSError:  # the Blender is gone
+        return DrawingSetup()
+    known = await asyncio.to_thread(read_json, file, DrawingSetup)
+    if known is not None and await asyncio.to_thread(_is_current, known):
+        return known
+    facts, _, _ = await _run((*blender.argv, "-b", *call_arguments(calls.list_drawing_setup)))
+    setup = await asyncio.to_thread(_evaluate_setup, facts)
+    if setup.preferences:  # else the next start of the node asks again
+        await asyncio.to_thread(_save_in_cache, file, setup)
+    return setup
+
+
+def _evaluate_setup(facts: DeviceFacts) -> DrawingSetup:
+    listed, preferences = facts.get("vulkan_cards", []), facts.get("preferences", "")
+    sizes = zip(listed, _memory_mib(listed), strict=True)
+    cards = [DrawingCard(**card, memory_mib=size) for card, size in sizes]
+    return DrawingSetup(
+        backend=facts.get("backend", ""),
+        cards=drawing.usable_cards(cards),
+        preferences=preferences,
+        preferences_ns=_saved_ns(preferences),
+    )
+
+
+def _is_current(setup: DrawingSetup | None) -> bool:
+    return setup is not None and setup.preferences_ns == _saved_ns(setup.preferences)
+
+
+def _saved_ns(path: str) -> int:
+    with suppress(OSError):
+        return Path(path).stat().st_mtime_ns if path else 0
+    return 0
+
+
+async def _run(argv: Sequence[str]) -> tuple[DeviceFacts, list[str], int | None]:
+    """Return a Blender's answers, its other lines, and its status; None if it has not ended."""
     lines: list[str] = []
     facts: DeviceFacts = {}
 
@@ -205,13 +291,12 @@ async def _ask(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevic
     status: int | None = None
     try:
         async with asyncio.timeout(_ANSWER_LIMIT_S), idle_timeout(_IDLE_LIMIT_S) as watch:
-            argv = (*blender.argv, "-b", "--factory-startup", *call)
             status = await process.run(argv, on_line=on_line, on_start=watch)
     except TimeoutError:
         pass
     except (process.CannotStart, msgspec.DecodeError) as error:
         lines.append(str(error))
-    return await asyncio.to_thread(_evaluate, facts, lines, status)
+    return facts, lines, status
 
 
 def _evaluate(facts: DeviceFacts, lines: Sequence[str], status: int | None) -> RenderDevices:
@@ -245,20 +330,21 @@ def _outdated_text(card: str, needed: str) -> str:
 
 
 def _with_memory(cards: Sequence[Card]) -> tuple[GraphicsCard, ...]:
-    if not cards:
-        return ()
-    known = {card.name: card.memory_bytes for card in hardware.graphics()}
-
-    def memory_mib(card: Card) -> int:
-        if psutil.MACOS:  # the card uses the machine's memory
-            return resources.MEMORY_BYTES >> 20
-        size = known.get(card["name"])
-        return size >> 20 if size else card_memory_mib(card["name"], card["id"])
-
+    sizes = zip(cards, _memory_mib(cards), strict=True)
     return tuple(
-        GraphicsCard(type=card["type"], name=card["name"], memory_mib=memory_mib(card))
-        for card in cards
+        GraphicsCard(type=card["type"], name=card["name"], memory_mib=size) for card, size in sizes
     )
+
+
+def _memory_mib(cards: Sequence[Card | VulkanCard]) -> list[int]:
+    """Return the memory of each graphics card; 0 if it is unknown. Blocks."""
+    if psutil.MACOS:  # the card uses the machine's memory
+        return [resources.MEMORY_BYTES >> 20] * len(cards)
+    known = {card.name: card.memory_bytes for card in hardware.graphics()} if cards else {}
+    return [
+        (known.get(card["name"]) or 0) >> 20 or card_memory_mib(card["name"], card["id"])
+        for card in cards
+    ]
 
 
 def _cache_answer(
@@ -267,14 +353,18 @@ def _cache_answer(
     has_failed = bool(devices.problem or devices.eevee_problem)
     answer = _CachedAnswer(devices, psutil.boot_time() if has_failed else 0.0)
     with suppress(OSError):
-        place = _cache_file(blender, drivers)
-        place.parent.mkdir(parents=True, exist_ok=True)
-        place.write_bytes(msgspec.json.encode(answer))
+        _save_in_cache(_cache_file(blender, drivers), answer)
+
+
+def _save_in_cache(file: Path, answer: _CachedAnswer | DrawingSetup) -> None:
+    with suppress(OSError):
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(msgspec.json.encode(answer))
 
 
 def _cache_file(blender: BlenderProgram, drivers: GraphicsDrivers) -> Path:
     """Versions that probe in another way use another file. Raises `OSError` without the Blender."""
     program = program_identity(blender.argv[0])
-    probe = _PROBE.read_bytes(), tuple(FEATURES)
+    probe = [one.read_bytes() for one in _PROBES], tuple(FEATURES)
     identity = repr((program, blender.version, drivers.identity, probe))
     return cache_folder() / "devices" / hashlib.sha256(identity.encode()).hexdigest()[:32]

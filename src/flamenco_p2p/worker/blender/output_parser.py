@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from flamenco_p2p.farm.devices import DENOISER, FEATURES
+from flamenco_p2p.farm.devices import DENOISER, FEATURES, OPTIX_DENOISER
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.notices import Notice, errors, remarks, said
 from flamenco_p2p.in_blender.protocol import lines
@@ -53,6 +53,7 @@ _PART_OF_TRACEBACK: Final = re.compile(
 _ROUTINE: Final = re.compile(
     f"{lines.FILE_IS_OPEN}|{lines.FILE_OPENS_AGAIN}|{lines.FRAME_BEGINS}|{lines.HOLDS}"
     f"|{lines.PREPARING}|{lines.NO_HOLDS}|.*{lines.EVALUATES_END}"
+    f"|{lines.KEEPS_SCENE}|{lines.SCENE_NOT_KEPT}|{lines.DRAWS}"
     r"|Blender \d|Scene switch for render"
 )
 """Beginnings of lines that explain no failure."""
@@ -66,7 +67,7 @@ _DRAWING_LACKS_MEMORY: Final = (
 # These also have other causes, such as a missing texture, or Blender finds a way around them.
 _DRAWING_MAY_LACK_MEMORY: Final = re.compile(
     f"{_DRAWING_LACKS_MEMORY}|"
-    r"GL_OUT_OF_MEMORY|VK_ERROR_(?:OUT_OF_DEVICE_MEMORY|DEVICE_LOST)|could be an out of memory|"
+    r"GL_OUT_OF_MEMORY|VK_ERROR_OUT_OF_DEVICE_MEMORY|could be an out of memory|"
     r"Texture allocation failed|Blender Texture Not Loaded|Failed to create GPU texture|"
     r"Failed to allocate GPU buffers|Error: Could not (?:allocate|create 3D texture)"
 )
@@ -320,6 +321,8 @@ def _cannot_save(match: re.Match[str]) -> Notice:
 
 
 def lacking(feature: str) -> Notice:
+    if feature == OPTIX_DENOISER:
+        return Notice(errors.NO_OPTIX)
     code = errors.NO_DENOISER if feature == DENOISER else errors.NO_FEATURE
     return Notice(code, {"name": FEATURES.get(feature, feature), "feature": feature})
 
@@ -448,6 +451,10 @@ _PATTERNS: Final = (
     ),
     _ends_run(f"^{lines.NO_CARD}", errors.NO_CARD),
     _ends_run(f"^{lines.NO_OSL_CARD}", errors.NO_OSL_CARD),
+    _ends_run(f"^{lines.NO_OPTIX}", errors.NO_OPTIX),
+    # Blender goes on with its dead device, and saves empty or old pictures.
+    _ends_run(r"VK_ERROR_DEVICE_LOST|Vulkan: device lost", errors.DEVICE_LOST),
+    _warning(r"Shadow buffer full", remarks.SHADOWS_MISSING),
     _warning(f"^{lines.ON_PROCESSOR}", remarks.ON_PROCESSOR),
     _fails_task(
         r"Failed to build OptiX acceleration structure|Failed to allocate .* for [BT]LAS|"

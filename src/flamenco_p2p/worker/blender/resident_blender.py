@@ -76,9 +76,9 @@ class ResidentBlender:
         self.used_bytes = 0  # of memory; 0 while it is closed
         self.room_for_more = 0  # how many more Blenders like it fit into the memory
         self.idle_cores = math.inf
-        self.draws = False  # its last frame was one of EEVEE or Workbench
+        self.uses_card = False  # for its last frame
         self.card_assists = False  # a card composited or drew for the processor's last frame
-        self.on_card = 1  # the most Blenders on the card during its frame; see `SharedCard`
+        self.on_card = 1  # the most Blenders while it shared its card; see `SharedCard`
         self.warnings_of_file: list[Notice] = []  # from when it was opened
         self.reads = ObservedReads()  # also those of a Blender that runs in its place
         self._idle: OpenBlender | None = None
@@ -97,6 +97,11 @@ class ResidentBlender:
         """Whether a Blender is open, and past its first frame."""
         blender = self.rendering or self._idle
         return blender is not None and blender.has_rendered
+
+    @property
+    def is_scene_too_large(self) -> bool:
+        """Whether memory has got short while Cycles kept the scene."""
+        return self._memory.is_scene_too_large
 
     def is_open_for(self, setup: Setup) -> bool:
         idle = self._idle
@@ -144,11 +149,11 @@ class ResidentBlender:
             self.rendering = None
         if status is not None:
             return status
-        self._idle, self.cost, self.draws = blender, blender.cost, blender.draws
+        self._idle, self.cost, self.uses_card = blender, blender.cost, blender.uses_card
         self.card_assists, self.record = blender.card_assists, blender.record
         # These outlive the worker's task. The next frame ends the second one, but not the first.
         if self._measuring is None or self._measuring.done():
-            self._measuring = asyncio.create_task(self._measure(blender.pid))  # noqa: TID251
+            self._measuring = asyncio.create_task(self._measure(blender))  # noqa: TID251
         limit_s = IDLE_ON_CARD_LIMIT_S if blender.uses_card else IDLE_LIMIT_S
         closing = self._close_when_due(self._measuring, limit_s)
         self._housekeeping = asyncio.create_task(closing)  # noqa: TID251
@@ -183,10 +188,11 @@ class ResidentBlender:
         self.pid = pid
         self._on_start(pid)
 
-    async def _measure(self, pid: int) -> None:
-        used_bytes, free_share, room = await asyncio.to_thread(_measure_memory, pid)
+    async def _measure(self, blender: OpenBlender) -> None:
+        keeps_scene = blender.keeps_scene
+        used_bytes, free_share, room = await asyncio.to_thread(_measure_memory, blender.pid)
         self.idle_cores = await asyncio.to_thread(self._idle_cores.measure)
-        self._memory.add(used_bytes, free_share)
+        self._memory.add(used_bytes, free_share, keeps_scene=keeps_scene or blender.keeps_scene)
         self.used_bytes, self.room_for_more = used_bytes, room
 
     async def _close_when_due(self, measuring: asyncio.Task[None], limit_s: float) -> None:
@@ -213,7 +219,8 @@ class OpenBlender:
         self.cost: FrameCost | None = None  # of the last frame, except the first: it takes longer
         self.record: BlenderCosts | None = None
         self.can_reopen = False  # opening its file again would leave nothing of its frames
-        self.has_rendered = self.draws = self.card_assists = self.uses_card = False
+        self.has_rendered = self.card_assists = self.uses_card = False
+        self.keeps_scene = False
         self._on_start = on_start
         self._on_end = on_end
         self._process: asyncio.Task[int] | None = None
@@ -291,8 +298,8 @@ class OpenBlender:
             self.cost, self._first_request = None, (took_s, answer.frames)
         self.has_rendered = True
         self.record = None if answer.costs is None else BlenderCosts(**answer.costs)
-        self.can_reopen, self.draws = answer.can_reopen, answer.draws
-        self.card_assists = answer.card_assists
+        self.can_reopen = answer.can_reopen
+        self.card_assists, self.keeps_scene = answer.card_assists, answer.keeps_scene
         # The driver keeps memory for as long as Blender runs.
         self.uses_card |= answer.cards > 0 or answer.card_assists
         self._slowest_s = max(self._slowest_s, took_s)
@@ -369,15 +376,20 @@ class OpenBlender:
 
 
 def _cost_per_frame(answer: RenderAnswer, first_s: float, first_frames: int) -> FrameCost | None:
-    """Return what a frame took, from Blender's answer; None if all frames existed already."""
-    if not (frames := answer.frames):
+    """Return what a frame took, from Blender's answer; None if it says nothing about others."""
+    if not ((frames := answer.frames) and answer.is_steady):
         return None
     seconds = answer.frame_s or answer.seconds / frames
     start_s = max(0.0, first_s - first_frames * seconds)
+    if answer.keeps_scene:  # a new Blender prepares it once more to keep it, and for the check
+        start_s *= 3
     if answer.needs_earlier_frames:  # a new Blender would evaluate all of them
         start_s = math.inf
     processor_s = seconds * answer.processor_s / max(answer.seconds, 1e-6)
-    return FrameCost(seconds, processor_s, answer.cards, answer.draws, start_s, answer.card_assists)
+    return FrameCost(
+        seconds, processor_s, answer.cards, answer.draws, start_s, answer.card_assists,
+        answer.waiting_share,
+    )  # fmt: skip
 
 
 async def _ignore_line(_: str) -> None:

@@ -1,4 +1,4 @@
-"""Let several Blenders draw on one graphics card, and give it to one alone after a failure."""
+"""Let several Blenders work on one graphics card, and give it to one alone after a failure."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ class SharedCard:
     def __init__(self, step_back: Callable[[int], None] = lambda _: None) -> None:
         """`step_back` takes the number of Blenders that were too many."""
         self.step_back = step_back
-        self._blenders: set[ResidentBlender] = set()
+        self._cards: dict[ResidentBlender, int] = {}  # the number of each one's card
         self._at_work: list[ResidentBlender] = []
         self._entrance = asyncio.Lock()
         self._is_free = asyncio.Event()
@@ -23,19 +23,22 @@ class SharedCard:
 
     def users(self) -> list[ResidentBlender]:
         """Return the Blenders that may hold memory of the card."""
-        return [one for one in self._blenders if one.is_open or one in self._at_work]
+        return [one for one in self._cards if one.is_open or one in self._at_work]
 
     @asynccontextmanager
-    async def together(self, blender: ResidentBlender) -> AsyncIterator[None]:
-        """Render beside the others, and note in `on_card` of each how many they are."""
+    async def together(
+        self, blender: ResidentBlender, card: int | None = None
+    ) -> AsyncIterator[None]:
+        """Render beside the others. Those that share a card get the number of all in `on_card`."""
         async with self._entrance:
-            self._blenders.add(blender)
+            self._cards[blender] = card or 0
             self._at_work.append(blender)
             self._is_free.clear()
         blender.on_card = 1
         users = self.users()
-        if any(one.draws or one.card_assists for one in users):
-            for one in users:
+        neighbours = [one for one in users if self._cards[one] == self._cards[blender]]
+        if len(neighbours) > 1 and any(one.uses_card for one in users):
+            for one in neighbours:
                 one.on_card = max(one.on_card, len(users))
         try:
             yield
@@ -49,7 +52,7 @@ class SharedCard:
         """Wait for the frames of the others, close their Blenders, and let none of them begin."""
         async with self._entrance:
             await self._is_free.wait()
-            for other in self._blenders - {blender}:
+            for other in self._cards.keys() - {blender}:
                 await other.close()
             blender.on_card = 1
             yield

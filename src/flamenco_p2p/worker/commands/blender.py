@@ -15,11 +15,12 @@ from typing import Any, Final, NamedTuple
 from flamenco_p2p.farm.devices import CUDA, FEATURES, NO_DEVICE_NEED, OPTIX, DeviceNeed
 from flamenco_p2p.farm.files import RANGES_FOLDER, TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder
+from flamenco_p2p.farm.kept_scenes import SceneOrder
 from flamenco_p2p.farm.notices import Notice, errors, remarks
 from flamenco_p2p.files.artist_profile import profile_of_checkout
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.in_blender.protocol.frames import HoldRequest, ImageRequest
+from flamenco_p2p.in_blender.protocol.frames import HoldRequest, ImageRequest, SceneRequest
 from flamenco_p2p.in_blender.protocol.raw_passes import PassRequest
 from flamenco_p2p.rules.frames.batches import BATCH_LIMIT_S
 from flamenco_p2p.rules.frames.blender_arguments import render_commands, split_at_script_arguments
@@ -29,7 +30,7 @@ from flamenco_p2p.rules.frames.overrides import is_override_script
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
 from flamenco_p2p.system import drives, resources
 from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES
-from flamenco_p2p.worker.blender import devices, frame_files
+from flamenco_p2p.worker.blender import devices, drawing, frame_files
 from flamenco_p2p.worker.commands.blender_run import (
     REPORT_OPEN_FILE,
     BlenderRun,
@@ -65,7 +66,7 @@ _FRAMES: Final = ("-f", "--render-frame")
 _WITH_VALUE: Final = {
     *(*_SCENE, *_OUTPUT, *_FORMAT, "-x", "--use-extension", "-E", "--engine"),
     *("-t", "--threads", "-s", "--frame-start", "-e", "--frame-end", "-j", "--frame-jump"),
-    *("--gpu-backend", "--python-exit-code", "--log", "--log-level", "--verbose"),
+    *("--gpu-backend", "--gpu-device", "--python-exit-code", "--log", "--log-level", "--verbose"),
 }
 _CYCLES_OPTION: Final = "--cycles-"  # after "--": read by Cycles, not by scripts
 
@@ -110,7 +111,7 @@ async def _render_with_fallback(
         try:
             await render(cuda)
         except CommandFailed as again:
-            raise (error if again.has(errors.NO_OSL_CARD) else again) from None
+            raise (error if again.has(errors.NO_OSL_CARD, errors.NO_OPTIX) else again) from None
         programs.without_optix.add(scene)
 
 
@@ -122,7 +123,7 @@ async def _render_within_memory(
     device_choice: Sequence[str],
 ) -> None:
     """Run a Blender; the processor denoises a file for which the card's memory is too small."""
-    render = partial(_render_on_shared_card, parameters, image, context, program)
+    render = partial(_render_with_working_backend, parameters, image, context, program)
     file, known = parameters.text_or_empty("blendfile"), context.programs.denoised_by_processor
     if file not in known:
         try:
@@ -137,12 +138,43 @@ async def _render_within_memory(
     known.add(file)
 
 
-async def _render_on_shared_card(
+async def _render_with_working_backend(
     parameters: Parameters,
     image: ImagePart | None,
     context: CommandContext,
     program: Sequence[str],
     device_choice: Sequence[str],
+) -> None:
+    """Run a Blender; again with OpenGL if Vulkan fails. If that helps, OpenGL keeps the file."""
+    render = partial(_render_on_shared_card, parameters, image, context, device_choice)
+    file, known = parameters.text_or_empty("blendfile"), context.programs.without_vulkan
+    blender = context.programs.started_by(program)
+    has_choice = blender is not None and blender.may_choose_backend
+    if not has_choice or drawing.has_own_choice(parameters.arguments("exeArgs")):
+        await render(program)
+        return
+    if file not in known:
+        try:
+            await render(program)
+        except CommandFailed as error:
+            setup = blender and blender.drawing
+            may_be_vulkan = not setup or setup.backend != drawing.OPENGL
+            has_crashed = context.draws and error.has(errors.CRASHED)
+            if not (may_be_vulkan and (has_crashed or error.has(errors.DEVICE_LOST))):
+                raise
+            await context.log(f"note: {error} So OpenGL draws instead of Vulkan.")
+        else:
+            return
+    await render((*program, drawing.BACKEND_OPTION, drawing.OPENGL))
+    known.add(file)
+
+
+async def _render_on_shared_card(
+    parameters: Parameters,
+    image: ImagePart | None,
+    context: CommandContext,
+    device_choice: Sequence[str],
+    program: Sequence[str],
 ) -> None:
     """Run a Blender; again alone if it fails while others draw on the same graphics card.
 
@@ -151,7 +183,7 @@ async def _render_on_shared_card(
     render = partial(_render, parameters, image, context, program, device_choice)
     card, blender = context.shared_card, context.resident_blender
     try:
-        async with card.together(blender):
+        async with card.together(blender, context.card):
             await render()
     except Failed as error:
         if blender.on_card == 1:
@@ -176,6 +208,12 @@ async def _render(
     args = parameters.text_list("args")
     own_args = parameters.arguments("exeArgs")
     profile, variables = await _profile_of(context.folders)
+    setup = _drawing_setup(context.programs, program, own_args)
+    has_factory_settings = "--factory-startup" in (*own_args, *profile)
+    program = (
+        *program,
+        *drawing.drawing_arguments(setup, context.card, has_factory_settings=has_factory_settings),
+    )
     shown_file = parameters.optional_text("shownFile")
     node_folders, rules = map(parameters.optional_text, ("nodeFolders", "outputRules"))
     if not blendfile:
@@ -207,7 +245,9 @@ async def _render(
     is_quiet = not _QUIET.isdisjoint(argv)
     context.stopwatch.is_complete &= not is_quiet
     required = 0 if is_quiet or is_range else frames
-    run = BlenderRun(context, variables, required, patterns, blendfile, shown_file)
+    run = BlenderRun(
+        context, variables, required, patterns, blendfile, shown_file, max(1, len(setup.cards))
+    )
     makes_results = bool(frames) or parameters.flag("ownCheckout")
     await run.prepare(makes_results=makes_results)
     is_batch = context.frame_finished is not None
@@ -244,6 +284,7 @@ async def _render(
                 "checkout": "" if context.folders is None else context.folders.checkout,
                 "output_rules": rules,
                 "holds": _hold_request(context.hold_order),
+                "kept_scene": _scene_request(context.scene_order),
                 "raw_passes": await _pass_request(context),
                 "image": _image_request(image, request.setup, context),
             },
@@ -265,6 +306,14 @@ async def _render(
             await (run.alone(plain) if is_plain else in_open_blender())
         except OpenBlenderFailed as again:
             raise CommandFailed.like(again) from again
+
+
+def _drawing_setup(
+    programs: Programs, program: Sequence[str], own_args: Sequence[str]
+) -> drawing.DrawingSetup:
+    """Return how a Blender draws on this machine; nothing if `program` or the job has chosen."""
+    blender = None if drawing.has_own_choice(own_args) else programs.started_by(program)
+    return (blender and blender.drawing) or drawing.DrawingSetup()
 
 
 async def _remark_on_own_colours(context: CommandContext, *, is_at_risk: bool) -> None:
@@ -307,6 +356,12 @@ def _hold_request(order: HoldOrder | None) -> HoldRequest | None:
     return HoldRequest(
         round=order.round, frames=order.frames, known=order.known, is_checked=order.is_checked
     )
+
+
+def _scene_request(order: SceneOrder | None) -> SceneRequest | None:
+    if order is None:
+        return None
+    return SceneRequest(round=order.round, frames_ahead=order.frames_ahead)
 
 
 async def _pass_request(context: CommandContext) -> PassRequest | None:
@@ -386,7 +441,10 @@ def early_command_line(
     if exe in BEST_BLENDER:
         requirement = BlenderRequirement(version, newer_allowed=True)
         program = best_blender(programs, requirement, need).argv
-    return _without_file(program, parameters.arguments("exeArgs"))
+    own_args = parameters.arguments("exeArgs")
+    setup = _drawing_setup(programs, program, own_args)
+    options = drawing.drawing_arguments(setup, has_factory_settings="--factory-startup" in own_args)
+    return _without_file((*program, *options), own_args)
 
 
 def _output_arguments(folders: TaskFolders | None, node_folders: str, rules: str) -> Sequence[str]:

@@ -21,6 +21,7 @@ from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.holds import HoldFinding, HoldReport
 from flamenco_p2p.farm.jobs import FrameProgress
+from flamenco_p2p.farm.kept_scenes import SceneReport
 from flamenco_p2p.farm.notices import Notice, errors, remarks, said
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.check_copies import copies_folder
@@ -46,6 +47,7 @@ from flamenco_p2p.worker.blender.kept_check import differs_from_earlier
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput, Effect, first_sample_s
 from flamenco_p2p.worker.blender.resident_blender import Setup
 from flamenco_p2p.worker.blender.result_paths import ResultPaths
+from flamenco_p2p.worker.blender.shortcuts import with_allowed_shortcuts
 from flamenco_p2p.worker.blender.staged_files import StagedFiles
 from flamenco_p2p.worker.commands.context import (
     CommandContext,
@@ -56,6 +58,7 @@ from flamenco_p2p.worker.commands.context import (
     run_logged,
     start_arguments,
 )
+from flamenco_p2p.worker.frames_at_once import FrameCost
 
 _KILL_SIGNALS: Final = (signal.SIGTERM, getattr(signal, "SIGKILL", signal.SIGTERM))
 _FIRST_CRASH_STATUS: Final = 0xC0000000  # of Windows
@@ -87,6 +90,7 @@ class BlenderRun:
     _patterns: Sequence[str]  # globs for their files
     _blendfile: str
     _shown_file: str  # how the metadata of frames should name it
+    _drawing_cards: int  # among which Blenders of this program can be spread
 
     def __post_init__(self) -> None:
         self._numbers: Sequence[int] = ()  # of the frames, if they are known
@@ -145,7 +149,7 @@ class BlenderRun:
         requests; `without_file`: one that opens the file with the first request; empty: none can.
         `family`: see `Setup`. Raises `CommandFailed`, and `OpenBlenderFailed`.
         """
-        context, resident = self._context, self._context.resident_blender
+        context = self._context
         self._output, self._is_evaluating = BlenderOutput(secondary=self._secondary), False
         self._numbers = request["frames"]
         identity: tuple[int, ...] = ()
@@ -161,10 +165,34 @@ class BlenderRun:
             tuple(family),
         )
         await log_command_line(argv, context)
-        if context.frame_finished is not None:
-            self._program = " ".join(takewhile(lambda word: not word.startswith("-"), argv))
-            await self._request_batch(setup, request)
-            return
+        async with self._letting_scene_go_after_failure():
+            if context.frame_finished is None:
+                await self._request_task(setup, request)
+            else:
+                self._program = " ".join(takewhile(lambda word: not word.startswith("-"), argv))
+                await self._request_batch(setup, request)
+
+    @property
+    def _keeps_scene(self) -> bool:
+        return self._context.programs.keeps_scene.get(self._context.job_id, False)
+
+    @asynccontextmanager
+    async def _letting_scene_go_after_failure(self) -> AsyncIterator[None]:
+        """Let no failure count while the scene is kept, as memory runs out in countless ways."""
+        try:
+            yield
+        except Failed as error:
+            if not self._keeps_scene:
+                raise
+            await self._let_scene_go("Blender has failed while it kept the scene")
+            raise OpenBlenderFailed.like(error) from error
+
+    async def _let_scene_go(self, why: str) -> None:
+        self._context.programs.keeps_scene[self._context.job_id] = False
+        await self._context.log(f"note: {lines.SCENE_NOT_KEPT}{why}.")
+
+    async def _request_task(self, setup: Setup, request: RenderRequest) -> None:
+        context, resident = self._context, self._context.resident_blender
         async with self._without_staged_files(), self._without_doubtful_frames():
             was_started, status = await self._request(setup, request)
             if self._needs_frames_before:
@@ -259,12 +287,12 @@ class BlenderRun:
         context, resident = self._context, self._context.resident_blender
         context.repeat_steps()
         self._sources = FrameSources(setup.file)
-        if request["holds"] and request["holds"]["round"] in context.programs.without_keys:
-            request = {**request, "holds": None}
-        if context.job_id in context.programs.in_safe_mode:
-            request = _in_safe_mode(request)
-        self._asked = None if request["in_safe_mode"] or request["image"] else AskedFrames(request)
         async with resident.lock:
+            if resident.is_scene_too_large and self._keeps_scene:
+                await self._let_scene_go("memory is short")
+            request = with_allowed_shortcuts(request, context.programs, context.job_id)
+            is_plain = request["in_safe_mode"] or request["image"]
+            self._asked = None if is_plain else AskedFrames(request)
             is_open = resident.is_open_for(setup)
             was_started = is_open or resident.can_reopen_for(setup) or resident.early.fits(setup)
             if is_open:
@@ -280,7 +308,8 @@ class BlenderRun:
                 kind = OpenBlenderFailed if self._has_earlier_frames else CannotStayOpen
                 raise kind("it was stuck") from None
             except CommandFailed as error:
-                if was_started and not error.has(*output_parser.LACKS_SOMETHING):
+                may_help = was_started or error.has(errors.DEVICE_LOST)
+                if may_help and not error.has(*output_parser.LACKS_SOMETHING):
                     raise OpenBlenderFailed.like(error) from error
                 raise
             except _SavedUnasked:
@@ -292,11 +321,17 @@ class BlenderRun:
                 await self._enter_safe_mode()
                 raise OpenBlenderFailed("It has ended, so that it saves no wrong frame.")
             self._check_key_pass()
-            context.measured(resident.cost)
+            context.measured(self._with_all_cards(resident.cost))
             context.costs = resident.record
         return was_started, status
 
+    def _with_all_cards(self, cost: FrameCost | None) -> FrameCost | None:
+        """A Blender that draws knows only its own card."""
+        return cost._replace(cards=self._drawing_cards) if cost and cost.draws else cost
+
     async def _enter_safe_mode(self) -> None:
+        if self._keeps_scene:  # letting that go is tried first
+            return
         self._context.programs.in_safe_mode.add(self._context.job_id)
         await self._context.log(
             "note: this machine goes on with the job in safe mode: with a call for each frame, and "
@@ -378,14 +413,20 @@ class BlenderRun:
         await self._context.remark_on_backups(backups)
 
     async def _take_facts(self, line: str) -> bool:
-        """Return whether a line tells of holds, a check or a jump. Raises `DecodeError`."""
+        """Return whether a line tells of a shortcut, a check or a jump. Raises `DecodeError`."""
         if line.startswith(lines.HOLDS) and self._context.hold_order:
             facts = line.removeprefix(lines.HOLDS)
             self._context.holds += msgspec.json.decode(facts, type=HoldReport)
         elif line.startswith(lines.CHECK_FAILED):
             failure = msgspec.json.decode(line.removeprefix(lines.CHECK_FAILED), type=CheckFailure)
             await self._context.log(f"The check of frame {failure['frame']} has failed.")
-            await self._report_failed_check(failure["changes"])
+            await self._report_failed_check(failure_notice(failure["changes"]))
+        elif line.startswith(lines.KEPT_SCENE) and self._context.scene_order:
+            kept = msgspec.json.decode(line.removeprefix(lines.KEPT_SCENE), type=SceneReport)
+            self._context.kept_scene = (self._context.kept_scene or SceneReport()) + kept
+        elif line.startswith(lines.SCENE_DIFFERS) and self._context.scene_order:
+            await self._context.log(line)
+            await self._report_failed_check(Notice(remarks.SCENE_DIFFERS))
         elif line.startswith(lines.FAST_FORWARD):
             seconds = msgspec.json.decode(line.removeprefix(lines.FAST_FORWARD), type=float)
             self._context.stopwatch.leave_out(seconds)
@@ -431,7 +472,7 @@ class BlenderRun:
             self._staged.waiting.append(staged)
         if self._asked is not None and self._asked.is_exceeded_by(parsed):
             raise _SavedUnasked("It has saved a frame that nobody has asked for.")
-        context.denoises_on_card |= line == lines.DENOISES_ON_CARD
+        self._note_use(line)
         if parsed.saved is not None and not is_staged:
             path = await _absolute(parsed.saved)
             if context.folders is None:
@@ -450,6 +491,14 @@ class BlenderRun:
             await context.step()
         if parsed.issue is not None:
             await self._handle_issue(parsed.issue)
+
+    def _note_use(self, line: str) -> None:
+        """Note what Blender uses, so that it can try without that after a failure."""
+        context = self._context
+        context.denoises_on_card |= line == lines.DENOISES_ON_CARD
+        context.draws |= line == lines.DRAWS
+        if line == lines.KEEPS_SCENE:
+            context.programs.keeps_scene.setdefault(context.job_id, True)
 
     async def _handle_issue(self, issue: output_parser.BlenderIssue) -> None:
         context = self._context
@@ -538,12 +587,12 @@ class BlenderRun:
         saved, folders = self._output.saved, context.folders
         copies = None if folders else copies_folder(self._blendfile, context.job_id)
         if await differs_from_earlier(saved, folders, context.programs, copies):
-            await self._report_failed_check()
+            await self._report_failed_check(failure_notice(()))
 
-    async def _report_failed_check(self, changes: Sequence[str] = ()) -> None:
-        """Make the job render all frames, as all kinds of reuse rest on the same keys."""
-        await self._remark(failure_notice(changes))
-        if self._context.hold_order:
+    async def _report_failed_check(self, remark: Notice) -> None:
+        """Make the job render all frames without shortcuts, as each may rest on the others."""
+        await self._remark(remark)
+        if self._context.hold_order or self._context.scene_order:
             self._context.holds += HoldReport(finding=HoldFinding.DIFFERS)
 
     async def _report_reads(self, of_frame: Sequence[str] = ()) -> None:
@@ -570,18 +619,6 @@ class BlenderRun:
                 name_artists_file, self._output.saved, outputs=folders.outputs, opened=opened,
                 shown=shown, flushes=self._context.frame_finished is None,  # batches never resume
             )  # fmt: skip
-
-
-def _in_safe_mode(request: RenderRequest) -> RenderRequest:
-    """Return a request without all for which Blender would change the scene."""
-    image = request["image"]
-    return {
-        **request,
-        "in_safe_mode": True,
-        "holds": None,
-        "raw_passes": None,
-        "image": None if image is None else {**image, "is_whole": True},
-    }
 
 
 async def _absolute(path: str) -> str:

@@ -23,6 +23,7 @@ from flamenco_p2p.farm.holds import HoldOrder, HoldReport
 from flamenco_p2p.farm.ids import format_id, parse_task_id
 from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.farm.jobs import FrameProgress, PassOrder
+from flamenco_p2p.farm.kept_scenes import SceneOrder, SceneReport
 from flamenco_p2p.farm.notices import Notice, Value, errors, remarks, said
 from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.files.artifacts.previews import ShownRange
@@ -87,6 +88,7 @@ class TaskSetup(Struct, frozen=True, kw_only=True):
     measured: Callable[[FrameCost | None], None]  # takes what a frame has cost; None: unknown
     hold_order: HoldOrder | None = None
     pass_order: PassOrder | None = None
+    scene_order: SceneOrder | None = None
     file_provider: TaskFileProvider | None = None
     is_repeated: bool = False  # the farm may show pictures of earlier results
     job_id: str = ""
@@ -111,12 +113,16 @@ class CommandContext:
     """Set by commands: the task has slices of an image that Blender renders in one piece."""
     denoises_on_card = False
     """Set by commands: a Blender of this task has used the graphics card for that."""
+    draws = False
+    """Set by commands: a Blender of this task has needed OpenGL, Vulkan or Metal."""
     reads: Sequence[Read] = ()
     """Set by commands: what scripts have looked for."""
     keys: Sequence[RecordedKey] = ()
     """Set by commands: the known keys of the frames; in a batch, that of the finished frame."""
     raw_passes = PassReport()
     """Set by commands: those of the frames; in a batch, those of the finished frame."""
+    kept_scene: SceneReport | None = None
+    """Set by commands: Cycles keeps the scene; in a batch, for the finished frame."""
     opened: Sequence[OpenedFile] = ()
     """Set by commands: the shared files from which the frames were made."""
     frame_finished: Callable[[Sequence[str]], None] | None = None
@@ -132,6 +138,7 @@ class CommandContext:
         self.stopwatch, self.job_id = stopwatch, setup.job_id
         self.hold_order, self.is_repeated = setup.hold_order, setup.is_repeated
         self.pass_order, self.file_provider = setup.pass_order, setup.file_provider
+        self.scene_order = setup.scene_order
         self.holds = HoldReport()  # commands add to it
         self._has_backups = False
         self._staging_name = new_staging_name(setup.task_id)

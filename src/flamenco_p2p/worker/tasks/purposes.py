@@ -18,6 +18,7 @@ from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.holds import HoldReport
 from flamenco_p2p.farm.ids import format_task_id
 from flamenco_p2p.farm.jobs import FrameProgress
+from flamenco_p2p.farm.kept_scenes import SceneReport
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.files.folders import temporary_folder
@@ -64,11 +65,13 @@ class _Frame(Struct):
     paths: Sequence[str] = ()
     files: Sequence[OutputFile] = ()
     holds: HoldReport = HoldReport()
+    kept_scene: SceneReport | None = None
     keys: Sequence[RecordedKey] = ()
     raw_passes: PassReport = PassReport()
 
     def result(self, peak_bytes: int) -> dict[str, object]:
-        fields = completion_fields(peak_bytes, self.remarks, self.stopwatch.result(), self.holds)
+        times = self.stopwatch.result()
+        fields = completion_fields(peak_bytes, self.remarks, times, self.holds, self.kept_scene)
         sources = {"keys": self.keys, "raw_passes": self.raw_passes}
         return fields | {name: value for name, value in sources.items() if value}
 
@@ -180,6 +183,7 @@ class Batch(Purpose, CommandContext):
             raise CommandFailed("The frames before have many remarks.")
         self._present.paths = [task_files.real_names(path) for path in paths]
         self._present.holds, self.holds = self.holds, HoldReport()
+        self._present.kept_scene, self.kept_scene = self.kept_scene, None
         for frame in self._finished if self._present.holds.found else ():  # one list is enough
             frame.holds = frame.holds.without_frames()
         self._present.keys, self._present.raw_passes = self.keys, self.raw_passes

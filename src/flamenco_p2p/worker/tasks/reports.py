@@ -34,6 +34,7 @@ from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import OutputFile, ReturnCause
 from flamenco_p2p.farm.holds import HoldReport
 from flamenco_p2p.farm.jobs import FrameProgress
+from flamenco_p2p.farm.kept_scenes import SceneReport
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.rules.released_sentences import (
     completion_message,
@@ -290,13 +291,18 @@ class TaskReports:
 
 
 def completion_fields(
-    peak_bytes: int, remarks: Sequence[Notice], times: TaskTimes | None, holds: HoldReport
+    peak_bytes: int,
+    remarks: Sequence[Notice],
+    times: TaskTimes | None,
+    holds: HoldReport,
+    kept_scene: SceneReport | None = None,
 ) -> dict[str, object]:
     """Return the facts of a completed task as fields of a report. `times`: None if unknown."""
     sentences, notices = [*map(remark_sentence, remarks)], [one.worded() for one in remarks]
     message = completion_message(peak_bytes, sentences)
-    optional = {"remarks": sentences, "notices": notices, "times": times, "holds": holds}
-    given = {name: value for name, value in optional.items() if value}
+    optional = {"remarks": sentences, "notices": notices, "times": times}
+    shortcuts = {"holds": holds, "kept_scene": kept_scene}
+    given = {name: value for name, value in (optional | shortcuts).items() if value}
     return {"activity": message, "memory_bytes": peak_bytes, **given}
 
 

@@ -111,8 +111,11 @@ class Purpose:
 
     async def _report_commands(self, batch: Sequence[object]) -> None:
         run, commands, times = self.run, self.run.commands, self.run.stopwatch.result()
+        fields = completion_fields(
+            run.memory.peak_bytes, commands.remarks, times, commands.holds, commands.kept_scene
+        )
         await run.reports.completed(
-            completion_fields(run.memory.peak_bytes, commands.remarks, times, commands.holds),
+            fields,
             outputs=[] if run.files else list(commands.outputs),
             batch=batch,
             skipped=commands.skipped_frames,
@@ -183,6 +186,7 @@ class TaskRun:
             task_id=task.uuid,
             hold_order=task.holds,
             pass_order=task.raw_passes,
+            scene_order=task.kept_scene,
             file_provider=self.file_provider,
             is_repeated=max([task.epoch or 0, *(one.epoch for one in task.batch)]) > FIRST_EPOCH,
         )

@@ -23,7 +23,7 @@ from flamenco_p2p.system import hardware, resources
 from flamenco_p2p.system.background import background
 from flamenco_p2p.worker import state_machine
 from flamenco_p2p.worker.blender.shared_card import SharedCard
-from flamenco_p2p.worker.frames_at_once import FramesAtOnce
+from flamenco_p2p.worker.frames_at_once import FULL_CARD_SHARE, FramesAtOnce
 from flamenco_p2p.worker.giving_way import GivingWay, KeepAwake
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.process import ProcessRegistry
@@ -112,7 +112,7 @@ class TaskRunner:
     def _new_run(self, kind: type[_Run], task: AssignedTask, slot: Slot) -> _Run:
         self.frames_at_once.begin(_series_of(task))
         if slot is self.slot:
-            slot.card = 0 if self.frames_at_once.uses_one_card_each else None
+            slot.card = self.frames_at_once.card_of(0)
         return kind(
             task, self.programs, self.outbox, slot, self._previews,
             self._options.file_provider, self._options.oom_score_adjust,
@@ -129,6 +129,7 @@ class TaskRunner:
             self._runs[run].cancel()
 
     def _programs_ended(self, run: TaskRun) -> None:
+        self.frames_at_once.is_in_use = self.giving_way.is_person_there
         if run.cost is not None or not run.purpose.has_copies:
             self.frames_at_once.time_frames(_series_of(run.task), run.cost)
         if run.cost is not None:
@@ -141,7 +142,7 @@ class TaskRunner:
                 room_for_more=run.slot.resident_blender.room_for_more,
                 idle_cores=run.slot.resident_blender.idle_cores,
             )
-        if self.frames_at_once.watches_card:
+        if self.frames_at_once.watches_card or self._jobs_kept_on_card():
             self._watches_card.set()
         if run.slot is self.slot:
             if run.purpose.has_left_frames:  # Blender would have to go back for them
@@ -155,12 +156,20 @@ class TaskRunner:
         while True:
             await self._watches_card.wait()
             await asyncio.sleep(CARD_MEMORY_EVERY_S)
-            if not (self.frames_at_once.watches_card and self._runs):
+            if not (self._runs and (self.frames_at_once.watches_card or self._jobs_kept_on_card())):
                 self._watches_card.clear()
                 continue
             blenders = len(self._card.users())
             _, percent = await asyncio.to_thread(hardware.graphics_load)
-            self.frames_at_once.add_card_memory((percent or 0.0) / 100, blenders)
+            share = (percent or 0.0) / 100
+            if share > FULL_CARD_SHARE and blenders <= 1:
+                self.programs.keeps_scene.update(dict.fromkeys(self._jobs_kept_on_card(), False))
+            self.frames_at_once.add_card_memory(share, blenders)
+
+    def _jobs_kept_on_card(self) -> list[str]:
+        """Return the running jobs whose kept scene takes memory of the graphics card."""
+        jobs = (run.task.job for run in self._runs if run.slot.resident_blender.uses_card)
+        return [job for job in jobs if self.programs.keeps_scene.get(job)]
 
     def _commands_ended(self, run: TaskRun) -> None:
         if run is self._present:
@@ -305,7 +314,7 @@ class TaskRunner:
         slot, rule = self._more_slots.setdefault(number, Slot(self._children)), self.frames_at_once
         try:
             while (present := self._beside_of) is not None and number < rule.count:
-                slot.card = number if rule.uses_one_card_each else None
+                slot.card = rule.card_of(number)
                 task = await self._farm.task_beside(present, rule.batch)
                 # The worker may have begun to stop or sleep meanwhile; then the farm takes it back.
                 if task is None or not self._beside_of or not await self._run_beside(task, slot):

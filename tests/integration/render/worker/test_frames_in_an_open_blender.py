@@ -522,7 +522,7 @@ async def test_a_blender_that_has_drawn_soon_frees_the_cards_memory(
     monkeypatch.setattr(resident_blender, "IDLE_ON_CARD_LIMIT_S", 0.0)
     file = scenes / "drawn" / "scene.blend"
     await run_command("blender-render", render(file, tmp_path, 1), context)
-    assert context.resident_blender.draws
+    assert context.resident_blender.uses_card
     async with asyncio.timeout(30):
         await context.first_end.wait()
 

@@ -80,9 +80,9 @@ def test_memory_limits_the_frames() -> None:
 
 def test_several_cards_render_a_frame_each_if_that_is_faster() -> None:
     faster = Machine({1: 1.0, 4: 3.0}, cards=4)
-    assert (faster.render(99), faster.rule.uses_one_card_each) == (4, True)
+    assert [*map(faster.rule.card_of, range(faster.render(99)))] == [0, 1, 2, 3]
     slower = Machine({1: 1.0, 4: 3.9}, cards=4)
-    assert (slower.render(99), slower.rule.uses_one_card_each) == (1, False)
+    assert (slower.render(99), slower.rule.card_of(0)) == (1, None)
 
 
 def test_one_card_renders_one_frame() -> None:

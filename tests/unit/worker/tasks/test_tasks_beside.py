@@ -27,7 +27,7 @@ class ThreeAtOnce(FramesAtOnce):
 
     def _begin(self, job: str) -> None:
         super()._begin(job)
-        self.count = 3
+        self._count = 3
 
 
 @pytest.fixture

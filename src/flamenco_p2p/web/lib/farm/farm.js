@@ -17,7 +17,7 @@ import { publish } from './topics.js';
  *   created: string, updated: string, ended?: string, settings: Record<string, any>, metadata: Record<string, string>,
  *   steps_completed: number, steps_total: number, tally: Tally, summary?: import('../jobs/summary.js').Summary, worker_tag?: string, submitter?: string,
  *   owner?: string, comment?: string, note?: string, delete_requested_at?: string, binned_at?: string, blender?: {version: string, newer_allowed: boolean, chosen?: string},
- *   device?: {gpu?: boolean, cpu_allowed?: boolean, larger_than_mib?: number, eevee?: boolean, memory_over_mib?: number},
+ *   device?: {gpu?: boolean, cpu_allowed?: boolean, larger_than_mib?: number, eevee?: boolean, draws_on_card?: boolean, memory_over_mib?: number},
  *   set?: {id: string, name: string, size: number, labels?: Record<string, string>}, members?: Job[],
  *   view?: import('../jobs/views.js').View, set_view?: import('../jobs/views.js').View,
  *   overrides?: Record<string, unknown>, conditions?: import('../jobs/conditions.js').Conditions, storage?: any

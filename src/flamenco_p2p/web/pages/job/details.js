@@ -35,7 +35,7 @@ export function jobDetails(job) {
       ${row('Note', keyed(job.id, html`<job-note .job=${job}></job-note>`))}
       ${row('Job type', titleCase(job.type))}
       ${job.blender ? row('Blender', blenderText(job.blender)) : ''}
-      ${job.device?.gpu ? row('Device', html`${deviceText(job.device)}${job.device.cpu_allowed ? '' : html` <button
+      ${job.device?.gpu || job.device?.draws_on_card ? row('Device', html`${deviceText(job.device)}${job.device.cpu_allowed ? '' : html` <button
         title="Let machines without a suitable graphics card render this job with their processor" @click=${() => allowCpu([job])}>Allow CPUs</button>`}`) : ''}
       ${job.device?.memory_over_mib ? row('Memory', `needs a machine with more than ${formatSize(job.device.memory_over_mib * 2 ** 20)}`) : ''}
       ${job.settings.frames ? row('Add frames', html`<more-frames .job=${job}></more-frames>`) : ''}

@@ -1,0 +1,66 @@
+"""Decide from the record of costs whether keeping a scene pays, and when it is checked."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ..check import budget
+from ..costs import Costs
+
+LEAST_SHARE = 0.1  # of a frame's time that must be saved
+LEAST_SAVING_S = 1.0  # in all frames ahead; finding out whether a scene is safe takes time, too
+_SAVING_PER_COST = 2
+_TRIAL_FRAMES = 2
+
+
+@dataclass
+class Account:
+    """The account of one Blender for one job.
+
+    `frames`: those that were rendered from the kept scene. `saved_s`: what they have saved.
+    """
+
+    costs: Costs
+    frames: int = 0
+    saved_s: float = 0.0
+    _checks: int = 0
+    _anew_s: float = 0.0  # before the first sample of a frame that is prepared in full
+    _frame_s: float = 0.0  # all of that frame
+
+    def may_pay(self, frames_ahead: int) -> bool:
+        """Return whether the most that keeping could save is worth its start and its check."""
+        costs = self.costs
+        most_s = self.saved_s / self.frames if self.frames else costs.before_samples_s
+        cost_s = most_s + 2 * costs.evaluating_s
+        is_enough = (frames_ahead - 1) * most_s >= max(_SAVING_PER_COST * cost_s, LEAST_SAVING_S)
+        return is_enough and most_s >= LEAST_SHARE * costs.frame_s
+
+    def add_prepared(self, frame_s: float) -> None:
+        """Note the frame with which keeping has begun. Unlike a first one, it loads no kernels."""
+        self._anew_s, self._frame_s = self.costs.before_samples_s, frame_s
+        self.costs.kept_scene_s = self._anew_s
+
+    def add_kept(self) -> float:
+        """Note a frame that was rendered from the kept scene; return what it has saved."""
+        saved_s = max(0.0, self._anew_s - self.costs.before_samples_s)
+        self.frames += 1
+        self.saved_s += saved_s
+        return saved_s
+
+    @property
+    def is_useless(self) -> bool:
+        """Whether most of the preparation is for things that change in each frame."""
+        least_s = LEAST_SHARE * self._frame_s * self.frames
+        return self.frames >= _TRIAL_FRAMES and self.saved_s < least_s
+
+    def is_check_due(self, frames_ahead: int) -> bool:
+        """Return whether the next frame is checked, which costs about what one frame saves.
+
+        What Cycles fails to renew shows best far from the first frame. So the first check waits
+        until the budget has it, or until the middle of a shorter job.
+        """
+        is_early = self.frames < min(budget.FRAMES_PER_CHECK, max(frames_ahead, 1))
+        return not is_early and self._checks < budget.count_samples(self.frames)
+
+    def add_check(self) -> None:
+        self._checks += 1

@@ -1,0 +1,197 @@
+"""List the scenes that have the same pixels whether or not Cycles keeps them between frames.
+
+Cycles does not renew everything that changes. So each entry here is one for which
+`python -m tests.trials.kept_scene` has shown equal pixels; a missing one only costs time.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Any, NamedTuple
+
+import bpy
+
+from ..keys import obstacles
+from ..keys.persistent_data import displaces, has_volume, part_that_follows_camera, reads_camera
+from ..keys.survey import Survey, is_in_use, subdivides_adaptively, used_nodes
+from ..protocol.keys import NoKeys
+from ..scene import compositor
+from ..scene.judged_settings import used_blocks
+from ..tables import timeless_types
+from .changes import ChangingPaths, with_users
+
+OLDEST_BLENDER, NEWEST_BLENDER = (4, 5), (5, 3)
+
+_NAME = r'\["(?:[^"\\]|\\.)*"\]'
+_PLACE = r"location|scale|rotation_(?:euler|quaternion|axis_angle)"
+_OF_CONSTRAINT = rf"constraints{_NAME}\.\w+"
+_OF_BENDY_BONE = r"bbone_(?:curve(?:in|out)[xz]|(?:ease|roll|scale)(?:in|out))"
+_CUSTOM_PROPERTY = re.compile(rf"(?:(?:pose\.)?bones{_NAME})?{_NAME}")
+_PROPERTIES = {
+    "OBJECT": rf"(?:delta_)?(?:{_PLACE})|{_OF_CONSTRAINT}"
+    rf"|pose\.bones{_NAME}\.(?:{_PLACE}|{_OF_CONSTRAINT}|{_OF_BENDY_BONE})",
+    "ARMATURE": rf"bones{_NAME}\.(?:hide|{_OF_BENDY_BONE})",
+    "KEY": rf"key_blocks{_NAME}\.value|eval_time",
+    "CURVE": "eval_time",
+    "CAMERA": r"lens|ortho_scale|shift_[xy]|clip_(?:start|end)|sensor_(?:width|height)"
+    r"|dof\.(?:focus_distance|aperture_(?:fstop|rotation|ratio))",
+    "LIGHT": "energy|color",
+    "SCENE": r"cycles\.seed|view_settings\.(?:exposure|gamma)",
+}
+"""What may change, by the type of its data-block."""
+
+# fmt: off
+_BLOCKS = {
+    "ACTION", "ARMATURE", "CAMERA", "COLLECTION", "CURVE", "CURVES", "FONT", "IMAGE", "KEY",
+    "LATTICE", "LIBRARY", "LIGHT", "LIGHT_PROBE", "LINESTYLE", "MATERIAL", "MESH", "META",
+    "NODETREE", "OBJECT", "PARTICLE", "POINTCLOUD", "SCENE", "SOUND", "SPEAKER", "TEXT", "TEXTURE",
+    "WORLD",
+    # Only the interface uses these; the first is the type of annotations.
+    "GREASEPENCIL", "BRUSH", "PALETTE", "PAINTCURVE",
+}
+_OBJECTS = {
+    "ARMATURE", "CAMERA", "CURVE", "CURVES", "EMPTY", "FONT", "LATTICE", "LIGHT", "LIGHT_PROBE",
+    "MESH", "POINTCLOUD", "SPEAKER", "SURFACE",
+}
+_MOVING_MODIFIERS = {
+    "ARMATURE", "ARRAY", "BEVEL", "CAST", "CLOTH", "COLLISION", "CORRECTIVE_SMOOTH", "CURVE",
+    "DATA_TRANSFER", "DISPLACE", "EDGE_SPLIT", "HOOK", "LAPLACIANDEFORM", "LAPLACIANSMOOTH",
+    "LATTICE", "MASK", "MESH_DEFORM", "MIRROR", "MULTIRES", "NODES", "SHRINKWRAP", "SIMPLE_DEFORM",
+    "SMOOTH", "SOFT_BODY", "SOLIDIFY", "SUBSURF", "SURFACE_DEFORM", "TRIANGULATE", "WARP", "WAVE",
+    "WEIGHTED_NORMAL", "WELD",
+}
+"""The modifiers of an object that may move."""
+# fmt: on
+_STILL_MODIFIERS = timeless_types.MODIFIERS | {"PARTICLE_SYSTEM"}
+_STILL_IMAGES = ("FILE", "GENERATED", "TILED", "VIEWER")
+
+
+class Unsafe(Exception):
+    """Names something in a scene that is not listed."""
+
+
+class Watched(NamedTuple):
+    """The parts of a listed scene that `graph_watch` must observe in each frame."""
+
+    driven: list[Any]  # data-blocks with drivers
+    with_nodes: list[Any]  # objects with geometry nodes that may move
+
+
+def check_safety(scene: Any) -> Watched:
+    """Raise `Unsafe` unless all that may change between the frames of a scene is listed."""
+    _require(OLDEST_BLENDER <= bpy.app.version[:2] <= NEWEST_BLENDER, "this version of Blender")
+    _check_settings(scene)
+    try:
+        # A key pass evaluates one graph for many frames, too, so it has the same obstacles.
+        obstacles.check_handlers()
+        obstacles.check_scene(scene)
+        obstacles.check_blocks(survey := Survey(scene))
+    except NoKeys as obstacle:
+        raise Unsafe(str(obstacle)) from obstacle
+    blocks = list(used_blocks(scene))
+    for block in blocks:
+        _check_kind(block)
+    _check_properties(survey)
+    users = bpy.data.user_map()
+    moving = with_users(filter(_may_change, blocks), users)
+    for block in blocks:
+        if isinstance(block, bpy.types.Object):
+            _check_object(block, may_move=block in moving)
+        elif isinstance(block, (bpy.types.Material, bpy.types.World, bpy.types.Light)):
+            _check_shader(block, moving, users)
+    _check_particle_hair(survey.objects)
+    animations = ((block, getattr(block, "animation_data", None)) for block in survey.blocks)
+    objects = (obj for obj in survey.objects if obj in moving)
+    return Watched(
+        driven=[block for block, animation in animations if animation and animation.drivers],
+        with_nodes=[obj for obj in objects if any(one.type == "NODES" for one in obj.modifiers)],
+    )
+
+
+def _check_settings(scene: Any) -> None:
+    render, cycles = scene.render, scene.cycles
+    _require(sum(layer.use for layer in scene.view_layers) == 1, "a further view layer")
+    _require(compositor.composed_scenes(scene) == [scene], "another scene in the compositor")
+    _require(not render.use_multiview, "stereoscopy")
+    _require(not render.use_freestyle, "Freestyle")
+    _require(not cycles.shading_system, "Open Shading Language")
+    culls = render.use_simplify and (cycles.use_camera_cull or cycles.use_distance_cull)
+    _require(not culls, "culling")
+
+
+def _check_kind(block: Any) -> None:
+    title = f"“{block.name}”"
+    _require(block.id_type in _BLOCKS, title)
+    if isinstance(block, bpy.types.Image):
+        _require(block.source in _STILL_IMAGES, f"the moving image {title}")
+    elif isinstance(block, bpy.types.Camera):
+        _require(block.type != "CUSTOM", f"the custom camera {title}")
+    elif isinstance(block, bpy.types.ParticleSettings):
+        _require(block.type == "HAIR", f"the particles {title}")
+
+
+def _check_properties(survey: Survey) -> None:
+    changing = ChangingPaths()
+    for block in survey.blocks:
+        if isinstance(block, bpy.types.CompositorNodeTree):
+            continue  # Cycles does not read it
+        listed = _PROPERTIES.get(block.id_type, "")
+        for path in sorted(changing.of(block)):
+            # Other drivers read a custom property, and are checked themselves. So may a shader.
+            is_switch = _CUSTOM_PROPERTY.fullmatch(path) and not survey.property_names
+            _require(is_switch or re.fullmatch(listed, path), f"{path} of “{block.name}”")
+
+
+def _may_change(block: Any) -> bool:
+    """Return whether Blender may evaluate a data-block again although nothing that it uses has."""
+    owners = block, getattr(block, "node_tree", None)
+    if any(getattr(owner, "animation_data", None) for owner in owners):
+        return True
+    if isinstance(block, bpy.types.GeometryNodeTree):
+        return any(map(_reads_time_or_camera, filter(is_in_use, block.nodes))) or any(
+            getattr(item, "default_input", "VALUE") not in timeless_types.DEFAULT_INPUTS
+            for item in block.interface.items_tree
+        )
+    if not isinstance(block, bpy.types.Object):
+        return False
+    has_timed_modifier = any(one.type not in _STILL_MODIFIERS for one in block.modifiers)
+    return bool(has_timed_modifier or block.rigid_body or block.constraints)
+
+
+def _reads_time_or_camera(node: Any) -> bool:
+    kind = node.bl_idname
+    is_zone = kind == "GeometryNodeSimulationOutput"
+    return is_zone or kind == "GeometryNodeInputActiveCamera" or kind not in timeless_types.NODES
+
+
+def _check_object(obj: Any, *, may_move: bool) -> None:
+    _require(obj.type in _OBJECTS or (obj.type == "META" and not may_move), f"“{obj.name}”")
+    has_copies = obj.instance_type in ("VERTS", "FACES")
+    _require(not (may_move and has_copies), f"the moving instances of “{obj.name}”")
+    for modifier in obj.modifiers:
+        title = f"the modifier “{modifier.name}” of “{obj.name}”"
+        _require(not subdivides_adaptively(obj, modifier), title)
+        _require(not may_move or modifier.type in _MOVING_MODIFIERS, title)
+
+
+def _check_shader(block: Any, moving: set[Any], users: dict[Any, set[Any]]) -> None:
+    """Cycles displaces a mesh and measures a volume only once, so these must stand still."""
+    if part := part_that_follows_camera(block):
+        raise Unsafe(f"{part} of “{block.name}”")
+    if displaces(block) or has_volume(block):
+        shown_on = (one for one in with_users([block], users) if isinstance(one, bpy.types.Object))
+        follows_camera = any(map(reads_camera, used_nodes(block.node_tree)))
+        is_still = not follows_camera and moving.isdisjoint([block, *shown_on])
+        part = "displacement" if displaces(block) else "volume"
+        _require(is_still, f"the moving {part} of “{block.name}”")
+
+
+def _check_particle_hair(objects: list[Any]) -> None:
+    has_forces = any(obj.field and obj.field.type != "NONE" for obj in objects)
+    has_hair = any(obj.particle_systems for obj in objects)
+    _require(not (has_forces and has_hair), "particle hair in a force field")
+
+
+def _require(is_safe: object, otherwise: str) -> None:
+    if not is_safe:
+        raise Unsafe(otherwise)
