@@ -16,8 +16,9 @@ from tests.trials.random_scenes.rendering import ON_PROCESSOR
 
 SCRIPT = Path(__file__).with_name("shot_scenes.py")
 SHOTS = (
-    "eevee", "workbench", "workbench-script", "workbench-particles", "cycles-changing",
-    "cycles-script", "cycles-persistent", "character", "scatter", "textures", "passes",
+    "eevee", "workbench", "workbench-script", "workbench-particles", "cycles-flight",
+    "cycles-character", "cycles-changing", "cycles-script", "cycles-persistent", "character",
+    "scatter", "textures", "passes",
 )  # fmt: skip
 LAST_FRAME = 5000
 CALIBRATION_S = 3.0

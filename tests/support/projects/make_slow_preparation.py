@@ -22,6 +22,9 @@ bpy.ops.wm.save_as_mainfile(filepath=str(folder / "plain.blend"))
 bpy.ops.mesh.primitive_grid_add(x_subdivisions=40, y_subdivisions=40, size=20)
 grids = bpy.context.object.modifiers.new("many", "ARRAY")  # the file stays small
 grids.count, grids.show_viewport = 100, False
+cube.driver_add(
+    "color", 0
+).driver.expression = "frame / 2000"  # so the farm does not keep it itself
 bpy.ops.wm.save_as_mainfile(filepath=str(folder / "heavy.blend"))
 
 text = bpy.data.texts.new("slow.py")

@@ -215,3 +215,54 @@ def test_an_assisting_card_is_not_watched_if_one_blender_fills_the_processor() -
     rule = FramesAtOnce(8)
     assert render_with_assisting_card(rule, 0.1, used_cores=8) == 1
     assert not rule.watches_card
+
+
+def counts_on_cards(rule: FramesAtOnce, cost: FrameCost, speeds: dict[int, float]) -> list[int]:
+    """Render at so many frames a second with each count; return the counts that the rule wants."""
+    rule.begin("job")
+    counts, now_s = [rule.count], 0.0
+    for _ in range(400):
+        now_s += 1 / speeds[rule.count]
+        rule.add_card_memory(0.1, rule.count)
+        rule.add("job", cost, ended_s=now_s, running=rule.count, room_for_more=100)
+        counts += [rule.count] * (rule.count != counts[-1])
+    return counts
+
+
+@pytest.mark.parametrize(("waiting_share", "counts"), [(0.5, [1, 2, 4, 2]), (0.3, [1])])
+def test_cycles_shares_a_card_that_waits_for_over_a_third_of_a_frame(
+    waiting_share: float, counts: list[int]
+) -> None:
+    cost = FrameCost(1, 1, cards=1, start_s=2, waiting_share=waiting_share)
+    assert counts_on_cards(FramesAtOnce(16), cost, {1: 1, 2: 1.8, 4: 1.9}) == counts
+
+
+@pytest.mark.parametrize("engine", [{"draws": True}, {"waiting_share": 0.6}], ids=str)
+def test_all_cards_get_a_blender_before_any_gets_a_second(engine: dict) -> None:
+    rule, cost = FramesAtOnce(16), FrameCost(1, 1, cards=2, start_s=2, **engine)
+    assert counts_on_cards(rule, cost, {1: 1, 2: 1.9, 4: 2.7, 8: 2.8}) == [1, 2, 4, 8, 4]
+    assert [*map(rule.card_of, range(4))] == [0, 1, 0, 1]
+
+
+def test_a_second_card_that_does_not_help_leaves_the_first_one_to_be_shared() -> None:
+    rule, cost = FramesAtOnce(2), FrameCost(1, 1, cards=2, draws=True)
+    assert counts_on_cards(rule, cost, {1: 1, 2: 1}) == [1, 2, 1, 2, 1]
+    assert rule.card_of(1) is None
+
+
+def test_one_blender_has_the_card_while_a_person_uses_the_machine() -> None:
+    machine = Machine()
+    machine.rule.is_in_use = True
+    assert machine.draw(400) == [1]
+    machine.rule.is_in_use = False
+    assert machine.draw(400) == [1, 2, 4]
+    machine.rule.is_in_use = True
+    assert machine.draw(100) == [1, 2, 4, 1]
+    machine.rule.is_in_use = False
+    assert machine.draw(100) == [1, 2, 4, 1, 4]
+
+
+def test_a_person_does_not_limit_blenders_that_use_no_card() -> None:
+    rule = FramesAtOnce(4)
+    rule.is_in_use = True
+    assert counts_on_cards(rule, FrameCost(1, 1), {1: 1, 4: 4}) == [1, 4]

@@ -9,7 +9,7 @@ from ..costs import Costs
 
 LEAST_SHARE = 0.1  # of a frame's time that must be saved
 LEAST_SAVING_S = 1.0  # in all frames ahead; finding out whether a scene is safe takes time, too
-_SAVING_PER_COST = 2
+SAVING_PER_COST = 2
 _TRIAL_FRAMES = 2
 
 
@@ -32,8 +32,8 @@ class Account:
         costs = self.costs
         most_s = self.saved_s / self.frames if self.frames else costs.before_samples_s
         cost_s = most_s + 2 * costs.evaluating_s
-        is_enough = (frames_ahead - 1) * most_s >= max(_SAVING_PER_COST * cost_s, LEAST_SAVING_S)
-        return is_enough and most_s >= LEAST_SHARE * costs.frame_s
+        is_enough = (frames_ahead - 1) * most_s >= max(SAVING_PER_COST * cost_s, LEAST_SAVING_S)
+        return is_enough and most_s > LEAST_SHARE * costs.frame_s
 
     def add_prepared(self, frame_s: float) -> None:
         """Note the frame with which keeping has begun. Unlike a first one, it loads no kernels."""

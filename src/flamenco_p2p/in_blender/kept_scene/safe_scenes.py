@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import bpy
 
 from ..keys import obstacles
+from ..keys.dependency_cycles import has_cycle
 from ..keys.persistent_data import displaces, has_volume, part_that_follows_camera, reads_camera
 from ..keys.survey import Survey, is_in_use, subdivides_adaptively, used_nodes
 from ..protocol.keys import NoKeys
@@ -88,6 +89,9 @@ def check_safety(scene: Any) -> Watched:
         obstacles.check_blocks(survey := Survey(scene))
     except NoKeys as obstacle:
         raise Unsafe(str(obstacle)) from obstacle
+    # The new call that keeping needs would move a cycle on, as it evaluates the viewport.
+    graph = bpy.context.view_layer.depsgraph
+    _require(graph is None or not has_cycle(graph), "a dependency cycle")
     blocks = list(used_blocks(scene))
     for block in blocks:
         _check_kind(block)
@@ -132,14 +136,16 @@ def _check_kind(block: Any) -> None:
 
 def _check_properties(survey: Survey) -> None:
     changing = ChangingPaths()
+    owners = {getattr(block, "node_tree", None): block for block in survey.blocks}
     for block in survey.blocks:
         if isinstance(block, bpy.types.CompositorNodeTree):
             continue  # Cycles does not read it
         listed = _PROPERTIES.get(block.id_type, "")
+        name = owners.get(block, block).name if block.is_embedded_data else block.name
         for path in sorted(changing.of(block)):
             # Other drivers read a custom property, and are checked themselves. So may a shader.
             is_switch = _CUSTOM_PROPERTY.fullmatch(path) and not survey.property_names
-            _require(is_switch or re.fullmatch(listed, path), f"{path} of “{block.name}”")
+            _require(is_switch or re.fullmatch(listed, path), f"the animated {path} of “{name}”")
 
 
 def _may_change(block: Any) -> bool:

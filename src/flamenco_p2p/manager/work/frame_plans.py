@@ -59,7 +59,7 @@ class FramePlans(ManagerPart):
             return None
         if claim.scene_order is UNSET:  # a worker begins a reserved task anew if it has changed
             is_on = self._settings.now.keep_scenes and await self._reads.level() >= KEPT_SCENES
-            is_retry = claim.chosen is None or claim.chosen.again  # the kept scene may be the cause
+            is_retry = claim.chosen is not None and claim.chosen.again  # keeping may be the cause
             epochs = assignment.epoch, *(one.epoch for one in assignment.batch)
             order = scene_order(queue.job, epochs, len(queue.frames.by_lane))
             claim.scene_order = order if is_on and not is_retry else None

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from msgspec import UNSET, structs
 
-from flamenco_p2p.farm.devices import DENOISER, OPTIX_DENOISER
+from flamenco_p2p.farm.devices import DENOISER, OPTIX_DENOISER, DeviceNeed, Drawing
 from flamenco_p2p.farm.job_reports import Repair, RepairKind
 from flamenco_p2p.farm.jobs import Job, Overrides
 from flamenco_p2p.farm.notices import Notice, errors, warnings
@@ -57,6 +57,10 @@ _SENTENCES: Final = {
     RepairKind.DENOISER: "The scene is denoised, and no available machine has a Blender that can "
     "do it.",
 }
+_ONLY_SOFTWARE: Final = (
+    "The available machines would draw the scene with their processors, which is far slower than "
+    "a graphics card."
+)
 _LACKED_DENOISERS: Final = {
     RepairKind.DENOISER: DENOISER,
     RepairKind.OTHER_DENOISER: OPTIX_DENOISER,
@@ -152,7 +156,9 @@ def obstacle(job: Job, workers: Collection[Worker]) -> Obstacle | None:
     for kind in _SENTENCES:
         changed = _repaired(job, kind, workers)
         if changed != job and any(can_render(changed, one) for one in online):
-            return Obstacle(_SENTENCES[kind], Repair(kind=kind, label=_LABELS[kind]))
+            is_drawn = kind is RepairKind.CPU and not job.spec.device.gpu
+            sentence = _ONLY_SOFTWARE if is_drawn else _SENTENCES[kind]
+            return Obstacle(sentence, Repair(kind=kind, label=_LABELS[kind]))
     return None
 
 
@@ -163,12 +169,13 @@ def _repaired(job: Job, kind: RepairKind, workers: Collection[Worker]) -> Job:
     if kind in _LACKED_DENOISERS:
         features = tuple(one for one in device.features if one != _LACKED_DENOISERS[kind])
         return job.with_device(structs.replace(device, features=features))
-    if device.gpu and _has_cards(workers):
+    if device.wants_card and _has_cards(workers, device):
         return job.with_device(structs.replace(device, cpu_allowed=True))
     return job
 
 
-def _has_cards(workers: Collection[Worker]) -> bool:
+def _has_cards(workers: Collection[Worker], need: DeviceNeed) -> bool:
     """Return whether any machine has a card; else the farm soon allows processors by itself."""
     blenders = [one for worker in workers for one in worker.blenders]
-    return any(one.devices is not UNSET and one.devices.cards for one in blenders)
+    known = [one.devices for one in blenders if one.devices is not UNSET]
+    return any(one.cards if need.gpu else one.eevee is Drawing.GPU for one in known)

@@ -12,7 +12,13 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed, GraphicsCard, RenderDevices
+from flamenco_p2p.farm.devices import (
+    NO_DEVICE_NEED,
+    OPTIX_DENOISER,
+    DeviceNeed,
+    GraphicsCard,
+    RenderDevices,
+)
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
@@ -397,3 +403,35 @@ async def test_a_card_that_cycles_itself_does_not_count_is_not_relied_on(machine
     with (machine._folder / "cards.py").open("a") as file:
         file.write("cycles.properties.CyclesPreferences.get_num_gpu_devices = lambda _: 0")
     assert "no graphics card that Blender can use" in str(await machine.failure())
+
+
+OPTIX_DENOISES = (
+    "cycles = bpy.context.scene.cycles; cycles.use_denoising, cycles['denoiser'] = True, 2"
+)
+ON_PROCESSOR = f"{OPTIX_DENOISES}; cycles.device = 'CPU'"
+
+
+@pytest.mark.parametrize("change", [OPTIX_DENOISES, ON_PROCESSOR], ids=["GPU", "CPU"])
+async def test_no_other_denoiser_silently_replaces_that_of_optix(
+    machine: Machine, change: str
+) -> None:
+    machine.has("CUDA")
+    machine.context.device_need = need = DeviceNeed(gpu=True, cpu_allowed=True)
+    why = await machine.failure(change)
+    assert (machine.tried(), "would make the shot flicker" in str(why)) == ([], True)
+    lacking = missing_device(why.parts, machine.context.programs, need)
+    assert lacking == DeviceNeed(features=(OPTIX_DENOISER,))
+
+
+async def test_optix_denoises_for_the_processor_whatever_the_preferences_say(
+    machine: Machine,
+) -> None:
+    machine.has("OPTIX", "CUDA")
+    await machine.render(change=ON_PROCESSOR)
+    assert machine.tried() == ["OPTIX"]
+
+
+async def test_cuda_does_not_replace_optix_for_its_denoiser(machine: Machine) -> None:
+    machine.has("OPTIX", "CUDA", broken=("OPTIX",))
+    assert "An error of tomorrow" in str(await machine.failure(OPTIX_DENOISES))
+    assert machine.tried() == ["OPTIX"]

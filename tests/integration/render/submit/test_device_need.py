@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.farm.devices import CYCLES, DENOISER, DeviceNeed
+from flamenco_p2p.farm.devices import CYCLES, DENOISER, OPTIX_DENOISER, DeviceNeed
 from flamenco_p2p.submit.blend.scan import scan_blend
 from tests.support.forked_blender import OPTIONS, forking
 
@@ -29,6 +29,7 @@ def scene(name, engine, device=""):
 unset, gpu = scene("unset", "CYCLES"), scene("gpu", "CYCLES", "GPU")
 scene("cpu", "CYCLES", "GPU").cycles.device = "CPU"
 scene("osl", "CYCLES", "GPU").cycles.shading_system = True
+scene("optix", "CYCLES").cycles["denoiser"] = 2
 scene("gpu of another engine", "BLENDER_WORKBENCH", "GPU")
 shows = scene("shows gpu", "CYCLES")
 if hasattr(shows, "compositing_node_group"):
@@ -127,6 +128,7 @@ def test_eevee_renders_files_of_the_engines_from_before_its_time(
     [
         ("unset", DeviceNeed(features=DENOISED)),
         ("cpu", DeviceNeed(features=DENOISED)),
+        ("optix", DeviceNeed(features=(CYCLES, OPTIX_DENOISER))),
         ("gpu", DeviceNeed(gpu=True, features=DENOISED)),
         ("gpu of another engine", DeviceNeed(eevee=True)),
         ("osl", DeviceNeed(gpu=True, features=(*DENOISED, "OSL"))),
@@ -147,3 +149,11 @@ async def test_the_scan_finds_the_devices_of_the_rendered_scene(
     file: Path, scene: str | None, need: DeviceNeed, tmp_path: Path
 ) -> None:
     assert (await scan_blend(file, tmp_path, scene=scene)).device == need
+
+
+@pytest.mark.parametrize(("scene", "offers"), [("optix", 1), ("unset", 0)])
+def test_the_submission_offers_the_denoiser_of_all_machines(
+    file: Path, tmp_path: Path, scene: str, offers: int
+) -> None:
+    problems = asyncio.run(scan_blend(file, tmp_path, scene=scene)).problems
+    assert sum("cycles.denoiser=OPENIMAGEDENOISE" in one.remedy for one in problems) == offers

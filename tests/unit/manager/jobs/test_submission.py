@@ -14,9 +14,11 @@ from flamenco_p2p import clock
 from flamenco_p2p.compiler.job_compiler import CompiledJob, JobCompiler
 from flamenco_p2p.compiler.messages import CompileRequest
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.devices import DeviceNeed, Drawing, RenderDevices
 from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.ids import JobId, TagId, format_id, new_job_id
-from flamenco_p2p.farm.jobs import JobSpec
+from flamenco_p2p.farm.jobs import BlenderNeed, JobSpec
+from flamenco_p2p.farm.workers import InstalledBlender
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
 from flamenco_p2p.store.reads.lists import Lists, TaskQuery
 from tests.unit.manager.small_farm import SmallFarm, all_at_once
@@ -168,3 +170,22 @@ async def test_jobs_of_the_same_second_get_different_folders(
     assert len(set(paths)) == len(paths)
     fixed = [await output_path(number, "shot/####") for number in (10, 11)]
     assert fixed == ["shot/####"] * 2, "the artist has chosen it"
+
+
+@pytest.mark.parametrize(
+    ("drawing", "blender", "needs_card"),
+    [(Drawing.GPU, 5, True), (Drawing.CPU, 5, False), (Drawing.GPU, 3, False)],
+    ids=["a card", "only software", "a card with too old a Blender"],
+)
+async def test_a_drawn_job_needs_a_card_if_a_machine_that_suits_it_has_one(
+    farm: SmallFarm, submitter: JobSubmitter, compiler: ScriptedCompiler, drawing: Drawing,
+    blender: int, *, needs_card: bool,
+) -> None:  # fmt: skip
+    installed = InstalledBlender(major=blender, minor=2, devices=RenderDevices(eevee=drawing))
+    await farm.worker(blenders=(installed,))
+    compiler.go_on.set()
+    given = submission(clock.fresh_job_id())
+    version = BlenderNeed(major=5, minor=2, newer_allowed=True)
+    spec = msgspec.structs.replace(given.spec, device=DeviceNeed(eevee=True), blender=version)
+    job = await submitter.submit(msgspec.structs.replace(given, spec=spec))
+    assert job.spec.device.draws_on_card == needs_card

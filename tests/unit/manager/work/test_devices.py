@@ -6,7 +6,13 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.completion import TaskTimes
-from flamenco_p2p.farm.devices import DeviceNeed, GraphicsCard, RenderDevices
+from flamenco_p2p.farm.devices import (
+    OPTIX_DENOISER,
+    DeviceNeed,
+    Drawing,
+    GraphicsCard,
+    RenderDevices,
+)
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code, RepairKind
@@ -294,3 +300,53 @@ async def test_osl_goes_to_optix_and_to_processors_if_no_machine_has_that(
     await farm.manager.housekeeping.run_once(clock.now_ms())
     assert (await farm.shown(job)).spec.device.cpu_allowed != has_optix
     assert await farm.gets(other) == TaskKey(job, 1)
+
+
+async def test_the_optix_denoiser_waits_for_optix_until_people_choose_the_other_one(
+    farm: SmallFarm,
+) -> None:
+    need = DeviceNeed(cpu_allowed=True, features=(OPTIX_DENOISER,))
+    job = await farm.job(Task(), Task(), device=need, overrides={"samples": 4})
+    amd = await machine(farm, "amd", RenderDevices(cards=(GraphicsCard(type="HIP", name="A"),)))
+    assert await farm.gets(amd) is None
+    assert await repair_of(farm, job) is RepairKind.OTHER_DENOISER
+    assert await farm.gets(await machine(farm, "nvidia", SMALL)) == TaskKey(job, 1)
+    other = {"samples": 4, "cycles.denoiser": "OPENIMAGEDENOISE"}
+    await farm.manager.job_control.set_overrides(job, other, clock.fresh_request_id())
+    assert await farm.gets(amd) is not None
+
+
+async def test_one_click_replaces_the_optix_denoiser_on_a_farm_without_optix(
+    farm: SmallFarm,
+) -> None:
+    job = await farm.job(Task(), device=DeviceNeed(features=(OPTIX_DENOISER,)))
+    plain = await machine(farm, "plain", NO_CARD)
+    await farm.manager.repairs.carry_out(job, RepairKind.OTHER_DENOISER, clock.fresh_request_id())
+    given = await farm.manager.dispatch.long_poll(plain)
+    assert (given.device.features, given.overrides) == ((), {"cycles.denoiser": "OPENIMAGEDENOISE"})
+
+
+DRAWN_ON_CARD = DeviceNeed(eevee=True, draws_on_card=True)
+IN_SOFTWARE, ON_CARD = RenderDevices(eevee=Drawing.CPU), RenderDevices(eevee=Drawing.GPU)
+
+
+async def test_a_machine_that_draws_in_software_waits_until_people_allow_processors(
+    farm: SmallFarm,
+) -> None:
+    job = await farm.job(Task(), device=DRAWN_ON_CARD)
+    server, card = await machine(farm, "server", IN_SOFTWARE), await machine(farm, "card", ON_CARD)
+    await farm.manager.worker_sessions.record_status(
+        card, WorkerStatus.OFFLINE, clock.fresh_request_id()
+    )
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert await farm.gets(server) is None
+    assert await repair_of(farm, job) is RepairKind.CPU
+    await farm.manager.repairs.carry_out(job, RepairKind.CPU, clock.fresh_request_id())
+    assert await farm.gets(server) == TaskKey(job, 1)
+
+
+async def test_software_draws_once_the_farm_has_no_card_any_more(farm: SmallFarm) -> None:
+    job = await farm.job(Task(), device=DRAWN_ON_CARD)
+    server = await machine(farm, "server", IN_SOFTWARE)
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert await farm.gets(server) == TaskKey(job, 1)

@@ -7,7 +7,7 @@ import math
 import pytest
 
 from flamenco_p2p.farm.workers import Takes, UseSetting
-from flamenco_p2p.rules.workers.machine_use import Judgement, MachineUse, Presence
+from flamenco_p2p.rules.workers.machine_use import Judgement, MachineUse, Presence, is_person_there
 
 START_S = 1000.0
 
@@ -86,3 +86,19 @@ def test_a_battery_counts_whatever_the_setting_unless_it_is_allowed() -> None:
 def test_tasks_wait_at_a_machine_unless_it_will_never_render_again() -> None:
     assert judge(Presence(idle_s=0)).may_hold
     assert not judge(Presence(idle_s=0), use=UseSetting.NEVER).may_hold
+
+
+@pytest.mark.parametrize(
+    ("presence", "is_there"),
+    [
+        (Presence(idle_s=10), True),
+        (Presence(idle_s=900), False),
+        (Presence(idle_s=900, occupied_by="a full-screen program"), True),
+        (Presence(idle_s=math.inf), False),
+        (Presence(idle_s=None, unknown="the display cannot be read"), False),
+    ],
+)
+def test_a_person_is_only_there_if_the_machine_sees_that(
+    presence: Presence, is_there: bool
+) -> None:
+    assert is_person_there(presence, 300) == is_there

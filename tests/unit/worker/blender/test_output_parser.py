@@ -358,3 +358,15 @@ def test_a_node_that_saves_nothing_for_its_template_gets_a_warning(start: str) -
     issue = BlenderOutput().parse_line(line).issue
     assert issue is not None
     assert (issue.effect, "saves nothing" in str(issue.notice)) == (Effect.WARNING, True)
+
+
+def test_a_full_shadow_buffer_is_a_remark_that_names_the_setting() -> None:
+    line = "Error: Shadow buffer full, may result in missing shadows and lower performance. (9 / 8)"
+    issue = BlenderOutput().parse_line(line).issue
+    assert (issue.effect, "“Shadow Pool”" in str(issue.notice)) == (Effect.WARNING, True)
+
+
+def test_a_frame_after_a_lost_device_does_not_count() -> None:
+    lost = "gpu.vulkan | ERROR Vulkan: failed to wait for synchronization timeline"
+    output = parsed(f"{lost} [VK_ERROR_DEVICE_LOST]", "Saved: '/p/1.png'")
+    assert (output.saved, output.doubtful) == ([], ["/p/1.png"])

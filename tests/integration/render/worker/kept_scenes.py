@@ -1,0 +1,37 @@
+"""Scripts that make scenes for Cycles to keep; each changes its `scene`."""
+
+from tests.integration.render.worker.held_scenes import in_workers
+
+
+def in_keepers(script: str) -> str:
+    """Return the change after which a worker's Blender changes modules of `kept_scene`."""
+    modules = "from flamenco_p2p_in_blender.kept_scene import account, keeper, safe_scenes"
+    return in_workers(f"{modules}\n    {script}")
+
+
+ALWAYS_PAYS = in_keepers(
+    "account.LEAST_SAVING_S = account.LEAST_SHARE = account.SAVING_PER_COST = 0"
+)
+"""With this change, the speed of the machine does not decide whether the scene is kept."""
+
+ALL_IS_LISTED = in_keepers("keeper.check_safety = lambda _: safe_scenes.Watched([], [])")
+"""Stands for a gap in the list of what is safe."""
+
+FLIGHT = """
+scene.camera.driver_add("location", 2).driver.expression = "5 + frame / 20"
+"""
+
+ROLLING_ROCK = """
+scene.render.resolution_x = scene.render.resolution_y = 32
+rock, material = scene.objects["Cube"], bpy.data.materials["Material"]
+rock.driver_add("location", 1).driver.expression = "frame / 20"
+rock.modifiers.new("", "SUBSURF").render_levels = 3
+material.displacement_method, tree = "DISPLACEMENT", material.node_tree
+place, noise, height = map(
+    tree.nodes.new, ("ShaderNodeNewGeometry", "ShaderNodeTexNoise", "ShaderNodeDisplacement")
+)
+tree.links.new(place.outputs["Position"], noise.inputs["Vector"])
+tree.links.new(noise.outputs[0], height.inputs["Height"])
+tree.links.new(height.outputs[0], tree.nodes["Material Output"].inputs["Displacement"])
+"""
+"""A kept scene has the displacement of its first frame, although that moves."""
