@@ -234,8 +234,8 @@ class _OutputFolder(PathOnAnyDrive):
 @click.option(
     "--allow-cpu",
     is_flag=True,
-    help="Let machines without a suitable graphics card render a scene that is set to GPU. "
-    "Default: only if no machine of the farm has a card.",
+    help="Let machines without a suitable graphics card render a scene that is set to GPU, EEVEE "
+    "or Workbench. Default: only if no machine of the farm has a card.",
 )
 @click.option(
     "--check",
