@@ -81,7 +81,7 @@ class Costs:
         return CostFacts(
             frame_s=self.steady_s,
             starting_s=max(0.0, self._first_s - self.frame_s),
-            interruption_s=self.interruption_s,
+            interruption_s=self.interruption_s - self.kept_scene_s,  # that outlasts a jump back
             left_out_s=self.left_out_s,
             restart_s=self.restart_s,
             reused_s=self.reused_s,

@@ -99,7 +99,8 @@ def join_errors(parts: Sequence[Notice], *known: str) -> Notice:
     message = normalize_message(" ".join(map(str, quoted)))
     codes = {code for code, one in _MESSAGES.items() if re.search(one, message, re.IGNORECASE)}
     reported = {*known, *(one.code for one in parts)}
-    if reported & _OF_PYTHON:  # an exception may mention the module `gpu`, whatever the card does
+    # An exception may mention the module `gpu`, and a denoiser OptiX, whatever the card does.
+    if reported & {*_OF_PYTHON, errors.NO_OPTIX}:
         codes.discard(errors.CARD_FAILED)
     codes |= reported
     if codes & _OF_MACHINES:  # the script itself may be right

@@ -128,6 +128,8 @@ _ERRORS: Final = {
     errors.NO_ENGINE: r"has no render engine",
     errors.NO_FORMAT: r"does not know the render format",
     errors.NO_CARD: r"has no graphics card",
+    errors.NO_OPTIX: r"set to the optix denoiser",
+    errors.DEVICE_LOST: r"graphics driver was reset",
     errors.CARD_TOO_SMALL: r"memory of this machine's graphics card",
     errors.KILLED: r"ended from outside",
     errors.NEWER_FILE: r"\bnewer blender\b",

@@ -87,7 +87,7 @@ NO_OSL_CARD = row("no-osl-card", "No graphics card can run Open Shading Language
     _GPU + " with Open Shading Language, but this machine has no graphics card that can run it. "
     "That needs OptiX, and Blender 3.5 or newer.", _OTHER_CARD, _CARDS)
 NO_OPTIX = row("no-optix", "The machine cannot run the OptiX denoiser",
-    "The scene is set to the OptiX denoiser, but this machine has no graphics card with OptiX. "
+    "The scene is set to the OptiX denoiser, which this machine cannot run. "
     "Another denoiser would make the shot flicker.",
     "Use OpenImageDenoise for the whole job, or add a machine with a card from NVIDIA.", _CARDS)
 CARD_TOO_SMALL = row("card-too-small", "The graphics card has too little memory",

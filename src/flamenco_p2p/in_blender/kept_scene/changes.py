@@ -22,6 +22,7 @@ class ChangingPaths:
 
     def __init__(self) -> None:
         self._keyed: dict[Any, set[str]] = {}  # by data-block
+        self._switched: dict[Any, set[str]] = {}  # likewise
 
     def of(self, block: Any) -> set[str]:
         """Return the paths of a data-block's properties that may differ between frames."""
@@ -55,10 +56,14 @@ class ChangingPaths:
             return False
         if not (bracket and name.endswith('"]') and isinstance(owner, bpy.types.bpy_struct)):
             return False
-        # A path can be spelled in several ways, so any property of that name counts.
-        block = owner.id_data
-        animated = self._keyed_in(block) | {curve.data_path for curve in _drivers_of(block)}
-        return not any(path.endswith(bracket + name) for path in animated)
+        return name not in self._switched_in(owner.id_data)
+
+    def _switched_in(self, block: Any) -> set[str]:
+        """Return the ends of the animated paths, as a whole path can be spelled in several ways."""
+        if block not in self._switched:
+            paths = self._keyed_in(block) | {curve.data_path for curve in _drivers_of(block)}
+            self._switched[block] = {path.rpartition('["')[2] for path in paths}
+        return self._switched[block]
 
 
 def _drivers_of(block: Any) -> list[Any]:
@@ -68,9 +73,14 @@ def _drivers_of(block: Any) -> list[Any]:
 
 def _is_flat(curve: Any) -> bool:
     points = curve.keyframe_points
-    heights = {at.y for one in points for at in (one.co, one.handle_left, one.handle_right)}
-    swings = any(one.interpolation == "ELASTIC" for one in points)
-    return len(heights) == 1 and not (curve.modifiers or swings)
+    if curve.modifiers or not points:
+        return False
+    height = points[0].co.y
+    return all(
+        one.co.y == one.handle_left.y == one.handle_right.y == height
+        and one.interpolation != "ELASTIC"  # it swings by its amplitude
+        for one in points
+    )
 
 
 def with_users(blocks: Iterable[Any], users: dict[Any, set[Any]]) -> set[Any]:

@@ -31,7 +31,10 @@ export const SECTIONS = [
     words: 'Who is next among jobs of the same priority, and limits that jobs share.',
     settings: { fair_shares: 'Share the farm fairly', agreed_shares: 'Agreed shares', limits: 'Shared limits' },
   },
-  { id: 'rendering', name: 'Rendering', settings: { keep_scenes: 'Let Cycles keep the scene' } },
+  {
+    id: 'rendering', name: 'Rendering',
+    settings: { keep_scenes: 'Let Cycles keep the scene' },
+  },
   {
     id: 'on-demand', name: 'Machines on demand',
     words: 'A provider starts machines when tasks wait, within these limits. The command “flamenco-p2p provider set” names it.',
