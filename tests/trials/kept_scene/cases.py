@@ -1,8 +1,11 @@
 """Runs inside Blender: shots whose scene the farm must keep, and some that Cycles gets wrong."""
 
+from contextlib import suppress
+
 import bpy
 
 from tests.trials.frame_keys import stage
+from tests.trials.frame_keys.properties import all_properties
 from tests.trials.frame_keys.stage import add, add_cube, assign, cube, drive, shade
 from tests.trials.kept_scene.rich_scene import (
     FRAMES,
@@ -115,6 +118,19 @@ def rig_with_switches_that_stay(_scene):
         body.keyframe_insert("hide_render", frame=frame)
     smooth = body.modifiers.new("smooth", "SUBSURF")
     drive(smooth, "render_levels", "var * 2", rig, 'pose.bones["Bone"]["stretch"]')
+
+
+@safe
+def keyframes_that_change_nothing(scene):
+    shade(cube(), "BsdfPrincipled")
+    cube().modifiers.new("smooth", "SUBSURF")
+    add_lamp("spot", "SPOT", location=(0, 0, 5))
+    for path, name in list(all_properties()):
+        # The list refuses these even so, as Blender reads them before it evaluates a frame.
+        if not path.startswith("scenes") and name not in ("mute", "is_muted", "use_nodes"):
+            with suppress(RuntimeError, TypeError):  # it takes no keyframes
+                bpy.data.path_resolve(path).keyframe_insert(name, frame=1)
+    _roll(add_ball("ball", (2, 2, 0)))
 
 
 @safe
