@@ -128,7 +128,19 @@ def of_random(folder, chance):
         yield f"{number} {names}", partial(_make_of_parts, folder, chance, [*map(known.get, names)])
 
 
-def main(folder, group, count, seed, only, unlisted):
+def try_to_animate(make, note, number):
+    """Return whether a property takes keyframes. Some crash Blender, which leaves the note."""
+    note.write_text(str(number))
+    try:
+        make()
+    except (AttributeError, IndexError, RuntimeError, TypeError, ValueError):
+        return False
+    finally:
+        note.unlink()
+    return True
+
+
+def main(folder, group, count, seed, only, unlisted, first=0):
     chance = Random(seed)
     makers = {
         "safe": partial(of_cases, some=cases.SAFE),
@@ -139,19 +151,18 @@ def main(folder, group, count, seed, only, unlisted):
         "random": of_random,
     }
     scenes = [(name, make) for name, make in makers[group](folder, chance) if only in name]
+    scenes = chance.sample(scenes, min(count, len(scenes))) if count else scenes
     refused = set()
-    with (folder / "results.jsonl").open("w", encoding="utf-8", buffering=1) as file:
-        for name, make in chance.sample(scenes, min(count, len(scenes))) if count else scenes:
+    with (folder / "results.jsonl").open("a", encoding="utf-8", buffering=1) as file:
+        for number, (name, make) in list(enumerate(scenes))[first:]:
             if name.partition(", ")[0] in refused:  # with another kind of motion
                 continue
             print("Trying", name, flush=True)  # noqa: T201 -- in case Blender crashes
             chance.seed(f"{seed} {name}")
-            try:
+            if group != "properties":
                 make()
-            except (AttributeError, IndexError, RuntimeError, TypeError, ValueError):
-                if group == "properties":  # it has no other value, or takes no keyframes here
-                    continue
-                raise
+            elif not try_to_animate(make, folder / "animating", number):
+                continue
             result = compare(name, chance, unlisted=unlisted)
             file.write(f"{json.dumps(result)}\n")
             if group == "properties" and result["obstacle"] and not unlisted:
