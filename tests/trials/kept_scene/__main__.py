@@ -10,7 +10,7 @@ from pathlib import Path
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.trials.holds.__main__ import make_footage
 
-GROUPS = ("safe", "unsafe", "properties", "types", "random", "clouds")
+GROUPS = ("safe", "unsafe", "rigs", "properties", "types", "random", "clouds")
 
 
 def try_group(blender, folder, group, *, count=None, seed=0, only="", unlisted=False):
@@ -19,14 +19,14 @@ def try_group(blender, folder, group, *, count=None, seed=0, only="", unlisted=F
     script = Path(__file__).with_name("in_blender.py")
     options = ("-b", "--factory-startup", "-y", "-t", "1", "--python-exit-code", "3", "-P", script)
     wanted = {"group": group, "count": count, "seed": seed, "only": only, "unlisted": unlisted}
-    log, note = folder / "blender.log", folder / "animating"
+    log, note = folder / "blender.log", folder / "making"
     while True:
         with log.open("wb") as output:
             command = (*blender, *options, "--", folder, json.dumps(wanted))
             done = subprocess.run(command, stdout=output, stderr=output, check=False)
         if not note.exists():
             break
-        wanted["first"] = int(note.read_text()) + 1  # that property has crashed Blender
+        wanted["first"] = int(note.read_text()) + 1  # Blender has crashed while it made that scene
         note.unlink()
     assert done.returncode == 0, log.read_text("utf-8", "replace")[-2000:]
     return [*map(json.loads, (folder / "results.jsonl").read_text("utf-8").splitlines())]

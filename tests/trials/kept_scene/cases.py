@@ -178,6 +178,95 @@ def lamp_with_light_linking(_scene):
 
 
 @safe
+def ball_that_comes_to_rest(_scene):
+    _roll(add_ball("ball", (2, 2, 1), 1))
+
+
+def _with_moving_cast(scene):
+    """Move a camera, a character and a ball; return the two meshes."""
+    _walk(body := add_ball("body", (1.5, 1.5, 0), 1))
+    _roll(ball := add_ball("ball", (-2, -1, 1), 1))
+    _fly(scene)
+    return body, ball
+
+
+@safe
+def shutter_that_opens_on_the_frame(scene):
+    _with_moving_cast(scene)
+    scene.render.motion_blur_position = "START"
+
+
+@safe
+def long_shutter_that_closes_on_the_frame(scene):
+    _with_moving_cast(scene)
+    assign(scene.render, motion_blur_position="END", motion_blur_shutter=2.5)
+
+
+@safe
+def rolling_shutter_with_many_steps(scene):
+    scene.cycles.rolling_shutter_type = "TOP"
+    for obj in _with_moving_cast(scene):
+        obj.cycles.motion_steps = 3
+
+
+@safe
+def objects_without_blur(scene):
+    body, ball = _with_moving_cast(scene)
+    body.cycles.use_deform_motion = ball.cycles.use_motion_blur = False
+
+
+@safe
+def ball_with_a_normal_map(_scene):
+    _roll(ball := add_ball("ball", (2, 2, 1), 1))
+    shade(ball, "NormalMap").inputs["Color"].default_value = (0.8, 0.3, 0.7, 1)
+
+
+@safe
+def character_with_skin_and_custom_normals(_scene):
+    body = add_ball("body", (1.5, 1.5, 0), 1)
+    body.data.normals_split_custom_set_from_vertices([one.co.zxy for one in body.data.vertices])
+    shade(body, "BsdfPrincipled").inputs["Subsurface Weight"].default_value = 1
+    _roll(assign(body, parent=_walk(body)).parent)
+
+
+@safe
+def ball_that_returns_to_the_origin(_scene):
+    cube().hide_render = True
+    ball = add_ball("ball", (1, 1, 0), 1)
+    move(ball, "location", (0, 0, 0))
+
+
+@safe
+def eye_on_a_bone(_scene):
+    rig = _walk(add_ball("body", (1.5, 1.5, 0), 1))
+    assign(add_ball("eye", (-3, -1, 0), 1), parent=rig, parent_type="BONE", parent_bone="Bone")
+
+
+@safe
+def only_instance_of_an_instance_of_a_ball(_scene):
+    shown = add_ball("ball", (1, 1, 1), 1)
+    for name in ("inner", "outer"):
+        collection = bpy.data.collections.new(name)
+        shown.users_collection[0].objects.unlink(shown)
+        collection.objects.link(shown)
+        shown = add(name, instance_type="COLLECTION", instance_collection=collection)
+    _roll(shown)
+
+
+@safe
+def tube_that_comes_to_rest(_scene):
+    bpy.ops.curve.primitive_bezier_circle_add(location=(0, 0, 2))
+    bpy.context.object.data.bevel_depth = 0.5
+    _roll(bpy.context.object)
+
+
+@safe
+def fur_that_comes_to_rest(_scene):
+    add_fur(body := add_ball("body", (1.5, 1.5, 0), 1))
+    _roll(body)
+
+
+@safe
 def objects_that_share_a_mesh(_scene):
     _roll(add("twin", cube().data, location=(2, 2, 0)))
 
@@ -332,6 +421,39 @@ def particle_hair_in_a_moving_wind(_scene):
     stage.add_hair(cube())
     bpy.ops.object.effector_add(type="WIND")
     _roll(bpy.context.object)
+
+
+def with_late_constraint(kind, scene):
+    """Let a constraint begin to act in the middle of the shot, on a target that moves."""
+    _roll(target := add_ball("target", (2, 2, 1)))
+    constraint = assign(cube().constraints.new(kind), influence=0)
+    if hasattr(constraint, "target"):
+        constraint.target = target
+    move(constraint, "influence", 1)
+    scene.frame_set(1)  # else the viewport would let it act at once
+
+
+def with_deformed_modifier(kind, _scene):
+    """Give a character a modifier, whose other object moves if it has one."""
+    _walk(body := add_ball("body", (1.5, 1.5, 0), 1))
+    _roll(cube())
+    modifier = body.modifiers.new(kind, kind)
+    for name in ("object", "target", "object_from", "object_to", "origin"):
+        with suppress(AttributeError, TypeError):  # it takes no mesh there
+            setattr(modifier, name, cube())
+    with suppress(AttributeError):
+        modifier.vertex_group = "Tip"
+
+
+@unsafe
+def prop_that_is_picked_up_before_its_inverse_is_known(scene):
+    with_late_constraint("CHILD_OF", scene)
+
+
+@safe
+def prop_that_is_picked_up(scene):
+    with_late_constraint("CHILD_OF", scene)
+    cube().constraints[0].set_inverse_pending = False
 
 
 @unsafe

@@ -4,7 +4,7 @@ import hashlib
 import json
 import sys
 import tempfile
-from contextlib import nullcontext, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 from random import Random
@@ -81,8 +81,17 @@ def of_cases(folder, _chance, some):
         case(bpy.context.scene)
 
     for case in some:
+        name = getattr(case, "__name__", "") or f"{case.func.__name__} {case.args[0]}"
         for motion in rich_scene.MOTIONS:
-            yield f"{case.__name__}, {motion}", partial(make, case, motion)
+            yield f"{name}, {motion}", partial(make, case, motion)
+
+
+def of_rigs(folder, chance):
+    constraints = bpy.types.Constraint.bl_rna.properties["type"].enum_items.keys()
+    late = [partial(cases.with_late_constraint, kind) for kind in constraints]
+    modifiers = sorted(safe_scenes.MOVING_MODIFIERS)
+    deformed = [partial(cases.with_deformed_modifier, kind) for kind in modifiers]
+    return of_cases(folder, chance, [*late, *deformed])
 
 
 def of_properties(folder, chance):
@@ -109,6 +118,7 @@ def _make_of_parts(folder, chance, makers):
     move(shot.scene.camera, "delta_location", (0.5, 0.3, 1))
     for obj in shot.scene.objects:
         if obj.type == "MESH" and not obj.library and (len(makers) == 1 or chance.random() < 0.3):
+            obj.data.shade_smooth()
             move(obj, "delta_rotation_euler", (0.4, 0.2, 0.3))
 
 
@@ -128,15 +138,23 @@ def of_random(folder, chance):
         yield f"{number} {names}", partial(_make_of_parts, folder, chance, [*map(known.get, names)])
 
 
-def try_to_animate(make, note, number):
-    """Return whether a property takes keyframes. Some crash Blender, which leaves the note."""
+@contextmanager
+def may_crash(note, number):
+    """Some scenes crash Blender by themselves. The note that then stays tells where to go on."""
     note.write_text(str(number))
+    try:
+        yield
+    finally:
+        note.unlink()
+
+
+def can_make(make, group):
     try:
         make()
     except (AttributeError, IndexError, RuntimeError, TypeError, ValueError):
+        if group != "properties":  # many have no other value, or take no keyframes
+            raise
         return False
-    finally:
-        note.unlink()
     return True
 
 
@@ -146,6 +164,7 @@ def main(folder, group, count, seed, only, unlisted, first=0):
         "safe": partial(of_cases, some=cases.SAFE),
         "unsafe": partial(of_cases, some=cases.UNSAFE),
         "clouds": partial(of_cases, some=cases.CLOUDS),
+        "rigs": of_rigs,
         "properties": of_properties,
         "types": of_types,
         "random": of_random,
@@ -159,10 +178,9 @@ def main(folder, group, count, seed, only, unlisted, first=0):
                 continue
             print("Trying", name, flush=True)  # noqa: T201 -- in case Blender crashes
             chance.seed(f"{seed} {name}")
-            if group != "properties":
-                make()
-            elif not try_to_animate(make, folder / "animating", number):
-                continue
+            with may_crash(folder / "making", number):
+                if not can_make(make, group):
+                    continue
             result = compare(name, chance, unlisted=unlisted)
             file.write(f"{json.dumps(result)}\n")
             if group == "properties" and result["obstacle"] and not unlisted:

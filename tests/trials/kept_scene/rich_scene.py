@@ -33,6 +33,7 @@ def build_stage(folder, motion):
         settings.media_type = "MULTI_LAYER_IMAGE"
     assign(settings, file_format="OPEN_EXR_MULTILAYER", color_depth="32", exr_codec="NONE")
     assign(scene.view_layers[0], **{f"use_pass_{name}": True for name in _PASSES})
+    cube().data.shade_smooth()  # only then does Cycles keep its normals
     add_cube("floor", location=(0, 0, -6), size=8)
     return scene
 

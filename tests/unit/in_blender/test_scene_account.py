@@ -18,6 +18,7 @@ def after_first_frame(preparing_s: float, frame_s: float) -> Account:
 def checks_in(frames: int, *, kept_preparing_s: float = 0.1) -> tuple[Account, list[int]]:
     """Keep the scene for the frames of a job; return the frames that were checked."""
     account, checked = after_first_frame(2, 4), []
+    account.begin()
     account.add_prepared(4)
     account.costs.before_samples_s = kept_preparing_s
     for frame in range(3, frames + 1):

@@ -35,9 +35,14 @@ class Account:
         is_enough = (frames_ahead - 1) * most_s >= max(SAVING_PER_COST * cost_s, LEAST_SAVING_S)
         return is_enough and most_s > LEAST_SHARE * costs.frame_s
 
+    def begin(self) -> None:
+        """Note that the next frame prepares the scene that is kept."""
+        self._anew_s = self._anew_s or self.costs.before_samples_s
+
     def add_prepared(self, frame_s: float) -> None:
         """Note the frame with which keeping has begun. Unlike a first one, it loads no kernels."""
-        self._anew_s, self._frame_s = self.costs.before_samples_s, frame_s
+        self._anew_s = min(self._anew_s, self.costs.before_samples_s)  # a machine may stall once
+        self._frame_s = frame_s
         self.costs.kept_scene_s = self._anew_s
 
     def add_kept(self) -> float:

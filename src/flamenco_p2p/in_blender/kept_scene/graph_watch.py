@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from contextlib import AbstractContextManager, suppress
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import Any
 
 import bpy
@@ -13,6 +13,8 @@ from ..keys.dependency_cycles import has_cycle
 from ..keys.driver_obstacles import check_failures
 from ..protocol.keys import NoKeys
 from .safe_scenes import Unsafe, Watched
+
+_SHAPES = ("CURVE", "CURVES", "FONT", "MESH", "POINTCLOUD", "SURFACE")
 
 
 class GraphWatch:
@@ -27,10 +29,22 @@ class GraphWatch:
         self._watched = watched
         self._kinds: dict[Any, tuple[bool, ...]] = {}  # of geometry that each object's nodes make
 
-    def watching(
-        self, on_obstacle: Callable[[str], None], *, is_new: bool
-    ) -> AbstractContextManager[None]:
-        """Return a context that reports obstacles before Cycles renders. `is_new`: the graph."""
+    def renewing(self) -> AbstractContextManager[None]:
+        """Return a context in which Cycles reads the shapes of blurred objects for each frame.
+
+        Otherwise, when such an object comes to rest, Cycles turns its surface but not its normals.
+        """
+
+        def renew(*_: Any) -> None:
+            for obj in self._watched.blurred:
+                if obj.type in _SHAPES:
+                    obj.update_tag(refresh={"DATA"})
+
+        return handling(bpy.app.handlers.render_pre, renew)
+
+    @contextmanager
+    def watching(self, on_obstacle: Callable[[str], None], *, is_new: bool) -> Iterator[None]:
+        """Report obstacles in a context, before Cycles renders. `is_new`: the graph."""
 
         def observe(_: Any, graph: Any) -> None:
             nonlocal is_new
@@ -44,7 +58,8 @@ class GraphWatch:
                 on_obstacle(f"something that cannot be read ({error})")
             is_new = False
 
-        return handling(bpy.app.handlers.frame_change_post, observe)
+        with self.renewing(), handling(bpy.app.handlers.frame_change_post, observe):
+            yield
 
     def _check(self, graph: Any, *, is_new: bool) -> None:
         if is_new and has_cycle(graph):

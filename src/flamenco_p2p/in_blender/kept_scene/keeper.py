@@ -51,11 +51,12 @@ class SceneKeeper:
     async def prepare(self, frame: int) -> None:
         """Begin to keep the scene, check it, or let it go, if it `may_interrupt` before a frame."""
         sequence = self._sequence
-        if sequence.keeps_scene and not self._has_ended:
-            await self._check(frame)
+        if self._watch is not None and sequence.keeps_scene and not self._has_ended:
+            await self._check(frame, self._watch)
         elif not self._has_ended and self._is_safe():
             await sequence.keep_scene()
             self._is_prepared = False
+            self._account.begin()
             end_answer(lines.KEEPS_SCENE)
         if self._has_ended:
             await sequence.let_scene_go()
@@ -101,12 +102,13 @@ class SceneKeeper:
         if self._account.is_useless:
             self._end("keeping it saves no time")
 
-    async def _check(self, frame: int) -> None:
+    async def _check(self, frame: int, watch: GraphWatch) -> None:
         """Compare a frame's miniature with one from a new scene, which later frames then use."""
         await self._sequence.close()
         self._account.add_check()
         try:
-            kept = self._miniature(frame)
+            with watch.renewing():
+                kept = self._miniature(frame)
             await self._sequence.let_scene_go()
             await self._sequence.keep_scene()
             new = self._miniature(frame)

@@ -38,6 +38,7 @@ _PROPERTIES = {
     r"|dof\.(?:focus_distance|aperture_(?:fstop|rotation|ratio))",
     "LIGHT": "energy|color",
     "SCENE": r"cycles\.seed|view_settings\.(?:exposure|gamma)",
+    "CompositorNodeTree": rf"nodes{_NAME}\.(?:in|out)puts\[\d+\]\.default_value",
 }
 """What may change, by the type of its data-block."""
 
@@ -54,14 +55,22 @@ _OBJECTS = {
     "ARMATURE", "CAMERA", "CURVE", "CURVES", "EMPTY", "FONT", "LATTICE", "LIGHT", "LIGHT_PROBE",
     "MESH", "POINTCLOUD", "SPEAKER", "SURFACE",
 }
-_MOVING_MODIFIERS = {
-    "ARMATURE", "ARRAY", "BEVEL", "CAST", "CLOTH", "COLLISION", "CORRECTIVE_SMOOTH", "CURVE",
-    "DATA_TRANSFER", "DISPLACE", "EDGE_SPLIT", "HOOK", "LAPLACIANDEFORM", "LAPLACIANSMOOTH",
-    "LATTICE", "MASK", "MESH_DEFORM", "MIRROR", "MULTIRES", "NODES", "SHRINKWRAP", "SIMPLE_DEFORM",
-    "SMOOTH", "SOFT_BODY", "SOLIDIFY", "SUBSURF", "SURFACE_DEFORM", "TRIANGULATE", "WARP", "WAVE",
-    "WEIGHTED_NORMAL", "WELD",
+MOVING_MODIFIERS = {
+    "ARMATURE", "ARRAY", "BEVEL", "BOOLEAN", "CAST", "CLOTH", "COLLISION", "CORRECTIVE_SMOOTH",
+    "CURVE", "DATA_TRANSFER", "DISPLACE", "EDGE_SPLIT", "HOOK", "LAPLACIANDEFORM",
+    "LAPLACIANSMOOTH", "LATTICE", "MASK", "MESH_DEFORM", "MIRROR", "MULTIRES", "NODES",
+    "NORMAL_EDIT", "SCREW", "SHRINKWRAP", "SIMPLE_DEFORM", "SMOOTH", "SOFT_BODY", "SOLIDIFY",
+    "SUBSURF", "SURFACE_DEFORM", "TRIANGULATE", "UV_PROJECT", "UV_WARP", "VERTEX_WEIGHT_EDIT",
+    "VERTEX_WEIGHT_MIX", "VERTEX_WEIGHT_PROXIMITY", "WARP", "WAVE", "WEIGHTED_NORMAL", "WELD",
+    "WIREFRAME",
 }
 """The modifiers of an object that may move."""
+_CONSTRAINTS = {
+    "ACTION", "ARMATURE", "CHILD_OF", "CLAMP_TO", "COPY_LOCATION", "COPY_ROTATION", "COPY_SCALE",
+    "COPY_TRANSFORMS", "DAMPED_TRACK", "FLOOR", "FOLLOW_PATH", "GEOMETRY_ATTRIBUTE", "IK",
+    "LIMIT_DISTANCE", "LIMIT_LOCATION", "LIMIT_ROTATION", "LIMIT_SCALE", "LOCKED_TRACK",
+    "MAINTAIN_VOLUME", "PIVOT", "SHRINKWRAP", "SPLINE_IK", "STRETCH_TO", "TRACK_TO", "TRANSFORM",
+}
 # fmt: on
 _STILL_MODIFIERS = timeless_types.MODIFIERS | {"PARTICLE_SYSTEM"}
 _STILL_IMAGES = ("FILE", "GENERATED", "TILED", "VIEWER")
@@ -72,10 +81,11 @@ class Unsafe(Exception):
 
 
 class Watched(NamedTuple):
-    """The parts of a listed scene that `graph_watch` must observe in each frame."""
+    """The parts of a listed scene that `graph_watch` must attend to in each frame."""
 
     driven: list[Any]  # data-blocks with drivers
     with_nodes: list[Any]  # objects with geometry nodes that may move
+    blurred: list[Any]  # objects whose motion may be blurred
 
 
 def check_safety(scene: Any) -> Watched:
@@ -105,11 +115,22 @@ def check_safety(scene: Any) -> Watched:
             _check_shader(block, moving, users)
     _check_particle_hair(survey.objects)
     animations = ((block, getattr(block, "animation_data", None)) for block in survey.blocks)
-    objects = (obj for obj in survey.objects if obj in moving)
+    objects = [obj for obj in survey.objects if obj in moving]
     return Watched(
         driven=[block for block, animation in animations if animation and animation.drivers],
         with_nodes=[obj for obj in objects if any(one.type == "NODES" for one in obj.modifiers)],
+        blurred=_with_instances(objects) if scene.render.use_motion_blur else [],
     )
+
+
+def _with_instances(objects: list[Any]) -> list[Any]:
+    """Return objects and those of the collections that they show, directly or not."""
+    found, seen = list(objects), set(objects)
+    for obj in found:  # the list grows by the objects that are found
+        if obj.instance_collection is not None:
+            found += (new := set(obj.instance_collection.all_objects) - seen)
+            seen |= new
+    return found
 
 
 def _check_settings(scene: Any) -> None:
@@ -138,9 +159,7 @@ def _check_properties(survey: Survey) -> None:
     changing = ChangingPaths()
     owners = {getattr(block, "node_tree", None): block for block in survey.blocks}
     for block in survey.blocks:
-        if isinstance(block, bpy.types.CompositorNodeTree):
-            continue  # Cycles does not read it
-        listed = _PROPERTIES.get(block.id_type, "")
+        listed = _PROPERTIES.get(getattr(block, "bl_idname", block.id_type), "")
         name = owners.get(block, block).name if block.is_embedded_data else block.name
         for path in sorted(changing.of(block)):
             # Other drivers read a custom property, and are checked themselves. So may a shader.
@@ -172,12 +191,27 @@ def _reads_time_or_camera(node: Any) -> bool:
 
 def _check_object(obj: Any, *, may_move: bool) -> None:
     _require(obj.type in _OBJECTS or (obj.type == "META" and not may_move), f"“{obj.name}”")
+    _require(not obj.pose or obj.pose.ik_solver == "LEGACY", f"the IK solver of “{obj.name}”")
     has_copies = obj.instance_type in ("VERTS", "FACES")
     _require(not (may_move and has_copies), f"the moving instances of “{obj.name}”")
     for modifier in obj.modifiers:
         title = f"the modifier “{modifier.name}” of “{obj.name}”"
         _require(not subdivides_adaptively(obj, modifier), title)
-        _require(not may_move or modifier.type in _MOVING_MODIFIERS, title)
+        _require(not may_move or modifier.type in MOVING_MODIFIERS, title)
+    for owner in (obj, *(obj.pose.bones if obj.pose else ())):
+        for constraint in owner.constraints:
+            is_listed = constraint.type in _CONSTRAINTS and not _measures_at_first_use(constraint)
+            _require(is_listed, f"the constraint “{constraint.name}” of “{owner.name}”")
+
+
+def _measures_at_first_use(constraint: Any) -> bool:
+    """Return whether a constraint has yet to take a value from the first frame in which it acts.
+
+    A kept scene remembers that value, while a new one takes it in each frame.
+    """
+    lacks_distance = constraint.type == "LIMIT_DISTANCE" and not constraint.distance
+    lacks_length = constraint.type == "STRETCH_TO" and not constraint.rest_length
+    return lacks_distance or lacks_length or getattr(constraint, "set_inverse_pending", False)
 
 
 def _check_shader(block: Any, moving: set[Any], users: dict[Any, set[Any]]) -> None:

@@ -14,12 +14,21 @@ ALWAYS_PAYS = in_keepers(
 )
 """With this change, the speed of the machine does not decide whether the scene is kept."""
 
-ALL_IS_LISTED = in_keepers("keeper.check_safety = lambda _: safe_scenes.Watched([], [])")
+ALL_IS_LISTED = in_keepers("keeper.check_safety = lambda _: safe_scenes.Watched([], [], [])")
 """Stands for a gap in the list of what is safe."""
 
 FLIGHT = """
 scene.camera.driver_add("location", 2).driver.expression = "5 + frame / 20"
 """
+
+BLURRED_BALL = """
+scene.render.resolution_x = scene.render.resolution_y = 32
+scene.render.use_motion_blur = True
+ball = scene.objects["Cube"]
+ball.data.shade_smooth()
+ball.driver_add("rotation_euler", 0).driver.expression = "0.4 * min(frame, 4) + max(frame - 8, 0)"
+"""
+"""It rests for some frames, in the first of which a kept scene may have its normals unturned."""
 
 ROLLING_ROCK = """
 scene.render.resolution_x = scene.render.resolution_y = 32

@@ -20,6 +20,7 @@ from tests.integration.render.worker.held_scenes import at_opening, file_outputs
 from tests.integration.render.worker.kept_scenes import (
     ALL_IS_LISTED,
     ALWAYS_PAYS,
+    BLURRED_BALL,
     FLIGHT,
     ROLLING_ROCK,
     in_keepers,
@@ -103,6 +104,12 @@ def test_a_flight_is_prepared_twice_and_checked_once(shot: Shot, frames: Iterabl
     shot.render(FLIGHT + "r.image_settings.file_format = 'OPEN_EXR'\n", frames)
     assert (shot.kept_frames, shot.log.count(CHECKED)) == (8, 1), shot.log
     assert (shot.context.steps, len(shot.context.started)) == (10, 1)
+    assert shot.has_blenders_files()
+
+
+def test_a_blurred_object_that_comes_to_rest_has_blenders_shading(shot: Shot) -> None:
+    shot.render(BLURRED_BALL)
+    assert (shot.kept_frames, shot.log.count(CHECKED)) == (8, 1), shot.log
     assert shot.has_blenders_files()
 
 
