@@ -33,6 +33,14 @@ CHUNK = 200  # objects between two checks of the time
 NODE_TREES = {"ShaderNodeTree", "CompositorNodeTree", "TextureNodeTree", "GeometryNodeTree"}
 SAVE_AS = "wm.save_as_mainfile"
 MEND = "flamenco_p2p.mend"
+MENDS = (
+    ("CAMERA", "Camera", "Make the scene's first camera the active one"),
+    ("LAYER", "View Layer", "Enable rendering of the current view layer"),
+    ("FORMAT", "Format", "Save frames as PNG"),
+    ("IMAGES", "Images", "Pack changed images into the .blend; their files do not change"),
+    ("SIMULATIONS", "Simulations", "Select the objects whose simulation is not baked"),
+    ("DENOISER", "Denoiser", "Denoise with OpenImageDenoise, which needs no card from NVIDIA"),
+)
 BUTTONS = {
     warnings.CAMERA_TO_CHOOSE: ("Use the First", MEND, {"what": "CAMERA"}),
     warnings.NO_LAYER: ("Enable This One", MEND, {"what": "LAYER"}),
@@ -256,20 +264,11 @@ class FLAMENCO_P2P_OT_mend(bpy.types.Operator):
     bl_label = "Fix"
     bl_options = {"REGISTER", "UNDO", "INTERNAL"}
 
-    what: EnumProperty(
-        items=[
-            ("CAMERA", "Camera", "Make the scene's first camera the active one"),
-            ("LAYER", "View Layer", "Enable rendering of the current view layer"),
-            ("FORMAT", "Format", "Save frames as PNG"),
-            ("IMAGES", "Images", "Pack changed images into the .blend; their files do not change"),
-            ("SIMULATIONS", "Simulations", "Select the objects whose simulation is not baked"),
-            ("DENOISER", "Denoiser", "Denoise with OpenImageDenoise, which works on all machines"),
-        ]
-    )
+    what: EnumProperty(items=MENDS)
 
     @classmethod
     def description(cls, _context, properties):
-        return cls.bl_rna.properties["what"].enum_items[properties.what].description
+        return next(text for what, _, text in MENDS if what == properties.what)
 
     def execute(self, context):
         scene = context.scene
@@ -283,7 +282,12 @@ class FLAMENCO_P2P_OT_mend(bpy.types.Operator):
                 images.media_type = "IMAGE"
             images.file_format = "PNG"
         elif self.what == "DENOISER":
-            scene.cycles.denoiser = "OPENIMAGEDENOISE"
+            try:
+                scene.cycles.denoiser = "OPENIMAGEDENOISE"
+            except TypeError:
+                why = "This Blender lacks OpenImageDenoise. Blender from blender.org has it"
+                self.report({"WARNING"}, why)
+                return {"CANCELLED"}
         elif self.what == "IMAGES":
             for image in list(unsaved_images()):
                 image.pack()

@@ -25,7 +25,7 @@ MAX_WATCHED = 50
 WATCH_EVERY_S = 2.0
 SLOWNESS_FACTOR = 3  # the pause after a slow report, as a multiple of its time
 # `checks` finds these problems in the open scene.
-CHECKED_LIVE = {"unsaved", "camera", "layers", "engine"}
+CHECKED_LIVE = {"unsaved", "camera", "layers", "engine", "denoiser"}
 UNSHOWN = CHECKED_LIVE | {"outside", "built", "awaited"}  # these need no action
 UNBAKED = "unbaked"  # `checks` finds only some of these
 BUTTONS = {

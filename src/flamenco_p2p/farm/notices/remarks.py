@@ -66,6 +66,10 @@ VIDEO_GAPS = row("video-gaps", "The video lacks frames", "The video lacks {frame
 ON_PROCESSOR = row("on-processor", "Rendered without a graphics card",
     "The processor rendered this, as there was no suitable graphics card.",
     section="rendering#graphics-cards")
+DRAWN_BY_OPENGL = row("drawn-by-opengl", "OpenGL has replaced Vulkan",
+    "Vulkan has failed, so this machine draws the file with OpenGL, which can look very slightly "
+    "different. To use one of them for all frames, update the graphics driver, or choose OpenGL in "
+    "Blender's Preferences > System.", section="rendering#graphics-cards")
 SHADOWS_MISSING = row("shadows-missing", "Shadows may be missing",
     "EEVEE's shadow buffer was full, so shadows may be missing or flicker. Raise “Shadow Pool” in "
     "Render Properties > Performance > Memory, and render again.", section=_REPORTS)

@@ -159,7 +159,7 @@ FORMER_ENGINE = _lasts("engine", "former-engine", "EEVEE replaces a former rende
 OPTIX_DENOISER = _informs("denoiser", "optix-denoiser", "The OptiX denoiser needs NVIDIA cards",
     "The scene “{scene}” is set to the OptiX denoiser, so only machines with a card from NVIDIA "
     "render it.",
-    "OpenImageDenoise works on all machines. Choose it in Render Properties > Sampling > Render > "
+    "OpenImageDenoise needs no such card. Choose it in Render Properties > Sampling > Render > "
     "Denoise, or submit with `--override cycles.denoiser=OPENIMAGEDENOISE`.")
 UNBAKED = _lasts("unbaked", "unbaked", "A simulation is not baked",
     "A simulation of the {used_by} is not baked: each machine evaluates all earlier frames, "

@@ -62,8 +62,8 @@ _ONLY_SOFTWARE: Final = (
     "a graphics card."
 )
 _LACKED_DENOISERS: Final = {
-    RepairKind.DENOISER: DENOISER,
-    RepairKind.OTHER_DENOISER: OPTIX_DENOISER,
+    RepairKind.DENOISER: (DENOISER, OPTIX_DENOISER),
+    RepairKind.OTHER_DENOISER: (OPTIX_DENOISER,),
 }
 _ABSENT: Final = (WorkerStatus.OFFLINE, WorkerStatus.ERROR)
 _END_OF_SENTENCE: Final = re.compile(r"(?<=[.!?])\s+(?=[A-Z“])")
@@ -166,12 +166,20 @@ def _repaired(job: Job, kind: RepairKind, workers: Collection[Worker]) -> Job:
     device = job.spec.device
     if kind is RepairKind.BLENDER:
         return job.with_choice(None)
+    if kind is RepairKind.OTHER_DENOISER and not _has_denoiser(workers):
+        return job
     if kind in _LACKED_DENOISERS:
-        features = tuple(one for one in device.features if one != _LACKED_DENOISERS[kind])
+        features = tuple(one for one in device.features if one not in _LACKED_DENOISERS[kind])
         return job.with_device(structs.replace(device, features=features))
     if device.wants_card and _has_cards(workers, device):
         return job.with_device(structs.replace(device, cpu_allowed=True))
     return job
+
+
+def _has_denoiser(workers: Collection[Worker]) -> bool:
+    """Return whether any Blender may have OpenImageDenoise; those of Linux often lack it."""
+    blenders = [one for worker in workers for one in worker.blenders]
+    return any(not one.devices or DENOISER not in one.devices.missing_features for one in blenders)
 
 
 def _has_cards(workers: Collection[Worker], need: DeviceNeed) -> bool:

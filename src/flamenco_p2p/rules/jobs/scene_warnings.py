@@ -18,7 +18,13 @@ BAKES_FIRST: Final = "bake-then-render"  # the job type; in a step of its own
 _SOLVED_BY: Final = {
     "camera": {"camera", "scene.camera"},
     "layers": {"view_layers"},
-    "denoiser": {"cycles.denoiser", "scene.cycles.denoiser"},
+    "denoiser": {
+        "engine",
+        "cycles.denoiser",
+        "scene.cycles.denoiser",
+        "cycles.use_denoising",
+        "scene.cycles.use_denoising",
+    },
 }
 
 

@@ -166,7 +166,9 @@ async def _render_with_working_backend(
         else:
             return
     await render((*program, drawing.BACKEND_OPTION, drawing.OPENGL))
-    known.add(file)
+    if file not in known:
+        known.add(file)
+        await context.remark(Notice(remarks.DRAWN_BY_OPENGL))
 
 
 async def _render_on_shared_card(

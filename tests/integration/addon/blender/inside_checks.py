@@ -1,5 +1,8 @@
 """Tests of the checks before submitting that run inside Blender; see `inside`."""
 
+from types import SimpleNamespace
+
+import _cycles
 import bpy
 from artist import choose, findings, fix, module, saved_scene, until
 
@@ -36,6 +39,18 @@ def test_the_buttons_fix_the_problems():
     assert painted.packed_file is not None
     assert [one.name for one in bpy.context.selected_objects] == ["Cube"]
     assert [*findings()] == ["A simulation is not baked"]
+
+
+def test_the_optix_denoiser_is_replaced_by_one_click_if_blender_has_the_other_one():
+    saved_scene()
+    scene = bpy.context.scene
+    scene.render.engine, scene.cycles.use_denoising, scene.cycles["denoiser"] = "CYCLES", True, 2
+    (finding,) = findings().values()
+    assert finding.button == "Use OpenImageDenoise"
+    mend = module("checks").FLAMENCO_P2P_OT_mend
+    assert "no card" in mend.description(bpy.context, SimpleNamespace(**finding.arguments))
+    is_done = bpy.ops.flamenco_p2p.mend(**finding.arguments) == {"FINISHED"}
+    assert is_done == (not findings()) == _cycles.with_openimagedenoise
 
 
 def test_a_warning_goes_after_a_bake_of_which_no_handler_tells():

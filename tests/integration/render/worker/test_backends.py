@@ -90,6 +90,8 @@ async def test_factory_settings_draw_with_the_machines_back_end(machine: Machine
 async def test_opengl_draws_the_rest_of_a_file_after_vulkan_has_crashed(machine: Machine) -> None:
     await machine.render(after=f"if backend == 'VULKAN': {CRASH}")
     assert machine.backends() == ["VULKAN", "OPENGL", "OPENGL"]
+    (remark,) = machine.context.remarks
+    assert remark.startswith("Vulkan has failed")
 
 
 async def test_opengl_is_tried_only_once(machine: Machine) -> None:

@@ -350,3 +350,11 @@ async def test_software_draws_once_the_farm_has_no_card_any_more(farm: SmallFarm
     server = await machine(farm, "server", IN_SOFTWARE)
     await farm.manager.housekeeping.run_once(clock.now_ms())
     assert await farm.gets(server) == TaskKey(job, 1)
+
+
+async def test_no_denoiser_is_offered_that_no_blender_has(farm: SmallFarm) -> None:
+    job = await farm.job(Task(), device=DeviceNeed(features=(OPTIX_DENOISER,)))
+    plain = await machine(farm, "plain", RenderDevices(missing_features=("OPENIMAGEDENOISE",)))
+    assert await repair_of(farm, job) is RepairKind.DENOISER
+    await farm.manager.repairs.carry_out(job, RepairKind.DENOISER, clock.fresh_request_id())
+    assert await farm.gets(plain) == TaskKey(job, 1)
