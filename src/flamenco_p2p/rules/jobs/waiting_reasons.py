@@ -627,8 +627,8 @@ def _missing_device(job: Job, suitable: Worker) -> tuple[str, str]:
     if OPTIX_DENOISER in features:
         return (
             "The scene is set to the OptiX denoiser, which needs a graphics card from NVIDIA.",
-            "Change the denoising with the job's button or `flamenco-p2p repair`, or start "
-            "flamenco-p2p on a machine with such a card.",
+            "Press “Use OpenImageDenoise” or “Render without denoising”, whichever the job offers, "
+            "or start flamenco-p2p on a machine with such a card.",
         )
     if features:
         return (
