@@ -43,7 +43,7 @@ class FarmClosed(RequestRefused):
         super().__init__(
             401,
             "Press “Trust This Network” on the farm's machine.",
-            f"Until then the farm is closed on this network. The button is in Blender's panel and "
+            f"Until then the farm is closed on this network. The button is under Settings "
             f"on the page of the machine at {address}.",
         )
 

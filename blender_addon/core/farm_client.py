@@ -86,6 +86,9 @@ class FarmClient:
     def trust_networks(self, fingerprints: Sequence[str]) -> None:
         self._json("POST", f"{_P2P}/cluster/homes", {"fingerprints": list(fingerprints)})
 
+    def distrust_networks(self, fingerprints: Sequence[str]) -> None:
+        self._json("POST", f"{_P2P}/cluster/distrust", {"fingerprints": list(fingerprints)})
+
     def allow_connections(self) -> None:
         """Let the node open its firewall. It answers once a person has answered the system."""
         self._json("POST", f"{_P2P}/node/allow-connections", timeout_s=None)

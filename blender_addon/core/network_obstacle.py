@@ -1,4 +1,4 @@
-"""What keeps other machines away from this one, as its node words it."""
+"""What keeps other machines away from this one or lets them in, as its node words it."""
 
 from __future__ import annotations
 
@@ -18,8 +18,17 @@ class NetworkObstacle:
 
 
 def read_obstacle(cluster: Mapping[str, Any]) -> NetworkObstacle | None:
-    if not (raw := cluster.get("obstacle")):
-        return None
+    raw = cluster.get("obstacle")
+    return _read(raw) if raw else None
+
+
+def read_first_network(cluster: Mapping[str, Any]) -> NetworkObstacle | None:
+    """Return the line about the network that a new node has trusted by itself."""
+    raw = cluster.get("first_network")
+    return _read({**raw, "action": "distrust"}) if raw else None
+
+
+def _read(raw: Mapping[str, Any]) -> NetworkObstacle:
     return NetworkObstacle(
         line=raw["line"],
         details=raw["details"],

@@ -27,6 +27,8 @@ def draw(layout, width, view):
                 icon, text, details = obstacle_line
                 draw_line(layout, text, icon)
             network_obstacle.draw_action(layout, view.obstacle, details)
+        if view.first_network is not None:
+            network_obstacle.draw_first_network(layout, view.first_network)
         own_node.draw(layout, width, view)
         addon_update.draw(layout, view)
         return

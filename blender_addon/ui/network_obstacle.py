@@ -1,4 +1,4 @@
-"""The line about a firewall or a network that is not trusted, and its button."""
+"""The lines about a firewall and about the trust in a network, and their buttons."""
 
 from functools import partial
 
@@ -6,10 +6,10 @@ import bpy
 from bpy.props import StringProperty
 
 from .session import session
-from .widgets import DIALOG_WIDTH, close_popups, draw_button, show_message
+from .widgets import DIALOG_WIDTH, close_popups, draw_button, draw_line, show_message
 
 _OPERATORS = {
-    "trust": "flamenco_p2p.trust_network",
+    "distrust": "flamenco_p2p.distrust_network",
     "allow": "flamenco_p2p.allow_connections",
     "open-settings": "flamenco_p2p.allow_connections",
 }
@@ -22,11 +22,20 @@ def line_of(obstacle):
 
 def draw_action(layout, obstacle, details):
     """Draw the button. Its tooltip has the `details`, so that the line need not be a control."""
-    if obstacle.action in _OPERATORS:
+    if obstacle.action == "trust":  # nothing needs a repair, so this must not look like one
+        row = layout.row()
+        row.alignment, row.active = "RIGHT", False
+        draw_button(row, "flamenco_p2p.trust_network", "Details…", emboss=False, details=details)
+    elif obstacle.action in _OPERATORS:
         draw_button(layout, _OPERATORS[obstacle.action], obstacle.button, details=details)
     else:
         text = f"{obstacle.details}\n{obstacle.remedy}"
         draw_button(layout, "flamenco_p2p.details", obstacle.button, text_in_full=text)
+
+
+def draw_first_network(layout, first):
+    draw_line(layout, first.line, "UNLOCKED")
+    draw_action(layout, first, first.details)
 
 
 def _send(request, outcome):
@@ -35,7 +44,7 @@ def _send(request, outcome):
         show_message(outcome)
 
     close_popups()
-    session().run_in_background("opens the network", request, finish)
+    session().run_in_background("changes the network", request, finish)
     return {"FINISHED"}
 
 
@@ -55,11 +64,21 @@ class FLAMENCO_P2P_OT_trust_network(WithDetails, bpy.types.Operator):
     bl_label = "Trust This Network"
 
     def invoke(self, context, _event):
-        return context.window_manager.invoke_props_dialog(self, width=DIALOG_WIDTH)
+        wording = {}
+        if bpy.app.version >= (4, 2):
+            wording = {
+                "title": "Protected From Strangers",
+                "confirm_text": self.bl_label,
+                "cancel_default": True,
+            }
+        return context.window_manager.invoke_props_dialog(self, width=DIALOG_WIDTH, **wording)
 
     def draw(self, _context):
         column = self.layout.column(align=True)
-        column.label(text="Everybody on it could run programs on your machines.")
+        column.label(text="Nothing is wrong: your own machines work here as usual.")
+        column.separator()
+        column.label(text="If you trust this network, new machines can join, and")
+        column.label(text="everybody on it can run programs on your machines.")
         column.label(text="Trust only your own network, never a hotel's or a café's.")
 
     def execute(self, _context):
@@ -68,6 +87,19 @@ class FLAMENCO_P2P_OT_trust_network(WithDetails, bpy.types.Operator):
             return {"CANCELLED"}
         request = partial(session().client.trust_networks, obstacle.fingerprints)
         return _send(request, "Everybody on that network can use the farm now")
+
+
+class FLAMENCO_P2P_OT_distrust_network(WithDetails, bpy.types.Operator):
+    """Keep strangers on this network out of the farm. Do this in a hotel or a café"""
+
+    bl_idname = "flamenco_p2p.distrust_network"
+    bl_label = "Stop Trusting"
+
+    def execute(self, _context):
+        if (first := session().watch.view.first_network) is None:
+            return {"CANCELLED"}
+        request = partial(session().client.distrust_networks, first.fingerprints)
+        return _send(request, "The farm is closed to strangers on that network")
 
 
 class FLAMENCO_P2P_OT_allow_connections(WithDetails, bpy.types.Operator):

@@ -1,8 +1,9 @@
 """Decide who may use the API: which machines and web pages, who only reads, and who is local.
 
-Allowed are this machine, its networks, those of the farm's members, and those in the setting
-`callers`. The request must address this machine by one of its names, and must not come from a page
-of another site. The nodes of a locked farm, and those with a code for it, may be anywhere.
+Allowed are this machine, its networks and trusted VPNs, the networks of the farm's members, and
+those in the setting `callers`. The request must address this machine by one of its names, and must
+not come from a page of another site. The nodes of a locked farm, and those with a code for it, may
+be anywhere.
 """
 
 from __future__ import annotations
@@ -81,16 +82,17 @@ Endpoint = tuple[str, int]
 
 @dataclass(eq=False)
 class NetworkAccess:
-    """Decides whether an IP address may use the farm."""
+    """Decides whether an IP address may use the farm, with the key that it has proved."""
 
     _networks: Networks
     _cluster: ClusterStatus
     _settings: Settings
 
-    def __call__(self, address: str) -> bool:
+    def __call__(self, address: str, key: bytes = b"") -> bool:
         return (
             self._networks.has(address)
             or self._settings.allows_caller(address)  # first: there may be hundreds of members
+            or self._cluster.is_admitted_in_vpn(address, key)
             or self._cluster.is_member_address(address)
             or any(
                 is_on_same_network(address, urlsplit(node.public_url).hostname or "")
@@ -130,7 +132,7 @@ def network_access_middleware(
         remote = request.remote
         caller = caller_of(request)
         has_code = caller.checked and caller.key and request.match_info.route.name == "joinWithCode"
-        if remote is not None and not (caller.via or has_code or access(remote)):
+        if remote is not None and not (caller.via or has_code or access(remote, caller.key)):
             remedy = access.remedy_for(remote, request.headers)
             raise NotAllowed(f"{remote} is not on an allowed network.", remedy=remedy)
         if not await names.accepts(request.host, request.headers):
@@ -337,6 +339,17 @@ def failure_for(request: web.Request, failure: str) -> str:
 
 def is_local_user(request: web.Request) -> bool:
     return is_from_this_machine(request) and has_valid_token(request)
+
+
+def host_with_zone(transport: asyncio.BaseTransport | None) -> str:
+    """Return the caller's IP address; only its zone tells the network of a link-local one."""
+    match transport and transport.get_extra_info("peername"):
+        case (host, _, _, zone) if zone:
+            return f"{host.partition('%')[0]}%{zone}"
+        case (host, *_):
+            return str(host)
+        case _:
+            return ""
 
 
 def is_from_this_machine(request: web.Request) -> bool:

@@ -11,7 +11,13 @@ from typing import Any, Final
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from flamenco_p2p.api import access, events, membership, middleware  # noqa: F401 -- see `handler`
+from flamenco_p2p.api import (  # noqa: F401 -- see `handler`
+    access,
+    events,
+    membership,
+    middleware,
+    trust,
+)
 from flamenco_p2p.api import request_context as context
 from flamenco_p2p.api.forwarding import Forwarding, add_age_header
 from flamenco_p2p.api.lock_gate import Gate
@@ -80,6 +86,7 @@ def make_app(farm: Farm) -> web.Application:
             middleware.options_middleware,
             visitors.middleware,
             middleware.masking_middleware,
+            trust.choice_middleware,
             forwarding.middleware,
             middleware.requester_middleware,
         ],

@@ -185,9 +185,10 @@ class _StateStream:
         cluster = render_cluster(self._request)
         nodes = [structs.replace(node, applied=0, lag=0, seen_s=None) for node in cluster.nodes]
         strangers = [stranger.farm for stranger in cluster.strangers]
-        notices = cluster.notes, cluster.disconnected, cluster.unplugging, cluster.obstacle
+        notices = cluster.notes, cluster.disconnected, cluster.unplugging
+        trust = cluster.obstacle, cluster.first_network
         modes = cluster.has_provider, cluster.locked, cluster.addon_is_gone
-        state = summary, nodes, cluster.voters, strangers, notices, modes
+        state = summary, nodes, cluster.voters, strangers, notices, trust, modes
         if state == self._last_sent and now_s - self._sent_s < CLUSTER_REFRESH_S:
             return UNSET
         self._last_sent, self._sent_s = state, now_s

@@ -23,6 +23,7 @@ from flamenco_p2p.api import request_context
 from flamenco_p2p.api.access import (
     SAFE_METHODS,
     has_valid_token,
+    host_with_zone,
     is_from_this_machine,
     is_own_user,
     is_proxied,
@@ -127,7 +128,7 @@ class Gate:
     async def _meet(self, transport: asyncio.BaseTransport | None) -> None:
         """Look at the networks for each new connection: this machine may just have moved."""
         if transport is not None and transport not in self._hosts:
-            self._hosts[transport] = host = _host_with_zone(transport)
+            self._hosts[transport] = host = host_with_zone(transport)
             await self._lock.connector.policy.look_before_meeting(host)
 
     def _is_stranger(self, request: web.Request, key: bytes) -> bool:
@@ -212,17 +213,6 @@ class Gate:
                         await node.call("POST", routes.RECORD_LINK_USE.url(link))
                         self._used_links.discard(link)
             await asyncio.sleep(_REPORT_PAUSE_S)
-
-
-def _host_with_zone(transport: asyncio.BaseTransport) -> str:
-    """Return the caller's IP address; only its zone tells the network of a link-local one."""
-    match transport.get_extra_info("peername"):
-        case (host, _, _, zone) if zone:
-            return f"{host.partition('%')[0]}%{zone}"
-        case (host, *_):
-            return str(host)
-        case _:
-            return ""
 
 
 def _is_for_workers(request: web.Request) -> bool:

@@ -1,4 +1,4 @@
-"""Handlers for the farm's nodes: list them, accept farms, trust networks, leave and stop."""
+"""Handlers for the farm's nodes: list them, accept farms, leave and stop."""
 
 from __future__ import annotations
 
@@ -20,10 +20,9 @@ from flamenco_p2p.farm.cluster import ForeignFarmView, NodeView, Unplugging
 from flamenco_p2p.farm.errors import FarmError, NotAllowed, Refused
 from flamenco_p2p.farm.ids import FarmId, NodeId, RequestId, format_id, parse_id
 from flamenco_p2p.farm.text import truncate
-from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
-from flamenco_p2p.rules.network_obstacles import for_foreign_networks
-from flamenco_p2p.system import drives, networks
+from flamenco_p2p.rules.network_obstacles import for_first_networks, for_foreign_networks
+from flamenco_p2p.system import drives
 from flamenco_p2p.system.errors import connection_error_text
 from flamenco_p2p.wire import farm_info as wire
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER, Address
@@ -69,9 +68,10 @@ def render_cluster(request: web.Request) -> wire.Cluster:
     )
     problems = (failure_for(request, one) for one in farm.problems())
     awaited = [failure_for(request, one) for one in farm.missing_nodes.absences]
-    obstacle = None
+    obstacle = first_network = None
     if is_from_this_machine(request):
         obstacle = farm.firewall.look() or for_foreign_networks(view.foreign_networks)
+        first_network = for_first_networks(view.first_networks)
     return wire.Cluster(
         farm=farm.manager.settings.now.manager_name or view.farm,
         farm_id=None if view.farm_id is None else format_id(view.farm_id),
@@ -102,6 +102,7 @@ def render_cluster(request: web.Request) -> wire.Cluster:
         has_provider=farm.manager.settings.has_provider,
         paused=farm.manager.settings.now.is_paused,
         obstacle=obstacle,
+        first_network=first_network,
         addon_is_gone=farm.removal.is_asking and is_from_this_machine(request),
         now=rfc3339(clock.now_ms()),
     )
@@ -132,41 +133,6 @@ async def accept_farm(farm: Farm, body: wire.FarmAcceptance, key: RequestId) -> 
     name = body.name or ("" if met is None else met.name)
     await farm.applicant.require_open(other_farm, "" if met is None else met.url)
     await farm.manager.job_control.accept_farm(other_farm, name, key)
-
-
-async def add_trusted_networks(farm: Farm, body: wire.HomeNetworks, key: RequestId) -> None:
-    await farm.manager.job_control.trust_networks(body.fingerprints, key)
-
-
-async def distrust_networks(farm: Farm, body: wire.HomeNetworks, key: RequestId) -> None:
-    if DIRECT_LINK in body.fingerprints:
-        raise Refused("A network without a router is always trusted.", remedy="Lock the farm.")
-    await farm.manager.job_control.distrust_networks(body.fingerprints, key)
-
-
-async def fetch_networks(farm: Farm) -> wire.Networks:
-    nearby = await asyncio.to_thread(networks.find_nearby_networks)
-    return wire.Networks(
-        url=await _url_for_new_machines(farm),
-        networks=tuple(
-            wire.Network(
-                interface=interface.name, address=interface.address,
-                network=str(interface.network), fingerprint=fingerprint,
-                is_trusted=farm.cluster.trusts(fingerprint),
-                can_close=fingerprint != DIRECT_LINK and farm.cluster.networks.may_close,
-            )
-            for interface, fingerprint in nearby.seen
-            if not interface.network.is_loopback
-        )
-    )  # fmt: skip
-
-
-async def _url_for_new_machines(farm: Farm) -> str:
-    if farm.cluster.view().is_reachable is False:
-        for node in farm.cluster.other_nodes():
-            if node.responds and not (node.relayed or node.temporary):
-                return node.public_url
-    return await asyncio.to_thread(networks.url_for_others, farm.config.host, farm.url())
 
 
 async def join_by_address(

@@ -14,6 +14,7 @@ import msgspec
 from aiohttp import hdrs, web
 
 from flamenco_p2p.api import request_context, streaming
+from flamenco_p2p.api.access import host_with_zone
 from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import Farm, caller_of, read_body, read_job_id
 from flamenco_p2p.farm.errors import FarmError, Refused, Unknown
@@ -40,8 +41,9 @@ ARTIFACT_WRITE_TIMEOUT_S = 60.0  # for a page of the list; the client downloads 
 
 async def connect_peer(request: web.Request, farm: Farm) -> web.StreamResponse:
     port = request.get_extra_info("peername", ("", 0))[1]
+    host = host_with_zone(request.transport)
     websocket = await _open_websocket(request)
-    await farm.transport.accept(websocket, request.remote or "", caller_of(request).key, port)
+    await farm.transport.accept(websocket, host, caller_of(request).key, port)
     return websocket
 
 

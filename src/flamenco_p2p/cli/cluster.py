@@ -7,6 +7,7 @@ from types import SimpleNamespace
 from typing import Final
 
 import click
+from msgspec import to_builtins
 from rich.text import Text
 
 from flamenco_p2p import routes
@@ -16,12 +17,18 @@ from flamenco_p2p.cli.output import age_text, confirm, exit_if_json, print_line,
 from flamenco_p2p.cli.summary import label
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.cli.target import node_options
-from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library.lookup import NoMatch, match_one
-from flamenco_p2p.wire.farm_info import Cluster, ClusterNode, Networks, StrangeFarm
+from flamenco_p2p.wire.farm_info import (
+    Cluster,
+    ClusterNode,
+    HomeNetworks,
+    Network,
+    Networks,
+    StrangeFarm,
+)
 
 ROLE_LABELS: Final = {
     "voter": "voter: keeps a copy and votes",
@@ -121,18 +128,48 @@ def find_other_farm(text: str, strangers: Iterable[StrangeFarm]) -> StrangeFarm:
 
 
 @click.command()
+@click.argument("adapter", required=False)
+@click.option("--undo", is_flag=True, help="Stop trusting them.")
 @farm_options
-def home() -> None:
+def home(*, adapter: str | None, undo: bool) -> None:
     """Trust this machine's networks, so that everybody on them can use the farm.
 
     On other networks, an open farm is closed to all but its own machines, and no new machine joins.
     The network on which the farm was created is trusted already. Never trust a public Wi-Fi.
+
+    ADAPTER chooses one network, such as eth0 or Wi-Fi. A VPN is trusted only if you name it.
     """
-    answer = {"networks": call_farm(FarmClient.networks)}
-    if not (added := as_record(answer, Networks).networks):
-        raise Refused("This node has no network.", remedy="Connect it to one, then try again.")
-    call_farm(FarmClient.add_trusted_networks, sorted({network.fingerprint for network in added}))
-    exit_if_json(answer)
-    for network in added:
-        print_line(f"New machines can join on {network.network} ({network.interface}).")
+    found = call(routes.FETCH_NETWORKS)
+    chosen = _chosen_networks(found, adapter, undo=undo)
+    route = routes.DISTRUST_NETWORKS if undo else routes.ADD_TRUSTED_NETWORKS
+    fingerprints = tuple(sorted({network.fingerprint for network in chosen}))
+    call(route, body=HomeNetworks(fingerprints=fingerprints))
+    exit_if_json({"networks": to_builtins(chosen)})
+    change = "no longer join" if undo else "join"
+    for network in chosen:
+        print_line(f"New machines can {change} on {network.network} ({network.interface}).")
+    if undo:
+        print_line("The farm is closed to strangers there. Machines that have joined stay in it.")
+        return
     print_line("Unless the farm is locked, everybody there can use it.")
+    for vpn in (one for one in found.vpns if one.can_close and not (adapter or one.is_trusted)):
+        print_line(f"The VPN {vpn.interface} stays closed to strangers.")
+
+
+def _chosen_networks(found: Networks, adapter: str | None, *, undo: bool) -> list[Network]:
+    everything = [*found.networks, *found.vpns]
+    if not everything:
+        raise Refused("This node has no network.", remedy="Connect it to one, then try again.")
+    chosen = everything if undo else list(found.networks)
+    if adapter is not None:
+        chosen = [one for one in everything if one.interface.casefold() == adapter.casefold()]
+    if not chosen:
+        names = ", ".join(dict.fromkeys(one.interface for one in everything))
+        missing = f"no adapter “{adapter}”" if adapter else "no network but a VPN"
+        raise Refused(f"This machine has {missing}.", remedy=f"Name one of these: {names}.")
+    if undo and not (chosen := [one for one in chosen if one.can_close]):
+        raise Refused(
+            "The node never closes there: it is a server, or on a cable without a router.",
+            remedy="To keep strangers out, lock the farm with `flamenco-p2p lock`.",
+        )
+    return chosen

@@ -31,6 +31,7 @@ from flamenco_p2p.cli.output import print_json, print_line, print_note, wants_js
 from flamenco_p2p.cli.summary import wake_command
 from flamenco_p2p.cli.tables import coloured, console
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, json_option, target_node
+from flamenco_p2p.client.connection import Connection
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster.network.discovery import SERVICE, UDP_PORT
@@ -71,6 +72,8 @@ from flamenco_p2p.worker.programs import find_programs, format_version
 ANSWER_TIMEOUT_S: Final = 5.0
 MAX_PEERS: Final = 50  # enough to show a problem of the network
 MAX_CONCURRENT: Final = 10
+_LONG_PAGE: Final = "/web/app.js"  # every node serves it, also to strangers
+_LONG_REQUEST_BYTES: Final = 7000  # a node accepts headers of up to 8 kB
 T = TypeVar("T")
 
 LISTEN_S: Final = 2.0
@@ -119,6 +122,8 @@ async def collect_facts(target: TargetNode, *, farm_only: bool) -> DoctorFacts:
             # A machine that has only just gone counts as online for some seconds.
             facts = await probe_peers(await query_own_node(url) or cluster, facts, responders)
         facts = replace(facts, failing_workers=await _failing_workers(url))
+        if not cluster.locked:
+            facts = await _with_vpns(facts, url)
     sensor = PresenceSensor()
     try:
         facts = replace(facts, presence=await sensor.look(()))
@@ -131,6 +136,17 @@ async def collect_facts(target: TargetNode, *, farm_only: bool) -> DoctorFacts:
         macos=await asyncio.to_thread(macos_version),
         firewalls=await asyncio.to_thread(_firewalls, facts),
         refusal="" if cluster is not None else await _refusal_at(url),
+    )
+
+
+async def _with_vpns(facts: DoctorFacts, url: str) -> DoctorFacts:
+    async with FarmClient(url) as farm:
+        answer = await _answer_or_error(farm.call(routes.FETCH_NETWORKS))
+    vpns = [] if isinstance(answer, _NoAnswer) else [one for one in answer.vpns if one.can_close]
+    return replace(
+        facts,
+        open_vpns=tuple(one.interface for one in vpns if one.is_trusted),
+        closed_vpns=tuple(one.interface for one in vpns if not one.is_trusted),
     )
 
 
@@ -286,7 +302,11 @@ async def probe_peers(
 
     async def probe(node: ClusterNode) -> OtherNode:
         async with limit:
-            other = await _probe_peer(node, port, heard_at.get(node.id, ""))
+            other, loses = await asyncio.gather(
+                _probe_peer(node, port, heard_at.get(node.id, "")), _loses_large_packets(node)
+            )
+        if loses:
+            other = replace(other, reached=True, loses_large_packets=True)
         if cluster.locked:  # its nodes refuse every doctor but their own
             other = replace(other, refusal="")
         is_relayed = node.relayed or (cluster.locked and not node.url)  # older nodes lack the field
@@ -345,6 +365,24 @@ async def _probe_peer(node: ClusterNode, port: int, heard_at: str) -> OtherNode:
     if isinstance(reach, _NoAnswer):  # an older node, without this request
         return known
     return replace(known, can_call_back=reach.reached, call_back_error=reach.why)
+
+
+async def _loses_large_packets(node: ClusterNode) -> bool:
+    """Return whether a node answers short requests before and after a long one, but not that."""
+    if not node.url:
+        return False
+
+    async def is_answered(path: str, padding: str = "") -> bool:
+        async with Connection(node.url) as line:
+            asking = line.call("GET", path, headers={"X-Padding": padding})
+            return not isinstance(await _answer_or_error(asking), _NoAnswer)
+
+    short = routes.GET_VERSION.path
+    return (
+        await is_answered(short)
+        and not await is_answered(_LONG_PAGE, "x" * _LONG_REQUEST_BYTES)
+        and await is_answered(short)
+    )
 
 
 def _clock_skew_s(cluster: Cluster, took_s: float) -> float | None:

@@ -39,7 +39,7 @@ async def join_by_address(membership: Membership, named: Address) -> Meeting:
     if CLOSED_HEADER in answer.headers and not _peer_at(membership, at):
         raise Conflict(
             f"The farm at {at.host} is closed on this network.",
-            remedy="Press “Trust This Network” there, in Blender's panel or on its own page.",
+            remedy="Press “Trust This Network” there, under Settings on its own page.",
         )
     if LOCKED_HEADER in answer.headers and not membership.lock.connector.locked:
         return Meeting(outcome="locked")

@@ -104,11 +104,10 @@ class LeaderDuties:
         async with self._founding:  # the manager asks for this, too, when it starts
             if self._membership.farms:
                 return
-            await self._membership.networks.look()
-            nearby = self._membership.networks.nearby
+            fingerprints = await self._membership.networks.trust_for_new_farm()
             farm = FarmId(clock.fresh_request_id())
             await self._replica.propose(CreateFarm(farm=farm, name=self._membership.config.farm))
-            for fingerprint in sorted(nearby.fingerprints()):
+            for fingerprint in sorted(fingerprints):
                 await self._replica.propose(AddTrustedNetwork(fingerprint=fingerprint))
 
     async def _register_members(self) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -17,7 +18,7 @@ from flamenco_p2p.cluster.lock.state import LockState
 from flamenco_p2p.cluster.network.addresses import AddressBook, normalize_ip
 from flamenco_p2p.cluster.network.connection import Connection
 from flamenco_p2p.cluster.network.transport import Transport
-from flamenco_p2p.cluster.network.trusted_networks import FRESH_S, TrustedNetworks
+from flamenco_p2p.cluster.network.trusted_networks import FRESH_S, Answer, TrustedNetworks
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.config import ALL_INTERFACES, DEFAULT_FARM_NAME, Config
 from flamenco_p2p.data_folder import Identity
@@ -40,6 +41,7 @@ log = logging.getLogger(__name__)
 MAX_TOLD = 4  # of a node's own addresses; those that have worked need room, too
 REFUSAL_VALID_S = 5.0
 TEMPORARY_KEPT_S = 10.0  # longer than a handshake
+NAMED_HOST_S = 600.0  # a person may take a while to accept the other farm
 
 FARMS_TO_REJOIN = "returns-to"  # written by version 0.1.0 before it deleted its data
 
@@ -69,7 +71,8 @@ class Membership(NetworkPolicy):
         self.address_book = AddressBook(self.folder, self.node)
         self.lock = LockState(self.folder, self.node, self.replica.reads, lambda: self.farms)
         self._refused: dict[NodeId, float] = {}
-        self.networks = TrustedNetworks(self.config, self.folder)
+        self.networks = TrustedNetworks(self.config, self.folder, self._answers)
+        self._named_until_s: dict[str, float] = {}  # by IP address
         self.networks.listen(self._on_networks_changed)
         self.lock.connector.policy = self
         self.cards: tuple[NetworkCard, ...] = ()  # of this machine
@@ -111,8 +114,16 @@ class Membership(NetworkPolicy):
         self.transport.retry_rejected()  # they may belong to this farm now
 
     async def load_networks(self, *, is_new: bool) -> None:
-        known = {at.host for node in self.nodes for at in self.address_book.addresses(node)}
-        await self.networks.load(is_new=is_new, member_addresses=known)
+        hosts = {host for node in self.nodes for host in self.address_book.reached_hosts(node)}
+        await self.networks.load(is_new=is_new, answered_at=hosts)
+
+    def _answers(self) -> list[Answer]:
+        """On a foreign network, a member has proved its key to get such a connection."""
+        return [
+            Answer(one.own_host, one.address.host, one.heard_s)
+            for one in self.transport.peers.all_connections()
+            if self.is_member(one.node) and not one.relayed
+        ]
 
     def record_farm_left(self) -> None:
         """Remember, over restarts, not to join this farm again unless asked. Blocks."""
@@ -158,6 +169,7 @@ class Membership(NetworkPolicy):
             case NodeChanged(node=node, name=name, public_key=key):
                 self.nodes[node] = (name, key)
                 self.removed.discard(node)
+                self.networks.update()  # it may be connected already
             case TrustedNetworkAdded(fingerprint=fingerprint):
                 self.networks.follow_farm({*self.networks.of_farm, fingerprint})
             case LevelRaised(level=level):
@@ -267,9 +279,19 @@ class Membership(NetworkPolicy):
     def is_stranger(self, key: bytes, host: str) -> bool:
         if not self.networks.is_foreign(host) or self.allows_caller(host):
             return False
-        return not key or all(key != known for _, known in self.nodes.values())
+        is_named = clock.steady_s() < self._named_until_s.get(host, -math.inf)
+        return not (self.is_key_of_member(key) or (is_named and self.networks.is_in_vpn(host)))
+
+    def is_key_of_member(self, key: bytes) -> bool:
+        return bool(key) and any(key == known for _, known in self.nodes.values())
+
+    def on_named_host(self, host: str) -> None:
+        """Let a newcomer talk with that machine in a VPN, as it knows no member's key yet."""
+        if self.joining.locked() or _farm_card(self.greeting()).may_change_farm:
+            self._named_until_s[host] = clock.steady_s() + NAMED_HOST_S
 
     def on_peer(self, peer: Connection, *, up: bool) -> None:
+        self.networks.update()
         if not up:
             self.last_seen_s[peer.node] = clock.steady_s()
             if self.is_temporary(peer.node):

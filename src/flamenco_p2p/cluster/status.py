@@ -60,8 +60,13 @@ class ClusterStatus:
     def networks(self) -> TrustedNetworks:
         return self._membership.networks
 
-    def trusts(self, fingerprint: str) -> bool:
-        return self.networks.trusts(fingerprint)
+    def is_admitted_in_vpn(self, address: str, key: bytes) -> bool:
+        """Return whether a caller is in a VPN that is trusted, or has a member's key there."""
+        networks = self.networks
+        if not networks.is_in_vpn(address):
+            return False
+        is_member = networks.is_foreign(address) and self._membership.is_key_of_member(key)
+        return is_member or networks.is_safe(networks.own_end_towards(address))
 
     def notify_changed(self) -> None:
         leads = self.replica.status.role is MemberRole.LEADER
@@ -226,6 +231,7 @@ class ClusterStatus:
         peers = self._membership.transport.peers.best_connections()
         reports = {peer.peer_can_dial for peer in peers} - {None}
         absences = tuple(self._absences(nodes))
+        is_open = not self._membership.lock.connector.locked
         return ClusterView(
             farm=self._membership.farm_name,
             farm_id=next(iter(self._membership.farms), None),
@@ -244,9 +250,8 @@ class ClusterStatus:
             refusals=refusals,
             refused=tuple(self._refused_members()),
             announced=config.discovery and not config.solo,
-            foreign_networks=()
-            if self._membership.lock.connector.locked
-            else self.networks.foreign,
+            foreign_networks=self.networks.foreign if is_open else (),
+            first_networks=self.networks.trusted_unasked() if is_open and replica.unused else (),
             is_reachable=any(reports) if reports else None,
         )
 

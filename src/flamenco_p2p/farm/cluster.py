@@ -98,8 +98,8 @@ class RefusedMember(Struct, frozen=True):
     network: str
 
 
-class ForeignNetwork(Struct, frozen=True):
-    """A network of this machine that is not trusted, so that an open farm is closed on it."""
+class NearbyNetwork(Struct, frozen=True):
+    """A network of this machine, as people see it and as the farm recognises it."""
 
     interface: str
     network: str
@@ -114,7 +114,8 @@ class ClusterView(Struct, frozen=True, kw_only=True):
     warnings for people, in sentences. `refusals`: those of them that say why the node may not join.
     `absences`: those that only follow from machines being away, and ask nothing of anybody.
     `announced`: new machines on its network find this node. `is_reachable`: a connected node can
-    dial this one; None if none has told.
+    dial this one; None if none has told. An open farm is closed on the `foreign_networks`. While it
+    is unused, `first_networks` are those that the node has trusted without being asked.
     """
 
     farm: str
@@ -134,7 +135,8 @@ class ClusterView(Struct, frozen=True, kw_only=True):
     absences: tuple[str, ...] = ()
     refused: tuple[RefusedMember, ...] = ()
     announced: bool = True
-    foreign_networks: tuple[ForeignNetwork, ...] = ()
+    foreign_networks: tuple[NearbyNetwork, ...] = ()
+    first_networks: tuple[NearbyNetwork, ...] = ()
     is_reachable: bool | None = None
 
 

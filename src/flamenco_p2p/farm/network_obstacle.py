@@ -1,4 +1,4 @@
-"""The line and the button with which panel, page and `status` explain a closed network."""
+"""The lines and buttons with which panel, page and `status` explain a closed or open network."""
 
 from __future__ import annotations
 
@@ -24,3 +24,16 @@ class NetworkObstacle(Struct, frozen=True, kw_only=True):
     action: ObstacleAction
     button: str
     fingerprints: tuple[str, ...] = ()
+
+
+class FirstNetwork(Struct, frozen=True, kw_only=True):
+    """Names the network that a new node has trusted by itself: in a `line`, and in `details`.
+
+    The `button` sends the `fingerprints` to `distrustNetworks`; `remedy` says the same in words.
+    """
+
+    line: str
+    details: str
+    remedy: str
+    button: str
+    fingerprints: tuple[str, ...]

@@ -172,15 +172,15 @@ ACCEPT_FARM = Route[farm_info.FarmAcceptance, None](
     "Accept another farm nearby: the two farms merge.",
     Role.EVERYTHING, Routing.MANAGER_WRITE, body_name="acceptance")
 ADD_TRUSTED_NETWORKS = Route[farm_info.HomeNetworks, None](
-    "POST", "/api/p2p/v1/cluster/homes", "membership.add_trusted_networks",
+    "POST", "/api/p2p/v1/cluster/homes", "trust.add_trusted_networks",
     "Add trusted networks; there, everybody can use an open farm, and new nodes join it.",
     Role.EVERYTHING, Routing.MANAGER_WRITE, released_as="addHomes", body_name="list of networks")
 DISTRUST_NETWORKS = Route[farm_info.HomeNetworks, None](
-    "POST", "/api/p2p/v1/cluster/distrust", "membership.distrust_networks",
+    "POST", "/api/p2p/v1/cluster/distrust", "trust.distrust_networks",
     "Stop trusting networks. Machines that have joined there stay in the farm.",
     Role.EVERYTHING, Routing.MANAGER_WRITE, body_name="list of networks")
 FETCH_NETWORKS = Route[None, farm_info.Networks](
-    "GET", "/api/p2p/v1/node/networks", "membership.fetch_networks",
+    "GET", "/api/p2p/v1/node/networks", "trust.fetch_networks",
     "List the networks that this node is on.",
     Role.LOOK)
 

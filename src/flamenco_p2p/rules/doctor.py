@@ -98,6 +98,7 @@ class OtherNode(Struct, frozen=True, kw_only=True):
     has_moved: bool = False  # something else answers at its address
     refuses: bool = False  # its machine answers, but no program at that port
     relayed: bool = False  # our node reaches it by a call back, or through a third machine
+    loses_large_packets: bool = False  # only short messages get there and back
     refusal: str = ""  # its words, if it is closed to strangers on this network
 
     @property
@@ -132,6 +133,8 @@ class DoctorFacts(Struct, frozen=True, kw_only=True):
     has_service_of_root: bool = False
     macos: int = 0  # its version, else 0
     failing_workers: tuple[FailingWorker, ...] = ()
+    open_vpns: tuple[str, ...] = ()  # the names of their adapters; none in a locked farm
+    closed_vpns: tuple[str, ...] = ()
     own_node: OwnNode | None = None
     refusal: str = ""  # of the node that the doctor has asked, if it is locked or closed
     other_nodes: tuple[OtherNode, ...] = ()
@@ -142,8 +145,8 @@ class DoctorFacts(Struct, frozen=True, kw_only=True):
 
 def run_checks(facts: DoctorFacts) -> tuple[Finding, ...]:
     checks = (
-        _check_node, _check_disk, _check_rendering, _check_failing_workers, _check_presence,
-        _check_sleep, _check_local_network, _check_single_node, _check_interfaces,
+        _check_node, _check_vpns, _check_disk, _check_rendering, _check_failing_workers,
+        _check_presence, _check_sleep, _check_local_network, _check_single_node, _check_interfaces,
         _check_ignored_interfaces, _check_multicast, _check_broadcast, _check_firewall,
         _check_own_port, _check_client_isolation, _check_outgoing_connections,
         _check_incoming_connections, _check_clocks, _check_versions, _check_service,
@@ -172,7 +175,7 @@ def _check_node(facts: DoctorFacts) -> Iterator[Finding]:
             "If this lasts longer than half a minute, check the findings about the network below.",
         )  # fmt: skip
     if own.obstacle is not None and own.obstacle.code == network.FOREIGN_NETWORK:
-        yield Finding("trust", "warning", own.obstacle.details, own.obstacle.remedy)
+        yield Finding("trust", "ok", own.obstacle.details, own.obstacle.remedy)
     for note in own.notes:
         hangs = note in own.hanging_drives
         yield Finding("drive", "problem", note) if hangs else Finding("farm", "warning", note)
@@ -180,10 +183,21 @@ def _check_node(facts: DoctorFacts) -> Iterator[Finding]:
         yield Finding(
             "farm", "warning",
             f"This machine is alone, and another farm is nearby: {', '.join(own.foreign_nodes)}.",
-            "If that farm has moved or has a new router, press “Trust This Network” on one of "
-            "its machines, or run `flamenco-p2p home` there. To merge two farms that have jobs, "
-            "press “Accept” in the settings; `flamenco-p2p status` shows the command.",
+            "If that farm has moved or has a new router, press “Trust This Network” in the "
+            "Settings of one of its machines, or run `flamenco-p2p home` there. To merge two farms "
+            "that have jobs, press “Accept” there; `flamenco-p2p status` shows the command.",
         )  # fmt: skip
+
+
+def _check_vpns(facts: DoctorFacts) -> Iterator[Finding]:
+    for vpn in facts.open_vpns:
+        yield Finding(
+            "trust", "warning",
+            f"Everybody in the VPN {vpn} can see the jobs, and run programs on your machines.",
+            "If strangers are in it, press “Stop trusting” under Settings, or lock the farm.",
+        )  # fmt: skip
+    for vpn in facts.closed_vpns:
+        yield Finding("trust", "ok", f"In the VPN {vpn}, only the farm's own machines get in.")
 
 
 def _check_disk(facts: DoctorFacts) -> Iterator[Finding]:
@@ -396,15 +410,21 @@ def _check_firewall(facts: DoctorFacts) -> Iterator[Finding]:
     for firewall in facts.firewalls:
         if can_connect and not is_blocked:
             yield Finding(
-                "firewall", "ok", f"{firewall.kind} is active and lets other machines connect."
+                "firewall", "ok", f"{firewall.name} is active and lets other machines connect."
             )
+        elif firewall.allows and is_blocked and not can_connect:
+            yield Finding(
+                "firewall", "warning",
+                f"{firewall.name} allows flamenco-p2p, but no other machine can connect.",
+                "Look for another firewall, such as that of a virus scanner or a VPN program.",
+            )  # fmt: skip
         elif firewall.allows:
-            yield Finding("firewall", "ok", f"{firewall.kind} is active and allows flamenco-p2p.")
+            yield Finding("firewall", "ok", f"{firewall.name} is active and allows flamenco-p2p.")
         else:
             verdict: Verdict = "problem" if is_harmful else "warning"
             blocks = "blocks" if is_blocked or firewall.allows is False else "may block"
             yield Finding(
-                "firewall", verdict, f"{firewall.kind} is active and {blocks} other machines.",
+                "firewall", verdict, f"{firewall.name} is active and {blocks} other machines.",
                 firewall_remedy(firewall, facts.tcp_port, (MDNS_PORT, facts.udp_port)),
             )  # fmt: skip
     if not facts.firewalls:
@@ -454,6 +474,13 @@ def _check_outgoing_connections(facts: DoctorFacts) -> Iterator[Finding]:
             yield Finding(
                 "reaching", "ok",
                 f"{other.name} is connected: it calls back, or another machine passes its data on.",
+            )  # fmt: skip
+        elif other.loses_large_packets:
+            yield Finding(
+                "reaching", "problem",
+                f"{other.name} answers short messages at {address}, but long ones get lost.",
+                "A switch or a VPN on the way drops large packets. On both machines, turn off "
+                "“Jumbo Frames” of the network card, or set its MTU to 1500; in a VPN, try 1280.",
             )  # fmt: skip
         elif other.refusal and not other.online:
             yield Finding(

@@ -235,7 +235,7 @@ def closed_network() -> Locked:
     return Locked(
         "This farm is closed here, as it does not trust this network.",
         remedy="If the network is yours, press “Trust This Network” on a machine of the farm, "
-        "in Blender's panel or on its own page.",
+        "under Settings on its own page.",
     )
 
 

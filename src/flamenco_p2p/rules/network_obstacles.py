@@ -1,12 +1,12 @@
-"""Word what keeps other machines away from this one, and choose its button."""
+"""Word what keeps other machines away from this one or lets them in, and choose its button."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import Final
 
-from flamenco_p2p.farm.cluster import ForeignNetwork
-from flamenco_p2p.farm.network_obstacle import NetworkObstacle, ObstacleAction
+from flamenco_p2p.farm.cluster import NearbyNetwork
+from flamenco_p2p.farm.network_obstacle import FirstNetwork, NetworkObstacle, ObstacleAction
 from flamenco_p2p.farm.notices import Notice, network, words
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.rules.firewalls.state import Firewall
@@ -19,15 +19,36 @@ _BUTTONS: Final[dict[ObstacleAction, str]] = {
 }
 
 
-def for_foreign_networks(foreign: Sequence[ForeignNetwork]) -> NetworkObstacle | None:
+def for_foreign_networks(foreign: Sequence[NearbyNetwork]) -> NetworkObstacle | None:
     """Offer one adapter at a time: a click for the cable must not trust a guest Wi-Fi, too."""
     offered = [one for one in foreign if one.interface == foreign[0].interface]
     if not offered:
         return None
-    names = join_names([f"{one.network} ({one.interface})" for one in offered])
-    fingerprints = tuple(sorted({one.fingerprint for one in offered}))
-    notice = Notice(network.FOREIGN_NETWORK, {"networks": names, "adapter": offered[0].interface})
-    return _obstacle(notice, "trust", fingerprints)
+    return _obstacle(_about(network.FOREIGN_NETWORK, offered), "trust", _fingerprints(offered))
+
+
+def for_first_networks(first: Sequence[NearbyNetwork]) -> FirstNetwork | None:
+    """Name all of them, so that one click closes a laptop that was installed in a café."""
+    if not first:
+        return None
+    said = words(_about(network.FIRST_NETWORK, first))
+    return FirstNetwork(
+        line=said.line,
+        details=said.details,
+        remedy=said.remedy,
+        button="Stop trusting",
+        fingerprints=_fingerprints(first),
+    )
+
+
+def _about(code: str, networks: Sequence[NearbyNetwork]) -> Notice:
+    names = join_names([f"{one.network} ({one.interface})" for one in networks])
+    adapters = join_names([*dict.fromkeys(one.interface for one in networks)])
+    return Notice(code, {"networks": names, "adapter": adapters})
+
+
+def _fingerprints(networks: Sequence[NearbyNetwork]) -> tuple[str, ...]:
+    return tuple(sorted({one.fingerprint for one in networks}))
 
 
 def for_local_network() -> NetworkObstacle:
@@ -36,7 +57,7 @@ def for_local_network() -> NetworkObstacle:
 
 def for_firewall(firewall: Firewall, remedy: str, action: ObstacleAction) -> NetworkObstacle:
     code = network.FIREWALL_MAY_BLOCK if firewall.allows is None else network.FIREWALL_BLOCKS
-    return _obstacle(Notice(code, {"kind": firewall.kind, "remedy": remedy}), action)
+    return _obstacle(Notice(code, {"kind": firewall.name, "remedy": remedy}), action)
 
 
 def _obstacle(

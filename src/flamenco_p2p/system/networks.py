@@ -5,20 +5,22 @@ from __future__ import annotations
 import asyncio
 import ipaddress
 import socket
-from collections.abc import Container, Iterable, Iterator, Set
+from collections.abc import Iterable, Iterator, Set
 from contextlib import suppress
 from typing import Final
 from urllib.parse import urlsplit
 
 import psutil
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.rules.cluster import network_interfaces as rules
+from flamenco_p2p.rules.cluster.media import medium_of
 from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.cluster.network_trust import Adapter, Link, describe_adapters
 from flamenco_p2p.rules.cluster.routers import Router
+from flamenco_p2p.system.media import find_media
 from flamenco_p2p.system.routers import find_routers
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
@@ -26,6 +28,7 @@ Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 REFRESH_S: Final = 10.0
 REFRESH_FOR_STRANGER_S: Final = 1.0  # this machine may have just moved to its network
 NAME_SERVER_S: Final = 1.0
+_BEYOND_ROUTER: Final = "192.0.2.1"  # reserved for documentation, so no network has it
 
 
 class Networks:
@@ -57,12 +60,12 @@ class Networks:
 
 
 def own_networks() -> list[Network]:
-    return [interface.network for interface in _all_interfaces(up=())]
+    return [_interface(*one).network for one in _ip_addresses() if one[2]]
 
 
 def interfaces() -> tuple[Interface, ...]:
     """Return the addresses of all interfaces. Blocks; raises `OSError`."""
-    return rules.usable_addresses(_all_interfaces(_active_names()))
+    return rules.usable_addresses(_all_interfaces())
 
 
 def addresses() -> tuple[tuple[str, str], ...]:
@@ -71,16 +74,26 @@ def addresses() -> tuple[tuple[str, str], ...]:
     return tuple((name, text) for name, text, _ in _ip_addresses() if name in up)
 
 
-def _all_interfaces(up: Container[str]) -> Iterator[Interface]:
-    for name, text, netmask in _ip_addresses():
-        if netmask:
-            yield _interface(name, text, netmask, up=name in up)
+def _all_interfaces() -> Iterator[Interface]:
+    found, up = psutil.net_if_addrs(), _active_names()
+    cards = {name for name in found if any(one.family == psutil.AF_LINK for one in found[name])}
+    plain = [
+        _interface(name, one.address, one.netmask)
+        for name in sorted(found)
+        for one in found[name]
+        if one.family in (socket.AF_INET, socket.AF_INET6)
+    ]
+    told = find_media({each.address: each.name for each in plain if each.name in up})
+    for each in plain:
+        is_card = each.loopback or not cards.isdisjoint((each.name, each.adapter))
+        medium = medium_of(each.name, told.get(each.name), has_hardware_address=is_card)
+        yield structs.replace(each, up=each.name in up, medium=medium)
 
 
-def _interface(name: str, address: str, netmask: str | None, *, up: bool = True) -> Interface:
+def _interface(name: str, address: str, netmask: str | None) -> Interface:
     usual = 64 if ":" in address else 32  # Windows tells no netmask of IPv6
     prefix = int(ipaddress.ip_address(netmask)).bit_count() if netmask else usual
-    return Interface(name, address.partition("%")[0], prefix, up)
+    return Interface(name, address.partition("%")[0], prefix)
 
 
 def _active_names() -> set[str]:
@@ -104,18 +117,39 @@ def url_for_others(host: str, own_url: str) -> str:
         found, chosen = addresses(), rules.select_interfaces(interfaces(), host)
     except OSError:
         return own_url
-    urls = rules.node_urls(found, chosen, host, urlsplit(own_url).port or 80)
+    port = urlsplit(own_url).port or 80
+    urls = rules.node_urls(found, chosen, host, port, routed=own_end_towards(_BEYOND_ROUTER))
     return next(iter(urls), own_url).rstrip("/")
+
+
+def own_end_towards(ip: str) -> str:
+    """Return this machine's end of the route to an address; "" without one. Sends nothing."""
+    with suppress(OSError, ValueError):
+        found = socket.getaddrinfo(ip, 1, type=socket.SOCK_DGRAM, flags=socket.AI_NUMERICHOST)
+        family, kind, _, _, address = found[0]  # it includes the zone of a link-local address
+        with socket.socket(family, kind) as probe:
+            probe.connect(address)
+            return str(rules.parse_ip(probe.getsockname()[0]))
+    return ""
 
 
 class NearbyNetworks(Struct, frozen=True):
     seen: tuple[tuple[Interface, str], ...]  # the farm's interfaces, with their fingerprints
     tunnels: frozenset[str] = frozenset()  # this machine's addresses in VPNs
-    adapters: tuple[Adapter, ...] = ()  # all but loopback and tunnels
+    adapters: tuple[Adapter, ...] = ()  # all but loopback
     silent_routers: frozenset[Router] = frozenset()
 
     def links(self) -> list[Link]:
         return [link for adapter in self.adapters for link in adapter.links]
+
+    def card_links(self) -> list[Link]:
+        """Return all links but those of VPNs."""
+        return [link for link in self.links() if not link.interface.is_tunnel]
+
+    def is_on_card(self, own_address: str) -> bool:
+        """Return whether an address of this machine is known, and in no VPN."""
+        is_known = any(own_address in adapter.addresses for adapter in self.adapters)
+        return is_known and own_address not in self.tunnels
 
     def addresses(self) -> tuple[str, ...]:
         """Return the IP addresses at which other machines may reach this one."""
@@ -131,7 +165,7 @@ class NearbyNetworks(Struct, frozen=True):
         ip = rules.parse_ip(host)
         if ip.is_loopback or any(str(ip) == each.address for each, _ in self.seen):
             return DIRECT_LINK
-        # The links include the networks of this machine's VMs, which it does not search.
+        # The links include VPNs and the networks of this machine's VMs, which it does not search.
         known = (*self.seen, *((link.interface, link.fingerprint) for link in self.links()))
         return next((fingerprint for each, fingerprint in known if ip in each.network), None)
 
@@ -139,35 +173,25 @@ class NearbyNetworks(Struct, frozen=True):
 def find_nearby_networks(host: str = "", silent: Set[Router] = frozenset()) -> NearbyNetworks:
     """Return the readable networks of a node that serves on `host`. Blocks for up to 0.3 s."""
     try:
-        active, tunnels = _active_addresses()
+        active = [each for each in _all_interfaces() if each.up]
     except OSError:
         return NearbyNetworks(())
     selected = rules.select_interfaces(rules.usable_addresses(active), host)
-    cards = [each for each in active if not each.loopback and each.address not in tunnels]
+    outside = [each for each in active if not each.loopback]
+    tunnels = frozenset(each.address for each in outside if each.is_tunnel)
     try:
-        routers = find_routers(cards, silent)
+        routers = find_routers((each for each in outside if not each.is_tunnel), silent)
     except OSError:
         routers = None
-    adapters = describe_adapters(cards, routers)
+    adapters = describe_adapters(outside, routers)
     links = {link.interface: link.fingerprint for one in adapters for link in one.links}
     seen = {each: links.get(each, DIRECT_LINK) for each in selected}
     if host in rules.ALL_INTERFACES:  # people must be able to trust every network with a router
-        seen |= {each: name for each, name in links.items() if name != DIRECT_LINK}
+        seen |= {
+            each: name for each, name in links.items() if name != DIRECT_LINK and not each.is_tunnel
+        }
     unanswered = frozenset(one for one, hardware in (routers or {}).items() if not hardware)
     return NearbyNetworks(tuple(seen.items()), tunnels, adapters, unanswered)
-
-
-def _active_addresses() -> tuple[list[Interface], frozenset[str]]:
-    """Return all addresses of the active interfaces, and those of them that are in VPNs."""
-    found, up = psutil.net_if_addrs(), _active_names()
-    cards = {name for name in found if any(one.family == psutil.AF_LINK for one in found[name])}
-    active = [
-        _interface(name, one.address, one.netmask)
-        for name in sorted(found.keys() & up)
-        for one in found[name]
-        if one.family in (socket.AF_INET, socket.AF_INET6)
-    ]
-    return active, rules.tunnel_addresses(active, cards)
 
 
 async def host_names(others: Iterable[str]) -> frozenset[str]:

@@ -48,9 +48,9 @@ def find_routers(interfaces: Iterable[Interface], silent: Set[Router]) -> Hardwa
 def _read_routes(names: dict[str, str]) -> tuple[list[Router], Callable[[], HardwareAddresses]]:
     """Return the routers, and a function that reads the ARP table."""
     if runs_on("win32"):
-        indices = tables.windows_interfaces(_windows_table("GetIpAddrTable"), names)
-        routers = tables.windows_routers(_windows_table("GetIpForwardTable"), indices)
-        return routers, lambda: tables.windows_neighbours(_windows_table("GetIpNetTable"), indices)
+        indices = tables.windows_interfaces(windows_table("GetIpAddrTable"), names)
+        routers = tables.windows_routers(windows_table("GetIpForwardTable"), indices)
+        return routers, lambda: tables.windows_neighbours(windows_table("GetIpNetTable"), indices)
     if runs_on("linux"):
         routers = tables.linux_routers(Path("/proc/net/route").read_text("utf-8", "replace"))
         routers += tables.linux_ipv6_routers(text_of("/proc/net/ipv6_route"))
@@ -60,7 +60,7 @@ def _read_routes(names: dict[str, str]) -> tuple[list[Router], Callable[[], Hard
     return tables.macos_routers(output), lambda: tables.macos_neighbours(answer_of("arp", "-an"))
 
 
-def _windows_table(function: str) -> bytes:
+def windows_table(function: str) -> bytes:
     """Return a table of the IP Helper API; commands would be slower, and answer in any language."""
     table = b""
     if sys.platform == "win32":

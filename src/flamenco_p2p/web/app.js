@@ -212,7 +212,7 @@ customElements.define('key-help', KeyHelp);
 const closedView = () => html`<main id="main" class="locked-out"><section class="section">
     <h1>This farm is closed on this network</h1>
     <p>If farm and network are yours, go to the machine at ${location.hostname}. Press <strong>Trust This Network</strong> there,
-      in Blender’s Render Farm panel or on the farm’s page.</p>
+      under Settings on the farm’s page.</p>
     <p class="dim">This page then opens by itself. <a href="/docs/connections#use-the-farm-on-another-network" target="_self">About trusted networks</a></p>
   </section></main>`;
 

@@ -10,7 +10,7 @@ from flamenco_p2p.farm import journal as farm
 from flamenco_p2p.farm.cluster import NodeRole, RefusedMember, Unplugging
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.job_reports import JobState
-from flamenco_p2p.farm.network_obstacle import NetworkObstacle
+from flamenco_p2p.farm.network_obstacle import FirstNetwork, NetworkObstacle
 from flamenco_p2p.farm.power import NO_PLAN, PowerPlan
 from flamenco_p2p.farm.statuses import FarmStatus
 from flamenco_p2p.wire.json import Timestamp, rfc3339
@@ -118,8 +118,9 @@ class Cluster(Struct, frozen=True, kw_only=True):
     `refused`: members of an open farm that call from a network which is not allowed.
     `has_provider`: the farm asks for machines when tasks wait. `paused`: no job gets machines.
     `obstacle`: a firewall, a missing permission or a network that is not trusted; null for callers
-    on other machines. `addon_is_gone`: this node came with the add-on, no Blender has that any
-    more, and its user has not said whether it stays; false for callers on other machines.
+    on other machines. `first_network`: until the farm is used, the network that this node has
+    trusted by itself; likewise. `addon_is_gone`: this node came with the add-on, no Blender has
+    that any more, and its user has not said whether it stays; false for callers on other machines.
     """
 
     farm: str
@@ -147,6 +148,7 @@ class Cluster(Struct, frozen=True, kw_only=True):
     has_provider: bool = False
     paused: bool = False
     obstacle: NetworkObstacle | None = None
+    first_network: FirstNetwork | None = None
     addon_is_gone: bool = False
     now: Timestamp
 
@@ -207,7 +209,7 @@ class Network(Struct, frozen=True, kw_only=True):
 
 
 class Networks(Struct, frozen=True, kw_only=True):
-    """The networks on which the answering node searches for other nodes.
+    """The networks on which the answering node searches for other nodes, and its `vpns`.
 
     `url`: its best address for other machines; without a network, one of the machine itself.
     If no machine can dial this node, it is that of another member.
@@ -215,6 +217,7 @@ class Networks(Struct, frozen=True, kw_only=True):
 
     networks: tuple[Network, ...]
     url: str = ""
+    vpns: tuple[Network, ...] = ()
 
 
 class Reach(Struct, frozen=True, kw_only=True):

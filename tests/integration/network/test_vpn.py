@@ -9,8 +9,9 @@ from urllib.parse import urlsplit
 
 from flamenco_p2p.config import PEERS_FILE
 from tests.integration.network.lab.machine import PORT, Machine
+from tests.integration.network.lab.namespaces import run
 from tests.integration.network.lab.studio import Studio
-from tests.integration.network.lab.vpn import ADDRESSES, NETWORK, vpn
+from tests.integration.network.lab.vpn import ADDRESSES, vpn
 
 StudioFactory = Callable[..., Studio]
 CLUSTER = "/api/p2p/v1/cluster"
@@ -61,7 +62,7 @@ def test_a_locked_farm_follows_its_laptop_into_the_vpn_and_home_again(
         wait_connected(studio, at_home)
 
 
-def test_an_open_farm_offers_to_allow_the_vpn_and_leaves_it_at_home(
+def test_an_open_farm_follows_its_laptop_by_its_key_and_keeps_others_in_the_vpn_out(
     make_studio: StudioFactory,
 ) -> None:
     studio = make_studio(2)
@@ -69,18 +70,35 @@ def test_an_open_farm_offers_to_allow_the_vpn_and_leaves_it_at_home(
     at_home = desk.address, laptop.address
     with vpn(studio.lan, "studio"):  # on Windows, people name it as they like
         studio.start()
-        desk.run("settings", "callers", "10.99.0.0/24")
         studio.wait_one_farm()
         studio.lan.readdress([desk.address, AWAY])
-        (offer,) = studio.wait(lambda: desk.get(CLUSTER).get("refused"), "the desk offers it")
-        assert (offer["name"], offer["network"]) == (laptop.name, NETWORK)
-        studio.wait(lambda: "refuses this machine" in laptop.run("status"), "the laptop says why")
-        assert status_for_strangers(studio, "/api/v3/jobs") == 403
-        command = re.search(r"settings callers [\d./ ]+", desk.run("status"))[0]
-        assert shlex.split(command)[2:] == ["10.99.0.0/24", NETWORK]
-        desk.run(*shlex.split(command))
         wait_connected(studio, ADDRESSES)
+        assert status_for_strangers(studio, "/api/v3/jobs") == 401
         for machine in studio.machines:
+            machine.run("settings", "manager_name", machine.name)
             assert "callers" not in machine.run("status")
+        desk.run("home", "studio")
+        assert status_for_strangers(studio, "/api/v3/jobs") == 200
+        wait_connected(studio, ADDRESSES)
         studio.lan.readdress(at_home)
         wait_connected(studio, at_home)
+
+
+def test_an_open_farm_offers_to_allow_a_member_in_another_subnet(
+    make_studio: StudioFactory,
+) -> None:
+    studio = make_studio(2)
+    desk, laptop = studio.machines
+    studio.start()
+    desk.run("settings", "callers", "10.99.0.0/24")
+    studio.wait_one_farm()
+    studio.lan.readdress([desk.address, AWAY])
+    for namespace in studio.lan.namespaces:
+        run("ip", "-n", namespace, "route", "add", "10.64.0.0/10", "dev", "eth0")
+    (offer,) = studio.wait(lambda: desk.get(CLUSTER).get("refused"), "the desk offers it")
+    assert (offer["name"], offer["network"]) == (laptop.name, "10.78.0.0/24")
+    studio.wait(lambda: "refuses this machine" in laptop.run("status"), "the laptop says why")
+    command = re.search(r"settings callers [\d./ ]+", desk.run("status"))[0]
+    assert shlex.split(command)[2:] == ["10.99.0.0/24", "10.78.0.0/24"]
+    desk.run(*shlex.split(command))
+    wait_connected(studio, (desk.address, AWAY))

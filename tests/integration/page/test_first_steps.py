@@ -114,7 +114,7 @@ def test_a_network_can_be_trusted_and_that_can_be_taken_back(
     Farm(node.url).ask("POST", "/api/p2p/v1/cluster/homes", {"fingerprints": ["old"]}).says(204)
     seen = ((Interface("eth0", "192.0.2.7", 24), "a new router"),)
     monkeypatch.setattr(networks, "find_nearby_networks", lambda **_: networks.NearbyNetworks(seen))
-    monkeypatch.setattr(type(node.farm.cluster.networks), "may_close", True)
+    monkeypatch.setattr(type(node.farm.cluster.networks), "may_close", lambda *_: True)
     page.goto(f"{node.url}/settings")
     row = page.locator("farm-networks li")
     row.get_by_role("button", name="Trust This Network").click()

@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from flamenco_p2p.api.lock_gate import Gate
-from flamenco_p2p.farm.cluster import ForeignNetwork
+from flamenco_p2p.farm.cluster import NearbyNetwork
 from flamenco_p2p.farm.lock import Caller
 from flamenco_p2p.rules.firewalls.state import Firewall
 from flamenco_p2p.system.firewall import opening, reading, watch
@@ -20,19 +20,40 @@ from tests.integration.page.accessibility import serious_violations
 def test_a_foreign_network_is_trusted_after_a_warning(
     page: Page, node: NodeInAThread, monkeypatch
 ) -> None:
-    network = ForeignNetwork("Wi-Fi", "192.0.2.0/24", "a new router")
+    network = NearbyNetwork("Wi-Fi", "192.0.2.0/24", "a new router")
     foreign = property(
         lambda known: () if known.trusts(network.fingerprint) else (network,), lambda *_: None
     )
     monkeypatch.setattr(type(node.farm.cluster.networks), "foreign", foreign, raising=False)
     page.goto(node.url)
     line = page.locator("network-obstacle")
-    expect(line.get_by_role("status")).to_have_text("Closed to strangers on Wi-Fi")
+    expect(line.get_by_role("status")).to_have_text("Protected from strangers on Wi-Fi")
+    expect(line.get_by_role("button")).to_have_text(["Details"])
+    line.get_by_role("button", name="Details").click()
     assert not serious_violations(page)
     line.get_by_role("button", name="Trust This Network").click()
     expect(line.get_by_text("run programs on your machines")).to_be_visible()
     line.get_by_role("button", name="Yes").click()
     expect(line).to_be_empty()
+
+
+def test_the_first_screen_names_the_trusted_network_and_one_click_undoes_that(
+    page: Page, node: NodeInAThread, monkeypatch
+) -> None:
+    network = NearbyNetwork("Wi-Fi", "192.0.2.0/24", "the café's router")
+    known = node.farm.cluster.networks
+    monkeypatch.setattr(
+        known, "trusted_unasked", lambda: (network,) * known.trusts(network.fingerprint)
+    )
+    body = {"fingerprints": [network.fingerprint]}
+    Farm(node.url).ask("POST", "/api/p2p/v1/cluster/homes", body).says(204)
+    page.goto(node.url)
+    line = page.locator("network-obstacle")
+    expect(line.get_by_role("status")).to_contain_text("trusts 192.0.2.0/24 (Wi-Fi)")
+    assert not serious_violations(page)
+    line.get_by_role("button", name="Stop trusting").click()
+    expect(line).to_be_empty()
+    assert not known.trusts(network.fingerprint)
 
 
 def test_one_click_opens_the_firewall(page: Page, node, monkeypatch, tmp_path) -> None:

@@ -112,8 +112,6 @@ async def node() -> AsyncIterator[Node]:
             cluster=SimpleNamespace(
                 view=lambda: VIEW,
                 is_member_address=lambda _: False,
-                trusts=bool,
-                networks=SimpleNamespace(may_close=True),
             ),
             node_id=ANNA,
             applicant=SimpleNamespace(require_open=lambda *_: asyncio.sleep(0), is_removed=False),
@@ -140,7 +138,6 @@ async def node() -> AsyncIterator[Node]:
     app.router.add_get("/cluster", load_handler(routes.GET_CLUSTER.handler))
     app.router.add_post("/accept", load_handler(routes.ACCEPT_FARM.handler))
     app.router.add_post("/homes", load_handler(routes.ADD_TRUSTED_NETWORKS.handler))
-    app.router.add_get("/networks", load_handler(routes.FETCH_NETWORKS.handler))
     app.router.add_post("/leave", load_handler(routes.LEAVE_FARM.handler))
     app.router.add_get("/reach", load_handler(routes.CHECK_REACHABILITY.handler))
     async with served(app) as node.url:
@@ -172,9 +169,6 @@ async def test_another_farm_is_accepted_by_its_id(node: Node) -> None:
 
 
 async def test_networks_are_trusted_by_their_fingerprints(node: Node) -> None:
-    status, found = await node.call("GET", "/networks")
-    assert status == 200
-    assert all(each["fingerprint"] for each in found["networks"])
     assert await node.call("POST", "/homes", {"fingerprints": ["direct"]}) == (204, None)
     assert (await node.call("POST", "/homes", {"fingerprints": []}))[0] == 400
     assert node.job_control.requests == [("direct",)]

@@ -88,6 +88,9 @@ class Node(TransportListener, MembershipPolicy):
         self.foreign_nodes.append((greeting.name, url))
         self._changed.set()
 
+    def on_named_host(self, host: str) -> None:
+        pass
+
     def on_join_refused(self, greeting: Greeting) -> None:
         """Record the call."""
         self.join_refused_by.append(greeting.node)

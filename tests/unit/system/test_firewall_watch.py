@@ -10,7 +10,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from flamenco_p2p.farm.cluster import ForeignNetwork, NodeView
+from flamenco_p2p.farm.cluster import NearbyNetwork, NodeView
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.notices import network
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
@@ -111,7 +111,7 @@ async def test_unknown_rules_are_suspected_only_if_a_member_is_missing(machine) 
 
 
 async def test_no_firewall_is_named_on_a_foreign_network(machine) -> None:
-    machine.view.foreign_networks = (ForeignNetwork("eth0", "192.0.2.0/24", "a café"),)
+    machine.view.foreign_networks = (NearbyNetwork("eth0", "192.0.2.0/24", "a café"),)
     assert await machine.says(AWAY) == ""
 
 

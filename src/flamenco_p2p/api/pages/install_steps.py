@@ -144,7 +144,7 @@ def render_steps(offer: Offer, browser: str) -> str:
     )
     then = "asks to join: let it in on the farm's page" if offer.is_locked else "joins this farm"
     if offer.is_closed:
-        then += ", once you press <b>Trust This Network</b> on one of the farm's machines"
+        then += ", once you press <b>Trust This Network</b> in the farm's Settings"
     return (
         f'<h1>{TITLE}</h1><p class="dim">All it needs is Blender. It then {then}.</p>'
         f"{_render(own, systems[own], offer)}<h2>Other systems</h2>{others}"

@@ -52,6 +52,7 @@ from flamenco_p2p.features.software.updates import delete_unused_builds, read_st
 from flamenco_p2p.library.target import NodeNotResponding
 from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
 from flamenco_p2p.rules.files.own_names import DATA_FOLDER
+from flamenco_p2p.rules.network_obstacles import for_first_networks
 from flamenco_p2p.rules.units import describe_duration, parse_duration
 from flamenco_p2p.system import disk, networks, resources
 from flamenco_p2p.system.background import background
@@ -427,7 +428,7 @@ def _startup_lines(
     yield f"flamenco-p2p {__version__}: node “{config.name}”"
     yield f"  on this machine  {node.url}"
     for each in networks.interfaces() if config.host in ALL_INTERFACES else ():
-        if each.up and not each.loopback and not each.network.is_link_local:
+        if each.up and not (each.loopback or each.is_tunnel or each.network.is_link_local):
             address = f"[{each.address}]" if each.is_ipv6 else each.address
             yield f"  on the network   http://{address}:{node.port}"
     if node.port_was_taken:
@@ -459,6 +460,8 @@ async def _introduce(config: Config, node: RunningNode) -> None:
     host = "" if config.temporary else config.host  # nobody joins a temporary node
     line = farm_line(node.cluster.view(), node.cluster.other_nodes(), config.join, host)
     print_line(f"  farm             {line}")
+    if (first := for_first_networks(node.cluster.view().first_networks)) is not None:
+        print_line(f"  trust            {first.details} {first.remedy}")
     if node.worker is None:
         print_line("  programs         not needed: this machine does not render")
     else:

@@ -12,7 +12,6 @@ import ipaddress
 import logging
 import socket
 from collections.abc import Set
-from contextlib import suppress
 from pathlib import Path
 from typing import Annotated, Final, Literal
 
@@ -25,6 +24,7 @@ from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.system.background import ProblemLog
 from flamenco_p2p.system.disk import read_json, write_quickly
+from flamenco_p2p.system.networks import own_end_towards
 from flamenco_p2p.wire.cluster.peer_protocol import Address
 
 log = logging.getLogger(__name__)
@@ -136,6 +136,10 @@ class AddressBook:
         """The likeliest comes first."""
         return tuple(Address(one.host, one.port) for one in self._entry(node).addresses)
 
+    def reached_hosts(self, node: NodeId) -> list[str]:
+        """Return the IP addresses at which a node has answered."""
+        return [one.host for one in self._entry(node).addresses if one.worked_ms]
+
     def cards(self, node: NodeId) -> tuple[NetworkCard, ...]:
         return self._entry(node).cards
 
@@ -189,17 +193,6 @@ def is_lost(ip: str) -> bool:
 async def resolve_avoiding(address: Address, own: Set[str]) -> list[Address]:
     """Return a host's IP addresses, except those whose route begins at one of these own ones."""
     return [at for at in await resolve(address) if not own or own_end_towards(at.host) not in own]
-
-
-def own_end_towards(ip: str) -> str:
-    """Return this machine's end of the route to an address; "" without one. Sends nothing."""
-    with suppress(OSError, ValueError):
-        found = socket.getaddrinfo(ip, 1, type=socket.SOCK_DGRAM, flags=socket.AI_NUMERICHOST)
-        family, kind, _, _, address = found[0]  # it includes the zone of a link-local address
-        with socket.socket(family, kind) as probe:
-            probe.connect(address)
-            return normalize_ip(probe.getsockname()[0].partition("%")[0]) or ""
-    return ""
 
 
 def url_of(address: Address) -> str:

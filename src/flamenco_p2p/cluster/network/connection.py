@@ -266,6 +266,9 @@ class MembershipPolicy(Protocol):
     def on_foreign_node(self, greeting: Greeting, url: str) -> None:
         """A node of another farm has rejected this one, or was rejected."""
 
+    def on_named_host(self, host: str) -> None:
+        """This node is about to dial an IP address that a person has named."""
+
     def on_join_refused(self, greeting: Greeting) -> None:
         """A node named by `--join` belongs to another farm."""
 

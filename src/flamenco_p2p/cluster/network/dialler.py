@@ -73,7 +73,7 @@ class Dialler:
         for address in target.attempts():
             # A stranger at a former address says nothing about this node.
             is_likeliest = target.likeliest_first()[:1] in ([], [address])
-            for at in await resolve_avoiding(address, avoided):
+            for at in await self._resolve(target, address, avoided):
                 try:
                     websocket, key = await self._open_socket(session, at)
                 except _ERRORS as error:
@@ -103,6 +103,14 @@ class Dialler:
         if refused_by is not None:
             self._admission.membership.on_join_refused(refused_by)
         return None
+
+    async def _resolve(
+        self, target: DialTarget, address: Address, avoided: frozenset[str]
+    ) -> list[Address]:
+        found = await resolve_avoiding(address, avoided)
+        for at in found if target.node is None else ():
+            self._admission.membership.on_named_host(at.host)
+        return found
 
     async def _dial_by_relay(
         self, session: aiohttp.ClientSession, target: DialTarget

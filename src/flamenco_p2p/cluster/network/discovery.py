@@ -292,7 +292,7 @@ class MdnsDiscovery(_Method):
             if other is None or own is None or other.life == own.life:
                 continue
             at_loopback = any(each.loopback for each in self._interfaces)
-            for address in info.parsed_addresses(_ip_version(self._interfaces)):
+            for address in info.parsed_scoped_addresses(_ip_version(self._interfaces)):
                 if at_loopback or not ipaddress.ip_address(address).is_loopback:
                     self._on_sighting(wire.discovered_node(other, address, "mdns"))
 

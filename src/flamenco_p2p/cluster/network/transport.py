@@ -145,8 +145,8 @@ class Transport:
 
     def is_peer(self, node: NodeId, address: str) -> bool:
         """Return whether a node is connected and this IP address is its own, or this machine's."""
-        ends = {connection.address.host for connection in self.peers.connections_to(node)}
-        if not ends or (ip := normalize_ip(address)) is None:
+        ends = {one.address.host.partition("%")[0] for one in self.peers.connections_to(node)}
+        if not ends or (ip := normalize_ip(address.partition("%")[0])) is None:
             return False
         return ip in ends or parse_ip(ip).is_loopback or self.relay.arrives_from(ip)
 

@@ -5,29 +5,43 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-from collections.abc import Callable, Iterable, Set
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
-
-import msgspec
+from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
-from flamenco_p2p.cluster.network.addresses import own_end_towards
+from flamenco_p2p.cluster.network.own_trust import OwnTrust
 from flamenco_p2p.config import ALL_INTERFACES, Config
-from flamenco_p2p.farm.cluster import ForeignNetwork
+from flamenco_p2p.farm.cluster import NearbyNetwork
 from flamenco_p2p.rules.cluster import network_trust as rules
 from flamenco_p2p.rules.cluster.members import DIRECT_LINK, is_trusted_network
+from flamenco_p2p.rules.cluster.network_interfaces import Interface, private_network_of
 from flamenco_p2p.system import hosting, networks
-from flamenco_p2p.system.background import ProblemLog
-from flamenco_p2p.system.disk import read_json, write_atomically
 from flamenco_p2p.system.hardware import is_plugged_in
-from flamenco_p2p.system.networks import NearbyNetworks
+from flamenco_p2p.system.networks import NearbyNetworks, own_end_towards
 
 log = logging.getLogger(__name__)
 
-FILE_NAME: Final = "first-networks.json"
 MAX_MET: Final = 4096
 FRESH_S: Final = 1.0  # no machine enters another network faster
+ASLEEP_AFTER_MS: Final = 30_000  # without a look; a running node looks every ten seconds
+
+
+class Answer(NamedTuple):
+    """A member at `host` is connected with this machine's address `own_host`."""
+
+    own_host: str
+    host: str
+    heard_s: float
+
+
+@dataclass
+class _Stay:
+    """This machine has been on a link since `since_s`, and a person may have trusted it then."""
+
+    since_s: float
+    is_vouched_for: bool = False
 
 
 class TrustedNetworks:
@@ -37,80 +51,115 @@ class TrustedNetworks:
     address that it has only just got is foreign.
     """
 
-    def __init__(self, config: Config, folder: Path) -> None:
+    def __init__(
+        self, config: Config, folder: Path, answers: Callable[[], Sequence[Answer]]
+    ) -> None:
         self._config = config
-        self._path = folder / FILE_NAME
+        self._own = OwnTrust(folder)
+        self._answers = answers
         self.nearby = NearbyNetworks(())
-        self.foreign: tuple[ForeignNetwork, ...] = ()
+        self.foreign: tuple[NearbyNetwork, ...] = ()  # without VPNs
         self.of_farm = frozenset[str]()
         self._distrusted = frozenset[str]()
-        self._first: frozenset[str] | None = None
-        self._member_addresses: Set[str] = frozenset()
         self._hosting = rules.Hosting()
         self._safe_addresses = frozenset[str]()
-        self._seen_since_s: dict[rules.Link, float] = {}
-        self._verdicts: dict[str, bool] = {}  # whether a host is foreign, since the last look
+        self._stays: dict[rules.Link, _Stay] = {}
+        self._is_trusted: dict[str, bool] = {}  # by the fingerprints of the present links
+        self._own_ends: dict[str, str] = {}  # of the routes to hosts, since the last look
         self._met: set[str] = set()  # the hosts since the last change
         self._looked_s = -math.inf
+        self._looked_ms = 0
         self._looking = asyncio.Lock()
         self._listeners: list[Callable[[], None]] = []
 
-    @property
-    def may_close(self) -> bool:
-        """Whether this node closes on foreign networks at all; a server does not."""
-        return self._hosting.may_travel
+    def may_close(self, interface: Interface) -> bool:
+        """Return whether this node refuses strangers on an interface that is not trusted."""
+        return self._hosting.closes_vpns if interface.is_tunnel else self._hosting.may_travel
 
     def listen(self, listener: Callable[[], None]) -> None:
         """Call `listener` when the networks or their trust change; it must be quick."""
         self._listeners.append(listener)
 
-    async def load(self, *, is_new: bool, member_addresses: Set[str]) -> None:
+    async def load(self, *, is_new: bool, answered_at: Iterable[str]) -> None:
         """Take the first look. `is_new`: this node has never run before."""
         self._hosting = await asyncio.to_thread(_find_hosting, self._config)
-        self._first = await asyncio.to_thread(read_json, self._path, frozenset[str], warns=True)
-        self._member_addresses, self._looked_s = member_addresses, clock.steady_s()
+        await self._own.load(answered_at)
+        self._looked_s, self._looked_ms = clock.steady_s(), clock.now_ms()
         nearby = await asyncio.to_thread(networks.find_nearby_networks)
-        if self._first is None and is_new:
-            await self._keep_as_first(nearby.links())
-        await self._adopt_after_update(nearby)
-        self._seen_since_s = dict.fromkeys(nearby.links(), -math.inf)
-        self._update(nearby)
+        for link in nearby.links():
+            if not link.interface.is_link_local_ipv6:  # at a login, DHCP may still be under way
+                self._stays[link] = _Stay(-math.inf)
+        if self._own.fingerprints is None and is_new:
+            self._trust_unasked(nearby.card_links())
+        await self._take_in(nearby)
 
-    async def _adopt_after_update(self, nearby: NearbyNetworks) -> None:
-        """Keep the farm open where it was in use. At a login, the network may come a bit later."""
-        links = [link for link in nearby.links() if link.fingerprint != DIRECT_LINK]
-        if self._first is not None or not links:
-            return
-        if self._hosting.has_battery:
-            links = [*rules.networks_in_use(links, self.of_farm, self._member_addresses)]
+    async def trust_for_new_farm(self) -> frozenset[str]:
+        """Trust the present networks, which may have come since the start; return them."""
+        await self.look()
+        self._trust_unasked(self.nearby.card_links())
+        await self._take_in(self.nearby)
+        return self.nearby.fingerprints()
+
+    def _trust_unasked(self, links: Sequence[rules.Link]) -> None:
+        self._own.add(link.fingerprint for link in links)
         for link in links:
-            if link.fingerprint not in self.of_farm:
-                log.warning(
-                    "The farm stays open on %s. If that network is not yours, press "
-                    "“Stop trusting” under Settings on the farm's page.",
-                    link.interface.network,
-                )
-        await self._keep_as_first(links)
+            self._stays.setdefault(link, _Stay(self._looked_s)).is_vouched_for = True
 
-    async def _keep_as_first(self, links: Iterable[rules.Link]) -> None:
-        self._first = frozenset(link.fingerprint for link in links)
-        content = msgspec.json.encode(sorted(self._first))
-        with ProblemLog(log, f"Cannot write {self._path}").catching():
-            await asyncio.to_thread(write_atomically, self._path, content, private=True)
+    def _keep_trust_of_desktop(self, nearby: NearbyNetworks) -> None:
+        """A desktop is updated where it is used. At a login, its network may come a bit later."""
+        links = [link for link in nearby.card_links() if link.fingerprint != DIRECT_LINK]
+        if self._own.fingerprints is None and links and not self._hosting.has_battery:
+            self._report_kept(links)
+            self._trust_unasked(links)
+
+    def _keep_trust_after_answer(self, link: rules.Link, host: str) -> None:
+        before = self._own.former_use
+        self._own.former_use = before.after_answer(link, host)
+        if self._own.former_use != before:
+            self._report_kept([link])
+            self._own.add([link.fingerprint])
+
+    def _report_kept(self, links: Iterable[rules.Link]) -> None:
+        for link in links:
+            if link.fingerprint not in {DIRECT_LINK, *self._chosen(), *self._distrusted}:
+                log.warning(
+                    "The farm stays open on %s (%s). If that network is not yours, press "
+                    "“Stop trusting” under Settings on the farm's page.",
+                    link.interface.network, link.interface.name,
+                )  # fmt: skip
 
     def follow_farm(self, fingerprints: Iterable[str]) -> None:
         self.of_farm = frozenset(fingerprints)
-        self._update(self.nearby)
+        self.update()
 
     def distrust(self, fingerprints: Iterable[str]) -> None:
         self._distrusted = frozenset(fingerprints)
-        self._update(self.nearby)
+        self._own.withdraw(self._distrusted)
+        self.update()
+
+    async def note_choice(self, fingerprints: Iterable[str]) -> None:
+        """Record that a person has trusted these networks through this node, here and now."""
+        await self.look(FRESH_S)
+        chosen = frozenset(fingerprints)
+        for link, stay in self._stays.items():
+            stay.is_vouched_for |= link.fingerprint in chosen
+        self.update()
 
     def trusts(self, fingerprint: str | None) -> bool:
-        return is_trusted_network(fingerprint, self._trusted())
+        is_chosen = is_trusted_network(fingerprint, self._chosen() - self._distrusted)
+        return self._is_trusted.get(fingerprint or "", is_chosen)
 
-    def _trusted(self) -> frozenset[str]:
-        return self.of_farm.union(self._first or ()) - self._distrusted
+    def _chosen(self) -> frozenset[str]:
+        return self.of_farm.union(self._own.fingerprints or ())
+
+    def trusted_unasked(self) -> tuple[NearbyNetwork, ...]:
+        """Return the present networks that this node has trusted by itself, and could close."""
+        own = (self._own.fingerprints or frozenset()) - {DIRECT_LINK}
+        links = (link for link in self.nearby.card_links() if self.may_close(link.interface))
+        shown = map(_shown, links)
+        return tuple(
+            one for one in shown if one.fingerprint in own and self.trusts(one.fingerprint)
+        )
 
     def is_safe(self, own_address: str) -> bool:
         """Return whether this machine has an address on a trusted network."""
@@ -118,17 +167,31 @@ class TrustedNetworks:
 
     def is_foreign(self, host: str) -> bool:
         """Return whether the way to an IP address leads through a network that is not trusted."""
-        if not self._hosting.may_travel:
+        if not self._hosting.closes_vpns:
             return False
-        if host not in self._verdicts:
-            own_end = own_end_towards(host)
-            is_here = own_end == host.partition("%")[0] or own_end.startswith("127.")
-            self._verdicts[host] = not is_here and not self.is_safe(own_end)
-        return self._verdicts[host]
+        own_end = self.own_end_towards(host)
+        if own_end == host.partition("%")[0] or own_end.startswith("127."):
+            return False
+        may_close = self._hosting.may_travel or own_end in self.nearby.tunnels
+        return may_close and not self.is_safe(own_end)
+
+    def is_in_vpn(self, host: str) -> bool:
+        """Return whether an IP address is in a VPN; that may also carry all public traffic."""
+        is_inside = private_network_of(host) or self.nearby.fingerprint_for(host)
+        return bool(is_inside) and self.own_end_towards(host) in self.nearby.tunnels
+
+    def own_end_towards(self, host: str) -> str:
+        """Return this machine's end of the route to an IP address, as of the last look."""
+        if host not in self._own_ends:
+            self._own_ends[host] = own_end_towards(host)
+        return self._own_ends[host]
 
     async def look_before_meeting(self, host: str) -> None:
         """Make sure that `is_foreign` is up to date for a new connection."""
-        if self._hosting.may_travel and host not in ("127.0.0.1", "::1"):
+        if not self._hosting.closes_vpns or host in ("127.0.0.1", "::1"):
+            return
+        # For a server, only a VPN matters, which may be new.
+        if self._hosting.may_travel or not self.nearby.is_on_card(own_end_towards(host)):
             await self.look(FRESH_S if host in self._met else 0.0)
             if len(self._met) < MAX_MET:
                 self._met.add(host)
@@ -143,33 +206,69 @@ class TrustedNetworks:
                 began_s = clock.steady_s()
                 silent = self.nearby.silent_routers
                 nearby = await asyncio.to_thread(networks.find_nearby_networks, silent=silent)
-                await self._adopt_after_update(nearby)
                 self._looked_s = began_s
-                self._update(nearby)
+                self._end_doubtful_stays()
+                await self._take_in(nearby)
 
-    def _update(self, nearby: NearbyNetworks) -> None:
+    def _end_doubtful_stays(self) -> None:
+        """A machine that has slept may have woken in another network that looks the same."""
+        last_ms, self._looked_ms = self._looked_ms, clock.now_ms()
+        if self._looked_ms - last_ms > ASLEEP_AFTER_MS:
+            self._stays = {link: one for link, one in self._stays.items() if not link.is_ambiguous}
+
+    async def _take_in(self, nearby: NearbyNetworks) -> None:
+        self._keep_trust_of_desktop(nearby)
+        self.update(nearby)
+        await self._own.save()
+
+    def update(self, nearby: NearbyNetworks | None = None) -> None:
+        """Judge the networks again: after a look, or when a member has come or gone."""
         before = self.nearby, self._safe_addresses, self.foreign
-        now_s, trusted = self._looked_s, self._trusted()
-        since_s = {link: self._seen_since_s.get(link, now_s) for link in nearby.links()}
-        safe, foreign = set(nearby.tunnels), list[ForeignNetwork]()
+        self.nearby = nearby = nearby or self.nearby
+        stays = self._stays
+        self._stays = {link: stays.get(link) or _Stay(self._looked_s) for link in nearby.links()}
+        self._is_trusted, answers = {}, self._answers()
+        for link in self._stays:  # two cards in one network share their fingerprint
+            is_trusted = self._judge(link, answers) or self._is_trusted.get(link.fingerprint, False)
+            self._is_trusted[link.fingerprint] = is_trusted
+        safe, foreign = set[str](), list[NearbyNetwork]()
         for adapter in nearby.adapters:
-            if any(rules.is_open(link, trusted, now_s - since_s[link]) for link in adapter.links):
+            if any(map(self._is_open, adapter.links)):
                 safe |= adapter.addresses
-            elif self._hosting.may_travel:
+            elif self._hosting.may_travel and adapter.addresses.isdisjoint(nearby.tunnels):
                 foreign += (
                     _shown(one) for one in adapter.links if not self.trusts(one.fingerprint)
                 )
-        self.nearby, self._seen_since_s = nearby, since_s
         self._safe_addresses, self.foreign = frozenset(safe), tuple(dict.fromkeys(foreign))
-        self._verdicts.clear()
+        self._own_ends.clear()
         if (self.nearby, self._safe_addresses, self.foreign) != before:
             self._met.clear()
             for listener in self._listeners:
                 listener()
 
+    def _judge(self, link: rules.Link, answers: Iterable[Answer]) -> bool:
+        """Return whether a link is trusted, after taking note of the members that answer on it."""
+        stay = self._stays[link]
+        # For some seconds, the connections of the network before still seem to work.
+        members = [
+            one.host
+            for one in answers
+            if one.own_host == link.interface.address and one.heard_s > stay.since_s
+            if link.leads_to(one.host)
+        ]
+        for host in members:
+            self._keep_trust_after_answer(link, host)
+            stay.is_vouched_for = False  # the member's silence will show that the stay has ended
+        is_confirmed = bool(members) or stay.is_vouched_for or not self._hosting.may_travel
+        return rules.is_trusted(link, self._chosen(), self._distrusted, is_confirmed=is_confirmed)
 
-def _shown(link: rules.Link) -> ForeignNetwork:
-    return ForeignNetwork(link.interface.name, str(link.interface.network), link.fingerprint)
+    def _is_open(self, link: rules.Link) -> bool:
+        has_settled = self._looked_s - self._stays[link].since_s >= link.settling_s
+        return has_settled and self.trusts(link.fingerprint)
+
+
+def _shown(link: rules.Link) -> NearbyNetwork:
+    return NearbyNetwork(link.interface.name, str(link.interface.network), link.fingerprint)
 
 
 def _find_hosting(config: Config) -> rules.Hosting:

@@ -15,6 +15,7 @@ from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import errors
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.cluster import DISTRUSTED_PREFIX
 from flamenco_p2p.farm.errors import FarmError, NotManager
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import NodeId, RequestId
@@ -37,6 +38,15 @@ SETUP_DECISIONS: Final = (
     d.RaiseLevel,
 )  # fmt: skip
 """Decisions that leave a farm unused: it may still join any other farm by itself."""
+
+
+def _leaves_unused(decision: object) -> bool:
+    """A laptop that has withdrawn its trust from a café must still join the farm at home."""
+    if isinstance(decision, d.ChangeSettings):
+        keys = decision.values
+        return bool(keys) and all(key.startswith(DISTRUSTED_PREFIX) for key in keys)
+    return isinstance(decision, SETUP_DECISIONS)
+
 
 Answer = asyncio.Future[d.Applied]
 
@@ -115,7 +125,7 @@ class Proposals:
             parts.append(part)
         if not group:
             return None
-        is_setup = all(isinstance(pending.decision, SETUP_DECISIONS) for pending in group)
+        is_setup = all(_leaves_unused(pending.decision) for pending in group)
         self._ticket += 1
         self._sent[self._ticket] = group
         payload = encode_batch(self.node, parts)

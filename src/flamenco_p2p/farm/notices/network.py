@@ -1,4 +1,4 @@
-"""What keeps other machines away from this one."""
+"""What keeps other machines away from this one, and where they get in."""
 
 from __future__ import annotations
 
@@ -7,14 +7,24 @@ from typing import Final
 from flamenco_p2p.farm.notices.table import row
 
 _MISSING = "connections#a-machine-does-not-show-up"
+_TRUST = "connections#use-the-farm-on-another-network"
 
 FOREIGN_NETWORK: Final = row(
     "foreign-network",
-    "Closed to strangers on {adapter}",
-    "The farm does not trust {networks}, so this machine refuses strangers there. On a trusted "
-    "network, everybody can see the jobs and run programs on the farm's machines.",
-    "If it is your own network, press “Trust This Network”, or run `flamenco-p2p home`.",
-    "connections#use-the-farm-on-another-network",
+    "Protected from strangers on {adapter}",
+    "Nothing is wrong: your jobs and your own machines work here as usual. The farm does not trust "
+    "{networks}, so it keeps everybody else out.",
+    "In a café or a hotel, leave it so. On your own network, press “Trust This Network” or run "
+    "`flamenco-p2p home` to let new machines in.",
+    _TRUST,
+)
+FIRST_NETWORK: Final = row(
+    "first-network",
+    "Open to everybody on {adapter}",
+    "The farm trusts {networks}, as it was first started here. Everybody on it can see the jobs, "
+    "and run programs on your machines.",
+    "If this is not your own network, press “Stop trusting” or run `flamenco-p2p home --undo`.",
+    _TRUST,
 )
 FIREWALL_BLOCKS: Final = row(
     "firewall-blocks",

@@ -4,18 +4,16 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Iterable, Sequence, Set
+from collections.abc import Iterable, Sequence
 from typing import Final
 from urllib.parse import urlsplit
 
 from msgspec import Struct
 
+from flamenco_p2p.rules.cluster.media import Medium
+
 ALL_INTERFACES: Final = frozenset({"", "0.0.0.0", "::", "*"})  # noqa: S104 -- only compared
 
-# Tunnels lead to other networks and do not carry broadcasts.
-_TUNNEL: Final = re.compile(
-    r"tun|utun|wg|ppp|ipsec|tailscale|zt|nordlynx|proton|mullvad|gpd|hamachi|awdl|llw|anpi|ham\d"
-)
 # Networks between this machine and its containers and virtual machines.
 _VIRTUAL: Final = re.compile(
     r"docker|br-[0-9a-f]{12}$|veth|virbr|vmnet|vboxnet|virtualbox|vmware|lxcbr|lxdbr|lxc|podman|cni"
@@ -32,6 +30,11 @@ class Interface(Struct, frozen=True, order=True):
     address: str
     prefix: int
     up: bool = True
+    medium: Medium = Medium.CABLE
+
+    @property
+    def is_tunnel(self) -> bool:
+        return self.medium is Medium.TUNNEL
 
     @property
     def adapter(self) -> str:
@@ -41,6 +44,10 @@ class Interface(Struct, frozen=True, order=True):
     @property
     def is_ipv6(self) -> bool:
         return ":" in self.address
+
+    @property
+    def is_link_local_ipv6(self) -> bool:
+        return self.is_ipv6 and self.network.is_link_local
 
     @property
     def network(self) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
@@ -66,13 +73,17 @@ def parse_ip(address: str) -> IpAddress:
 
 
 def usable_addresses(found: Iterable[Interface]) -> tuple[Interface, ...]:
-    """Return all IPv4 addresses, or also the IPv6 ones of a machine that only has those."""
+    """Return all IPv4 addresses, or also the IPv6 ones of a machine that only has those.
+
+    Every card has a link-local IPv6 address, so those count only if there is no other one.
+    """
     everything = tuple(found)
     usual = tuple(each for each in everything if not each.is_ipv6)
     if any(each.up and not each.loopback for each in usual):
         return usual
-    ipv6 = (each for each in everything if each.is_ipv6 and not each.loopback)
-    return usual + tuple(each for each in ipv6 if not each.network.is_link_local)
+    ipv6 = tuple(each for each in everything if each.is_ipv6 and not each.loopback)
+    routable = tuple(each for each in ipv6 if not each.is_link_local_ipv6)
+    return usual + (routable if any(each.up for each in routable) else ipv6)
 
 
 def select_interfaces(found: Iterable[Interface], host: str) -> tuple[Interface, ...]:
@@ -80,29 +91,16 @@ def select_interfaces(found: Iterable[Interface], host: str) -> tuple[Interface,
 
     `host`: the address that the node listens on; if it is a single one, only its interface is used.
     Otherwise interfaces to other machines are; without any, those to virtual machines; without any,
-    loopback.
+    loopback. Tunnels carry no broadcasts.
     """
     up = sorted({each for each in found if each.up})
     if host == "localhost":
         host = "127.0.0.1"
     if host not in ALL_INTERFACES and (own := [each for each in up if each.address == host]):
         return tuple(own)
-    others = [each for each in up if not each.loopback and not _TUNNEL.match(each.name.lower())]
+    others = [each for each in up if not (each.loopback or each.is_tunnel)]
     outside = [each for each in others if not _VIRTUAL.match(each.name.lower())]
     return tuple(outside or others or [each for each in up if each.loopback])
-
-
-def tunnel_addresses(found: Iterable[Interface], cards: Set[str]) -> frozenset[str]:
-    """Return the addresses in VPNs. `cards`: the interfaces that have a hardware address.
-
-    Names are not enough: on Windows, people choose that of a WireGuard tunnel.
-    """
-    return frozenset(
-        each.address
-        for each in found
-        if each.up and not each.loopback
-        if cards.isdisjoint((each.name, each.adapter)) or _TUNNEL.match(each.name.lower())
-    )
 
 
 def private_network_of(address: str) -> str:
@@ -114,13 +112,17 @@ def private_network_of(address: str) -> str:
 
 
 def node_urls(
-    found: Iterable[tuple[str, str]], interfaces: Iterable[Interface], host: str, port: int
+    found: Iterable[tuple[str, str]],
+    interfaces: Iterable[Interface],
+    host: str,
+    port: int,
+    routed: str = "",
 ) -> tuple[str, ...]:
-    """Return `http://…/` for each usable address: loopback last, IPv4 before IPv6.
+    """Return `http://…/` for each usable address, the likeliest to reach other machines first.
 
     `found`: (interface, IP address) of all interfaces that are up. `interfaces`: those that lead to
     the farm (see `select_interfaces`). `host`: the address that the node listens on; if it is a
-    single one, only that is returned.
+    single one, only that is returned. `routed`: the address at which the default route begins.
     """
     if host not in ALL_INTERFACES:
         return (_url(host, port),)
@@ -131,7 +133,10 @@ def node_urls(
         for name, ip in addresses
         if _is_reachable(ip, [other for interface, other in addresses if interface == name])
     }
-    best_first = sorted(usable, key=lambda ip: (ip.is_loopback, ip.version, ip.packed))
+    best_first = sorted(
+        usable,
+        key=lambda ip: (ip.is_loopback, ip.version, not ip.is_private, str(ip) != routed, ip),
+    )
     return tuple(_url(str(ip), port) for ip in best_first)
 
 

@@ -1,27 +1,30 @@
 """Recognise the networks of a machine, and decide on which of them an open farm is open.
 
 A fingerprint tells networks with the same addresses apart: it consists of the router's hardware
-address and the network's prefix. A network without a router is a direct link, and always trusted.
+address and the network's prefix. That of a VPN has this machine's own address in it. A private
+cable without a router is a direct link, and always trusted. Any other network is *ambiguous*: a
+café may look the same, so it is trusted only while something confirms it.
 """
 
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Iterable, Iterator, Sequence, Set
+from collections.abc import Iterable, Sequence, Set
+from string import digits
 from typing import Final
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
-from flamenco_p2p.rules.cluster.members import DIRECT_LINK
+from flamenco_p2p.rules.cluster.media import Medium
+from flamenco_p2p.rules.cluster.members import DIRECT_LINK, is_trusted_network
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, parse_ip
 from flamenco_p2p.rules.cluster.routers import HardwareAddresses
 
-SETTLING_S: Final = 3.0
-"""A machine that enters a network has its address before it knows the router."""
+_SETTLING_S: Final = 3.0
+_WAITING_FOR_DHCP_S: Final = 10.0
 
-_UNKNOWN_ROUTER: Final = "?"  # up to version 0.3.0, Windows and macOS knew no router
+_UNKNOWN_ROUTER: Final = "?"
 _PUBLIC_IPV6: Final = ipaddress.ip_network("2000::/3")
-_TEREDO: Final = ipaddress.ip_network("2001::/32")
 
 
 class Link(Struct, frozen=True):
@@ -29,11 +32,32 @@ class Link(Struct, frozen=True):
 
     interface: Interface
     fingerprint: str
+    has_router: bool = False
     is_identified: bool = False
+
+    @property
+    def is_ambiguous(self) -> bool:
+        """Whether countless other networks have this fingerprint; IPv6 prefixes are unique."""
+        interface = self.interface
+        if self.is_identified or self.fingerprint == DIRECT_LINK or interface.is_tunnel:
+            return False
+        return not interface.is_ipv6 or interface.is_link_local_ipv6
+
+    @property
+    def settling_s(self) -> float:
+        """For how long it stays closed at first: a machine has its address before its router."""
+        if self.is_identified or self.interface.is_tunnel:
+            return 0.0
+        return _WAITING_FOR_DHCP_S if self.interface.is_link_local_ipv6 else _SETTLING_S
+
+    def leads_to(self, host: str) -> bool:
+        """Return whether an IP address whose route begins here is in this network itself."""
+        # A mesh VPN gives each machine a single address.
+        return self.interface.is_tunnel or parse_ip(host) in self.interface.network
 
 
 class Adapter(Struct, frozen=True):
-    """A network card with all its IP addresses. It is trusted if one of its `links` is."""
+    """A network card or a tunnel with its IP addresses. It is trusted if one of its `links` is."""
 
     addresses: frozenset[str]
     links: tuple[Link, ...]
@@ -46,50 +70,79 @@ def describe_adapters(
     by_name: dict[str, list[Interface]] = {}
     for each in interfaces:
         by_name.setdefault(each.adapter, []).append(each)
+    everything = [each for own in by_name.values() for each in own]
+    # A card has its link-local IPv6 address before it knows anything about the network.
+    usable = {each for each in everything if not each.is_link_local_ipv6}
+    if all(each.is_tunnel for each in usable):
+        usable |= {each for each in everything if not each.is_tunnel}
     return tuple(
-        Adapter(frozenset(each.address for each in own), _links_of(own, routers))
+        Adapter(
+            frozenset(each.address for each in own),
+            _most_telling([_link_of(each, routers) for each in own if each in usable]),
+        )
         for own in by_name.values()
     )
 
 
-def _links_of(own: Sequence[Interface], routers: HardwareAddresses | None) -> tuple[Link, ...]:
-    """Prefer IPv4, as providers change the prefixes of IPv6."""
-    # A card has its link-local IPv6 address before it knows anything about the network.
-    usable = [each for each in own if not (each.is_ipv6 and each.network.is_link_local)]
-    links = [_link_of(each, routers) for each in usable]
-    routed = [link for link in links if link.fingerprint != DIRECT_LINK] or links
-    return tuple([link for link in routed if not link.interface.is_ipv6] or routed)
+def _most_telling(links: Sequence[Link]) -> tuple[Link, ...]:
+    """Prefer links with a router, and then IPv4, as providers change the prefixes of IPv6."""
+    indirect = [link for link in links if link.fingerprint != DIRECT_LINK]
+    best = [link for link in links if link.has_router] or indirect or links
+    return tuple([link for link in best if not link.interface.is_ipv6] or best)
 
 
 def _link_of(interface: Interface, routers: HardwareAddresses | None) -> Link:
     network, ip = interface.network, parse_ip(interface.address)
+    if interface.is_tunnel:  # systems number their tunnels in the order of dialling
+        kind = interface.adapter.rstrip(digits)
+        return Link(interface, f"vpn {kind} {ip}/{interface.prefix}")
     known = [one for one in routers or () if (":" in one.address) == interface.is_ipv6]
-    own = [one for one in known if one.interface in (interface.name, interface.adapter)]
-    shared = [one for one in known if parse_ip(one.address) in network]
-    if routers and (found := own or shared):
+    found = [one for one in known if one.interface in (interface.name, interface.adapter)]
+    if not (found or interface.is_link_local_ipv6):  # another card may be in the same network
+        found = [one for one in known if parse_ip(one.address) in network]
+    if routers and found:
         hardware = routers[found[0]]
-        return Link(interface, f"{hardware or found[0].address} {network}", bool(hardware))
-    if routers is None or (ip in _PUBLIC_IPV6 and ip not in _TEREDO):
-        return Link(interface, f"{_UNKNOWN_ROUTER} {network}")
-    return Link(interface, DIRECT_LINK)
+        fingerprint = f"{hardware or found[0].address} {network}"
+        return Link(interface, fingerprint, has_router=True, is_identified=bool(hardware))
+    is_private = ip.is_private and ip not in _PUBLIC_IPV6
+    if routers is not None and is_private and interface.medium is Medium.CABLE:
+        return Link(interface, DIRECT_LINK)
+    return Link(interface, f"{_UNKNOWN_ROUTER} {network}")
 
 
-def is_open(link: Link, trusted: Set[str], age_s: float) -> bool:
-    """Return whether strangers may use an open farm on a link that has looked so for `age_s`."""
-    is_certain = link.is_identified or age_s >= SETTLING_S
-    return is_certain and (link.fingerprint == DIRECT_LINK or link.fingerprint in trusted)
+def is_trusted(link: Link, chosen: Set[str], withdrawn: Set[str], *, is_confirmed: bool) -> bool:
+    """Return whether strangers may use an open farm on a link.
 
-
-def networks_in_use(links: Iterable[Link], trusted: Set[str], members: Set[str]) -> Iterator[Link]:
-    """Yield the links on which a laptop's farm was in use before its update.
-
-    The laptop may be updated in a café. `members`: the IP addresses of the farm's other machines.
+    `chosen`, `withdrawn`: the fingerprints that have got trust, and those that have lost it.
+    `is_confirmed`: a member answers on the link, or a person has trusted it during this stay.
     """
-    for link in links:
-        network = link.interface.network
-        has_member = any(parse_ip(member) in network for member in members)
-        if has_member or f"{_UNKNOWN_ROUTER} {network}" in trusted:
-            yield link
+    trusted = frozenset(chosen - withdrawn)
+    if not link.is_ambiguous:
+        return is_trusted_network(link.fingerprint, trusted)
+    # The system may have shown the router's hardware address when the network was chosen.
+    is_known = any(one.endswith(f" {link.interface.network}") for one in trusted)
+    return is_known and is_confirmed and link.fingerprint not in withdrawn
+
+
+class FormerUse(Struct, frozen=True):
+    """The addresses at which members had answered before this node was updated.
+
+    Older versions trusted each VPN and each network without a router; `trusted_all`: every network.
+    Such a network keeps its trust once a member answers there again. Its addresses alone prove
+    nothing, as the update may happen in a café.
+    """
+
+    addresses: frozenset[str] = frozenset()
+    trusted_all: bool = False
+
+    def after_answer(self, link: Link, host: str) -> FormerUse:
+        """Return what is left after a member has answered; it is less if the link was in use."""
+        if link.interface.is_tunnel:
+            return structs.replace(self, addresses=self.addresses - {host})
+        if not (self.trusted_all or link.is_ambiguous):
+            return self
+        left = frozenset(one for one in self.addresses if not link.leads_to(one))
+        return structs.replace(self, addresses=left)
 
 
 class Hosting(Struct, frozen=True, kw_only=True):
@@ -103,10 +156,12 @@ class Hosting(Struct, frozen=True, kw_only=True):
     is_temporary: bool = False
 
     @property
+    def closes_vpns(self) -> bool:
+        """Whether a VPN of this machine may lead strangers to the node."""
+        return not (self.has_fixed_host or (self.in_container and not self.has_network_card))
+
+    @property
     def may_travel(self) -> bool:
         """Whether a new router may mean a foreign network. On a server, nobody could say no."""
-        if self.has_fixed_host or (self.in_container and not self.has_network_card):
-            return False
-        return self.has_battery or not (
-            self.in_container or self.starts_at_boot or self.is_temporary
-        )
+        is_server = self.in_container or self.starts_at_boot or self.is_temporary
+        return self.closes_vpns and (self.has_battery or not is_server)

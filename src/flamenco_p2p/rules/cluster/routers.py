@@ -76,7 +76,7 @@ def linux_neighbours(table: str) -> HardwareAddresses:
 
 def windows_interfaces(table: bytes, names: dict[str, str]) -> dict[int, str]:
     """Read the answer of `GetIpAddrTable`. `names`: those of the interfaces, by IP address."""
-    rows = ((str(IPv4Address(ip)), index) for ip, index in _rows(table, _WINDOWS_ADDRESS))
+    rows = ((str(IPv4Address(ip)), index) for ip, index in windows_rows(table, _WINDOWS_ADDRESS))
     return {index: names[ip] for ip, index in rows if ip in names}
 
 
@@ -85,7 +85,7 @@ def windows_routers(table: bytes, interfaces: dict[int, str]) -> list[Router]:
     return [
         Router(interfaces.get(index, ""), str(IPv4Address(gateway)))
         for wanted in _MASKS
-        for mask, gateway, index, kind in _rows(table, _WINDOWS_ROUTE)
+        for mask, gateway, index, kind in windows_rows(table, _WINDOWS_ROUTE)
         if mask == wanted and any(gateway)
         if not mask or kind == _WINDOWS_INDIRECT  # a direct route names the own address
     ]
@@ -95,12 +95,13 @@ def windows_neighbours(table: bytes, interfaces: dict[int, str]) -> HardwareAddr
     """Read the answer of `GetIpNetTable`."""
     return {
         Router(interfaces.get(index, ""), str(IPv4Address(ip))): hardware[:length].hex(":")
-        for index, length, hardware, ip, kind in _rows(table, _WINDOWS_NEIGHBOUR)
+        for index, length, hardware, ip, kind in windows_rows(table, _WINDOWS_NEIGHBOUR)
         if kind != _WINDOWS_INVALID and any(hardware[:length])
     }
 
 
-def _rows(table: bytes, row: struct.Struct) -> Iterator[tuple[Any, ...]]:
+def windows_rows(table: bytes, row: struct.Struct) -> Iterator[tuple[Any, ...]]:
+    """Return the rows of a table of the IP Helper API, which begins with their number."""
     count = int.from_bytes(table[:4], "little")
     return row.iter_unpack(table[4:][: count * row.size])
 

@@ -28,7 +28,7 @@ def opening_commands(firewall: Firewall, tcp: int, udp: Sequence[int]) -> tuple[
                 f"iptables -I INPUT -p tcp --dport {tcp} -j ACCEPT",
                 f"iptables -I INPUT -p udp -m multiport --dports {_listed(udp)} -j ACCEPT",
             )
-        case "nftables":
+        case "nftables" | "other":
             return ()
         case "Windows Firewall":
             # Windows calls most home networks public. The node itself closes on foreign ones.
@@ -68,6 +68,11 @@ def _advice(firewall: Firewall, tcp: int, udp: Sequence[int]) -> str:
             )
         case "Windows Firewall", _:
             return "Allow the program, in a terminal opened as administrator:"
+        case "other", _:
+            return (
+                f"Open “{firewall.name}”. In its firewall, mark this network as private, "
+                f"or allow incoming connections for {firewall.program}."
+            )
         case "macOS Firewall", "all is blocked":
             return f"Turn off “Block all incoming connections” in {options}."
         case "macOS Firewall", _:

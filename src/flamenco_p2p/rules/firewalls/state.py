@@ -8,7 +8,7 @@ from typing import Literal
 from msgspec import Struct
 
 FirewallKind = Literal[
-    "ufw", "firewalld", "nftables", "iptables", "Windows Firewall", "macOS Firewall"
+    "ufw", "firewalld", "nftables", "iptables", "Windows Firewall", "macOS Firewall", "other"
 ]
 FirewallCause = Literal["all is blocked", "program blocked", "program not allowed"]
 
@@ -19,6 +19,11 @@ class Firewall(Struct, frozen=True, kw_only=True):
     program: str = ""  # ours: Windows and macOS have rules for programs
     cause: FirewallCause | None = None  # why the program is blocked
     zone: str = ""  # of firewalld, for the farm's adapter; "" is its default zone
+    product: str = ""  # the name of another maker's firewall
+
+    @property
+    def name(self) -> str:
+        return self.product or self.kind
 
 
 def strictest(firewalls: Iterable[Firewall | None]) -> Firewall | None:

@@ -14,6 +14,20 @@ _TCP: Final = "6"
 _PROFILE_OF_ADAPTER: Final = re.compile(
     r"InterfaceAlias *: ([^\r\n]+).*?NetworkCategory *: (Domain|Private|Public)", re.DOTALL
 )
+_PRODUCT: Final = re.compile(r"displayName *: ([^\r\n]+)\s+productState *: (\d+)")
+_PRODUCT_IS_ON: Final = 0x1000
+
+
+def other_firewalls(listing: str, program: str) -> list[Firewall]:
+    """Return the active firewalls of other makers that Windows Security lists.
+
+    Such a product takes over from Windows' own firewall, and nothing tells its rules.
+    """
+    return [
+        Firewall(kind="other", product=name.strip(), program=program)
+        for name, state in _PRODUCT.findall(listing)
+        if int(state) & _PRODUCT_IS_ON
+    ]
 
 
 def parse_profiles(listing: str) -> dict[str, str]:
@@ -28,7 +42,7 @@ def read_profile(
 
     `settings` and `rules` are as in the registry, with variables replaced.
     """
-    if not settings.get("EnableFirewall"):
+    if not settings.get("EnableFirewall", 1):
         return None
     actions = {
         rule.action

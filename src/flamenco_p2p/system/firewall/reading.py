@@ -30,11 +30,11 @@ from flamenco_p2p.system.tools import answer_of, output_of, runs_on, text_of, us
 LOCAL_POLICY: Final = r"SYSTEM\CurrentControlSet\Services\SharedAccess\Parameters\FirewallPolicy"
 GROUP_POLICY: Final = r"SOFTWARE\Policies\Microsoft\WindowsFirewall"  # overrides the local one
 _PROFILE_KEYS: Final = {"Domain": "Domain", "Private": "Standard", "Public": "Public"}
-_PROFILES_COMMAND: Final = (
-    "powershell", "-NoProfile", "-NonInteractive", "-Command",
-    "[Console]::OutputEncoding = [Text.Encoding]::UTF8; "
-    "Get-NetConnectionProfile | Format-List InterfaceAlias, NetworkCategory",
-)  # fmt: skip
+_LIST_PROFILES: Final = "Get-NetConnectionProfile | Format-List InterfaceAlias, NetworkCategory"
+_LIST_PRODUCTS: Final = (
+    "Get-CimInstance -Namespace root/SecurityCenter2 -ClassName FirewallProduct"
+    " | Format-List displayName, productState"
+)
 _POWERSHELL_S: Final = 10.0  # it starts slowly just after a login
 _MACOS_TOOL: Final = "/usr/libexec/ApplicationFirewall/socketfilterfw"
 _READ_FIREWALLD: Final = "org.fedoraproject.FirewallD1.config.info"
@@ -155,9 +155,16 @@ def _on_windows(adapters: Sequence[str], port: int) -> tuple[Firewall, ...] | No
     }
     listing = ""
     if len(set(by_profile.values())) > 1:  # else the slow question would change nothing
-        listing = output_of(*_PROFILES_COMMAND, limit_s=_POWERSHELL_S) or ""
+        listing = _ask_powershell(_LIST_PROFILES)
     firewall = windows.firewall_on(adapters, windows.parse_profiles(listing), by_profile)
-    return () if firewall is None else (firewall,)
+    own = () if firewall is None else (firewall,)
+    return (*own, *windows.other_firewalls(_ask_powershell(_LIST_PRODUCTS), _program_path()))
+
+
+def _ask_powershell(command: str) -> str:
+    script = f"[Console]::OutputEncoding = [Text.Encoding]::UTF8; {command}"
+    options = "-NoProfile", "-NonInteractive", "-Command"
+    return output_of("powershell", *options, script, limit_s=_POWERSHELL_S) or ""
 
 
 def _read_registry(path: str) -> dict[str, object]:

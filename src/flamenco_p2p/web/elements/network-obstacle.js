@@ -1,5 +1,5 @@
 // @ts-check
-/** What keeps other machines away from this one, in one line with one button, on top of every view. */
+/** What keeps other machines away from this one, or lets everybody in, in one line with one button, on top of every view. */
 
 import { Component, withCode } from '../lib/component.js';
 import { runAction } from '../lib/farm/actions.js';
@@ -38,21 +38,34 @@ function explanation({ details, remedy }) {
 
 class NetworkObstacle extends Component {
   #isAsking = false;
+  #showsTrust = false;
 
   get topics() {
     return ['farm'];
   }
 
   draw() {
-    const obstacle = farm.cluster?.obstacle;
-    if (!obstacle) return null;
-    return html`<p><span role="status" title=${obstacle.details}>${obstacle.line}</span> ${this.#button(obstacle)}</p>`;
+    const { obstacle, first_network: first } = farm.cluster ?? {};
+    if (obstacle?.action === 'trust') return this.#protection(obstacle);
+    this.#showsTrust = false;
+    if (obstacle) return html`<p><span role="status" title=${obstacle.details}>${obstacle.line}</span> ${this.#button(obstacle)}</p>`;
+    if (!first) return null;
+    return html`<p data-calm><span role="status">${first.details}</span> ${actionButton(distrustNetwork, first.fingerprints)}</p>`;
+  }
+
+  /** A foreign network is no fault, so its button is one step away. @param {Obstacle} obstacle */
+  #protection({ line, details, fingerprints }) {
+    const toggle = () => {
+      this.#showsTrust = !this.#showsTrust;
+      this.redraw();
+    };
+    return html`<p data-calm><span role="status">${line}</span> <button class="quiet" aria-expanded=${this.#showsTrust} @click=${toggle}>Details</button></p>
+      ${this.#showsTrust ? html`<p data-calm><span>${details} In a café or a hotel, leave it so.</span> ${actionButton(trustNetwork, fingerprints)}</p>` : ''}`;
   }
 
   /** @param {Obstacle} obstacle */
   #button(obstacle) {
-    const { action, button, details, fingerprints } = obstacle;
-    if (action === 'trust') return actionButton({ ...trustNetwork, title: details }, fingerprints);
+    const { action, button, details } = obstacle;
     if (action === 'explain') return menuButton(button, () => explanation(obstacle), button);
     if (action === 'allow' && this.#isAsking) return html`<span class="dim">Answer the system’s question; it may wait in the taskbar.</span>`;
     return html`<button title=${details} @click=${() => this.#allow(obstacle)}>${button}</button>`;

@@ -52,24 +52,28 @@ def viewed():
 
 
 def obstacle(action="trust", button="Trust This Network"):
-    words = {"line": "Closed to strangers on Wi-Fi", "details": "Why.", "remedy": "How."}
+    words = {"line": "Protected from strangers on Wi-Fi", "details": "Why.", "remedy": "How."}
     return SimpleNamespace(action=action, button=button, fingerprints=("a router",), **words)
 
 
 def test_an_obstacle_has_one_line_and_a_button_that_reaches_the_node():
     current = module("session").session()
-    for action, request in (("trust", "trust_networks"), ("allow", "allow_connections")):
-        with view_with(obstacle=obstacle(action, "Press")):
+    for field, action, request, button in (
+        ("obstacle", "trust", "trust_networks", "Details…"),
+        ("obstacle", "allow", "allow_connections", "Press"),
+        ("first_network", "distrust", "distrust_networks", "Press"),
+    ):
+        with view_with(**{field: obstacle(action, "Press")}):
             assert panel().texts.count(obstacle().line) == 1
             real = getattr(current.client, request)
             with patch.object(type(current.client), request, wraps=real) as sent:
-                assert panel().click("Press") == {"FINISHED"}
+                assert panel().click(button) == {"FINISHED"}
                 work, _ = current.calls.pop()
                 work.wait()
             assert (sent.call_count, work.error) == (1, None)
     trust = module("network_obstacle").FLAMENCO_P2P_OT_trust_network
     trust.draw(dialog := SimpleNamespace(layout=Layout()), None)
-    assert "run programs" in dialog.layout.texts[0]
+    assert "run programs" in " ".join(dialog.layout.texts)
     assert trust.description(None, obstacle()).endswith("café.\n\nWhy")
     with view_with(obstacle=obstacle("explain", "Press")):
         assert panel().button("Press") == {"text_in_full": "Why.\nHow."}

@@ -1,8 +1,9 @@
 """Runs a program as on a machine of its own: `enter.py NAMESPACE NAME MACHINE_ID HIDDEN PROGRAM …`.
 
 The program gets the network namespace, host name and machine id. The folders HIDDEN, separated by
-colons, are empty for it, because they are on other machines' disks. It replaces this process, and
-is killed when its parent dies. Only the standard library is imported, for a fast start.
+colons, are empty for it, because they are on other machines' disks. If POWER_SUPPLIES is among
+them, the machine has a battery instead. The program replaces this process, and is killed when its
+parent dies. Only the standard library is imported, for a fast start.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ CLONE_NEWNS, CLONE_NEWUTS, CLONE_NEWNET = 0x00020000, 0x04000000, 0x40000000
 MS_BIND, MS_REC, MS_PRIVATE = 4096, 16384, 1 << 18
 PR_SET_PDEATHSIG = 1
 MACHINE_ID = Path("/etc/machine-id")
+POWER_SUPPLIES = Path("/sys/class/power_supply")
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -51,6 +53,10 @@ def enter(namespace: str, name: str, machine_id: str, hidden: str) -> None:
             mount(os.fsencode(file.name), bytes(MACHINE_ID), None, MS_BIND)
     for folder in filter(None, hidden.split(":")):
         mount(b"tmpfs", os.fsencode(folder), b"tmpfs", 0)
+        if Path(folder) == POWER_SUPPLIES:
+            (battery := POWER_SUPPLIES / "BAT0").mkdir()
+            (battery / "type").write_text("Battery")
+            (battery / "status").write_text("Charging")
 
 
 if __name__ == "__main__":

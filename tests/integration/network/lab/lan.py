@@ -231,6 +231,13 @@ class Lan:
             }}"""
         run("ip", "netns", "exec", self.namespaces[machine], "nft", "-f", "-", stdin=table)
 
+    def drop_larger_than(self, size: int) -> None:
+        """Lose longer packets without a word, as a switch without jumbo frames does."""
+        for name in self.namespaces:  # the kernel would pass many packets as one
+            run("ip", "-n", name, "link", "set", "eth0", "gso_max_segs", "1")
+        ports = [f"link set p{number} mtu {size}" for number in range(self.size)]
+        run("ip", "-n", self._hub, "-batch", "-", stdin=ports)
+
     def set_router(self, machine: int, address: str) -> None:
         """Give a machine a default route."""
         run("ip", "-n", self.namespaces[machine], "route", "replace", "default", "via", address)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from flamenco_p2p.rules.cluster.media import Medium
 from flamenco_p2p.rules.cluster.network_interfaces import (
     Interface,
     private_network_of,
     select_interfaces,
-    tunnel_addresses,
     usable_addresses,
 )
 
@@ -17,7 +17,7 @@ WIRE = Interface("enp3s0", "192.168.7.20", 24)
 WIFI = Interface("wlan0", "192.168.9.20", 24)
 DOCKER = Interface("docker0", "172.17.0.1", 16)
 VETH = Interface("veth1", "10.0.0.2", 24)
-VPN = Interface("tun0", "10.8.0.2", 24)
+VPN = Interface("tun0", "10.8.0.2", 24, medium=Medium.TUNNEL)
 WIRE_6 = Interface("enp3s0", "fd00:77::1", 64)
 LINK_6 = Interface("enp3s0", "fe80::1", 64)
 LO_6 = Interface("lo", "::1", 128)
@@ -50,11 +50,11 @@ def test_interfaces_to_other_machines_are_selected(
     "name",
     [
         "docker0", "br-0123456789ab", "veth12ab", "virbr0", "vmnet8", "vboxnet0", "lxdbr0", "cni0",
-        "podman0", "tailscale0", "wg0", "utun3", "zt5u4y", "ppp0", "tap0", "bridge100",
+        "podman0", "tap0", "bridge100",
         "vEthernet (WSL (Hyper-V firewall))", "vEthernet (Default Switch)",
     ],
 )  # fmt: skip
-def test_tunnels_and_virtual_networks_are_ignored(name: str) -> None:
+def test_virtual_networks_are_ignored(name: str) -> None:
     assert select_interfaces([WIRE, Interface(name, "172.18.0.1", 16)], "") == (WIRE,)
 
 
@@ -82,7 +82,7 @@ def test_networks_of_two_machines_have_no_broadcast_address() -> None:
     [
         ([LO, LO_6, WIRE, WIRE_6, LINK_6], [LO, WIRE]),
         ([LO, LO_6, WIRE_6, LINK_6], [LO, WIRE_6]),
-        ([LO, LO_6, LINK_6], [LO]),
+        ([LO, LO_6, LINK_6], [LO, LINK_6]),
     ],
 )
 def test_ipv6_is_used_where_there_is_nothing_else(
@@ -90,14 +90,6 @@ def test_ipv6_is_used_where_there_is_nothing_else(
 ) -> None:
     assert usable_addresses(found) == tuple(usable)
     assert select_interfaces(usable, "")[0] == usable[-1]
-
-
-def test_a_tunnel_is_known_by_its_name_or_by_its_lack_of_a_hardware_address() -> None:
-    named_by_a_person = Interface("studio", "10.9.0.2", 24)
-    bridged = Interface("zt5u4y", "10.147.17.2", 24)
-    alias = Interface(f"{WIRE.name}:1", "192.168.9.2", 24)
-    found = tunnel_addresses([LO, WIRE, alias, named_by_a_person, bridged], {WIRE.name, "zt5u4y"})
-    assert found == {named_by_a_person.address, bridged.address}
 
 
 @pytest.mark.parametrize(

@@ -61,3 +61,10 @@ def test_only_callers_on_this_machine_get_loopback_urls() -> None:
     assert urls_for_caller("10.1.0.99", urls, [STUDIO]) == ()
     assert urls_for_caller("127.0.0.1", urls, [LOOPBACK]) == urls
     assert urls_for_caller("10.1.0.99", ("http://localhost:8080/",), [STUDIO]) == ()
+
+
+def test_the_private_address_with_the_router_comes_first() -> None:
+    found = [("game", "26.3.4.5"), ("vm", "192.168.56.1"), ("eth0", "192.168.178.20")]
+    interfaces = [Interface(name, address, 24) for name, address in found]
+    urls = node_urls(found, interfaces, "", 80, routed="192.168.178.20")
+    assert urls == tuple(f"http://{address}:80/" for _, address in reversed(found))

@@ -280,3 +280,13 @@ def test_the_advice_of_a_closed_node_is_passed_on() -> None:
     assert concerning("reaching", replace(WELL, other_nodes=(closed,)))[0].remedy == "Press it."
     (finding,) = concerning("node", replace(WELL, own_node=None, refusal="Press it."))
     assert finding.remedy == "Press it."
+
+
+def test_another_firewall_is_suspected_if_the_known_one_allows_and_nobody_gets_in() -> None:
+    facts = replace(
+        WELL,
+        firewalls=(Firewall(kind="Windows Firewall", allows=True),),
+        other_nodes=(replace(BERT, can_call_back=False),),
+    )
+    (finding,) = [one for one in run_checks(facts) if one.name == "firewall"]
+    assert (finding.verdict, "virus scanner" in finding.remedy) == ("warning", True)

@@ -12,7 +12,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.rules.firewalls.windows import firewall_on, parse_profiles, read_profile
+from flamenco_p2p.rules.firewalls.remedies import firewall_remedy
+from flamenco_p2p.rules.firewalls.windows import (
+    firewall_on,
+    other_firewalls,
+    parse_profiles,
+    read_profile,
+)
 
 # https://github.com/PowerShell/PowerShell/issues/13654
 RECORDED = """
@@ -135,3 +141,19 @@ def test_windows_firewall_may_block_everything_allow_everything_or_be_off() -> N
     off = HOME | {"Private": {"EnableFirewall": 0}}
     assert on_windows(settings=off) is None
     assert on_windows(settings=off, adapters=["WLAN 2"]).allows is False
+
+
+def test_a_firewall_without_the_setting_is_on() -> None:
+    assert on_windows(settings=HOME | {"Private": {}}).allows is False
+
+
+def test_the_active_firewall_of_another_maker_is_named() -> None:
+    listing = (
+        "\r\ndisplayName  : Norton 360\r\nproductState : 331776\r\n"
+        "\r\ndisplayName  : Pare-feu expiré\r\nproductState : 262144\r\n"
+    )
+    (firewall,) = other_firewalls(listing, PYTHON)
+    assert (firewall.name, firewall.allows) == ("Norton 360", None)
+    remedy = firewall_remedy(firewall, 8080, [5353])
+    assert "“Norton 360”" in remedy
+    assert remedy.endswith(f"{PYTHON}.")

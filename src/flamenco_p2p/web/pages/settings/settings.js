@@ -212,11 +212,12 @@ class FarmNetworks extends Component {
     const strangers = farm.cluster?.strangers ?? [];
     if (farm.cluster?.locked) return null;
     const { data } = polledGet('/api/p2p/v1/node/networks');
+    const networks = [...(data?.networks ?? []), ...(data?.vpns ?? []).map((/** @type {any} */ one) => ({ ...one, interface: `${one.interface}, a VPN` }))];
     return html`${strangers.length ? html`<h2>Other farms nearby</h2><ul class="rows">${repeat(strangers, ({ farm }) => farm, (one) => html`<li>
         <span><strong>${one.name}</strong> <span class="dim">on ${one.node_name}</span></span>
         ${actionButton(acceptFarm, [one])}</li>`)}</ul>` : ''}
-      ${data?.networks.length ? html`<h2>Trusted networks</h2><p class="dim">There, everybody can use the farm, and new machines join. Elsewhere it is closed to strangers.</p>
-        <ul class="rows">${repeat(data.networks, (/** @type {any} */ one) => one.fingerprint, (/** @type {any} */ one) => html`<li><span>${one.network} <span class="dim">${one.interface}</span></span>
+      ${networks.length ? html`<h2>Trusted networks</h2><p class="dim">There, everybody can use the farm, and new machines join. Elsewhere it is closed to strangers.</p>
+        <ul class="rows">${repeat(networks, (/** @type {any} */ one) => one.fingerprint, (/** @type {any} */ one) => html`<li><span>${one.network} <span class="dim">${one.interface}</span></span>
           ${one.is_trusted ? html`<span class="dim">trusted</span> ${actionButton(distrustNetwork, one.can_close ? [one.fingerprint] : [])}` : actionButton(trustNetwork, [one.fingerprint])}</li>`)}</ul>` : ''}`;
   }
 }

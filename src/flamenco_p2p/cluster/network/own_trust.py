@@ -1,0 +1,68 @@
+"""Store the trust that a node has given by itself, apart from its farm's tables."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from flamenco_p2p.rules.cluster.network_trust import FormerUse
+from flamenco_p2p.system.background import ProblemLog
+from flamenco_p2p.system.disk import read_json, write_atomically
+
+log = logging.getLogger(__name__)
+
+FIRST_NETWORKS_FILE: Final = "first-networks.json"
+FORMER_USE_FILE: Final = "former-networks.json"
+
+
+class OwnTrust:
+    """`fingerprints`: the networks of the node's first start, and those kept in an update.
+
+    They are None until they are settled; versions up to 0.3.0 stored none.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self.fingerprints: frozenset[str] | None = None
+        self.former_use = FormerUse()
+        self._saved: dict[str, object] = {}  # by the file's name
+        self._saving = asyncio.Lock()
+
+    async def load(self, answered_at: Iterable[str]) -> None:
+        """`answered_at`: the IP addresses at which members have answered so far."""
+        path = self._folder / FIRST_NETWORKS_FILE
+        self.fingerprints = await asyncio.to_thread(read_json, path, frozenset[str], warns=True)
+        path = self._folder / FORMER_USE_FILE
+        stored = await asyncio.to_thread(read_json, path, FormerUse, warns=True)
+        self._saved = {FIRST_NETWORKS_FILE: self.fingerprints, FORMER_USE_FILE: stored}
+        at_update = FormerUse(frozenset(answered_at), trusted_all=self.fingerprints is None)
+        self.former_use = at_update if stored is None else stored
+
+    def add(self, fingerprints: Iterable[str]) -> None:
+        self.fingerprints = frozenset(fingerprints).union(self.fingerprints or ())
+
+    def withdraw(self, fingerprints: Iterable[str]) -> None:
+        """Forget networks, since the farm's own record of that ends if the node joins another."""
+        if self.fingerprints is not None:
+            self.fingerprints = self.fingerprints.difference(fingerprints)
+
+    async def save(self) -> None:
+        """Write what has changed. After a crash in between, an update's adoption is repeated."""
+        async with self._saving:
+            is_first = self._saved.get(FORMER_USE_FILE) is None
+            if is_first:  # it depends on whether the other file exists
+                await self._write(FORMER_USE_FILE, self.former_use)
+            await self._write(FIRST_NETWORKS_FILE, self.fingerprints)
+            await self._write(FORMER_USE_FILE, self.former_use)
+
+    async def _write(self, name: str, value: object) -> None:
+        if value != self._saved.get(name):
+            self._saved[name], path = value, self._folder / name
+            content = msgspec.json.encode(value, order="deterministic")
+            with ProblemLog(log, f"Cannot write {path}").catching():
+                await asyncio.to_thread(write_atomically, path, content, private=True)

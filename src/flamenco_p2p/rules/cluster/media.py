@@ -1,0 +1,59 @@
+"""Tell what a network adapter is connected by: a cable, Wi-Fi, or the tunnel of a VPN."""
+
+from __future__ import annotations
+
+import re
+import struct
+from collections.abc import Mapping
+from enum import StrEnum
+from typing import Final
+
+from flamenco_p2p.rules.cluster.routers import windows_rows
+
+_PRODUCTS: Final = "vpn|radmin|zerotier|hamachi|tailscale|wireguard|teredo"
+_TUNNEL_NAME: Final = re.compile(
+    r"tun|utun|wg|ppp|ipsec|zt|feth|nordlynx|proton|mullvad|gpd|awdl|llw|anpi|ham\d"
+    rf"|.*(?:{_PRODUCTS})"
+)
+_TUNNEL_DRIVER: Final = re.compile(rf"{_PRODUCTS}|\btap\b|tunnel|anyconnect|pangp|fortinet")
+_WIFI_NAME: Final = re.compile(r"wl|wi-?fi")
+
+_WINDOWS_ADAPTER: Final = struct.Struct("<512xII80xI256s")  # MIB_IFROW
+_WINDOWS_TUNNELS: Final = (23, 53, 131)  # the types PPP, virtual and tunnel
+_WINDOWS_WIFI: Final = 71
+
+_MACOS_WIFI: Final = re.compile(r"(?m)^Hardware Port: (?:Wi-Fi|WLAN|AirPort)\nDevice: (\w+)")
+
+
+class Medium(StrEnum):
+    CABLE = "cable"  # also to this machine's containers and virtual machines
+    WIFI = "wifi"
+    TUNNEL = "tunnel"
+
+
+def medium_of(name: str, told: Medium | None, *, has_hardware_address: bool) -> Medium:
+    """Return an adapter's medium. `told`: what the system says, if it is not a cable.
+
+    No single sign is enough: people choose the name of a WireGuard tunnel, and the VPNs of games
+    imitate a network card.
+    """
+    if not has_hardware_address or _TUNNEL_NAME.match(name.lower()):
+        return Medium.TUNNEL
+    return told or (Medium.WIFI if _WIFI_NAME.match(name.lower()) else Medium.CABLE)
+
+
+def windows_media(table: bytes, interfaces: Mapping[int, str]) -> dict[str, Medium]:
+    """Read the answer of `GetIfTable`. `interfaces`: their names, by index."""
+    found = {}
+    for index, kind, length, description in windows_rows(table, _WINDOWS_ADAPTER):
+        driver = description[:length].decode("ascii", "replace").lower()
+        if kind in _WINDOWS_TUNNELS or _TUNNEL_DRIVER.search(driver):
+            found[index] = Medium.TUNNEL
+        elif kind == _WINDOWS_WIFI:
+            found[index] = Medium.WIFI
+    return {name: found[index] for index, name in interfaces.items() if index in found}
+
+
+def macos_media(output: str) -> dict[str, Medium]:
+    """Read the output of `networksetup -listallhardwareports`."""
+    return dict.fromkeys(_MACOS_WIFI.findall(output), Medium.WIFI)
