@@ -42,6 +42,7 @@ class LeavingMember:
         membership.farms = {FARM: "Paper"}
         membership.nodes = {node_id(number): ("", b"") for number in (1, 2)}
         membership.transport = SimpleNamespace(
+            peers=SimpleNamespace(all_connections=list),
             connected=lambda: member.network.members.keys() - {member.id},
             retry_rejected=lambda: None,
         )
