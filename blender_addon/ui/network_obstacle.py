@@ -35,7 +35,9 @@ def draw_action(layout, obstacle, details):
 
 def draw_first_network(layout, first):
     draw_line(layout, first.line, "UNLOCKED")
-    draw_action(layout, first, first.details)
+    row = layout.row(align=True)
+    draw_action(row, first, first.details)
+    draw_button(row, "flamenco_p2p.keep_network", "It Is Mine", details=first.details)
 
 
 def _send(request, outcome):
@@ -100,6 +102,19 @@ class FLAMENCO_P2P_OT_distrust_network(WithDetails, bpy.types.Operator):
             return {"CANCELLED"}
         request = partial(session().client.distrust_networks, first.fingerprints)
         return _send(request, "The farm is closed to strangers on that network")
+
+
+class FLAMENCO_P2P_OT_keep_network(WithDetails, bpy.types.Operator):
+    """Keep the farm open on this network. Do this only at home or in your studio"""
+
+    bl_idname = "flamenco_p2p.keep_network"
+    bl_label = "It Is Mine"
+
+    def execute(self, _context):
+        if (first := session().watch.view.first_network) is None:
+            return {"CANCELLED"}
+        request = partial(session().client.trust_networks, first.fingerprints)
+        return _send(request, "The farm stays open on that network")
 
 
 class FLAMENCO_P2P_OT_allow_connections(WithDetails, bpy.types.Operator):

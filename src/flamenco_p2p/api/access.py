@@ -103,6 +103,8 @@ class NetworkAccess:
 
     def remedy_for(self, address: str, headers: Mapping[str, str]) -> str:
         """Return what a refused caller can do. For a member, the page offers to allow it."""
+        if self._cluster.networks.is_in_vpn(address):
+            return "If that VPN is yours, press “Trust This Network” in that machine's Settings."
         node = parse_id(headers.get(NODE_HEADER, ""))
         network = private_network_of(address)
         if node is None or not self._cluster.record_refusal(NodeId(node), address):
@@ -436,7 +438,7 @@ def require_peer(request: web.Request) -> None:
     if caller_of(request).role is Role.NODE:
         return
     node, farm = parse_id(request.headers.get(NODE_HEADER, "")), request.app[FARM]
-    if node is None or not farm.transport.is_peer(NodeId(node), request.remote or ""):
+    if node is None or not farm.transport.is_called_by(NodeId(node), request.remote or ""):
         raise NotAllowed(
             "Only nodes that are connected to this one may do this.",
             remedy="Connect first, from the same address.",

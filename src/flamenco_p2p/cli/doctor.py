@@ -327,6 +327,7 @@ async def probe_peers(
             unreachable_addresses=unreachable.result(),
             notes=cluster.notes,
             obstacle=cluster.obstacle,
+            first_network=cluster.first_network,
             hanging_drives=cluster.hanging_drives,
             foreign_nodes=tuple(each.node_name for each in cluster.strangers),
             connects_to_all=len(cluster.nodes) < FULL_MESH_BELOW_NODES

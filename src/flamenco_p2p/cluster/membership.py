@@ -277,7 +277,9 @@ class Membership(NetworkPolicy):
             await self.networks.look_before_meeting(host)
 
     def is_stranger(self, key: bytes, host: str) -> bool:
-        if not self.networks.is_foreign(host) or self.allows_caller(host):
+        if not self.networks.is_foreign(host):
+            return False
+        if self.allows_caller(host) and not self.networks.may_be_guest(host):
             return False
         is_named = clock.steady_s() < self._named_until_s.get(host, -math.inf)
         return not (self.is_key_of_member(key) or (is_named and self.networks.is_in_vpn(host)))

@@ -104,6 +104,7 @@ class NearbyNetwork(Struct, frozen=True):
     interface: str
     network: str
     fingerprint: str
+    is_ambiguous: bool = False  # only its addresses tell it from others
 
 
 class ClusterView(Struct, frozen=True, kw_only=True):
@@ -114,8 +115,8 @@ class ClusterView(Struct, frozen=True, kw_only=True):
     warnings for people, in sentences. `refusals`: those of them that say why the node may not join.
     `absences`: those that only follow from machines being away, and ask nothing of anybody.
     `announced`: new machines on its network find this node. `is_reachable`: a connected node can
-    dial this one; None if none has told. An open farm is closed on the `foreign_networks`. While it
-    is unused, `first_networks` are those that the node has trusted without being asked.
+    dial this one; None if none has told. An open farm is closed on the `foreign_networks`.
+    `first_networks`: those that the node has trusted by itself, and that may be a café's.
     """
 
     farm: str

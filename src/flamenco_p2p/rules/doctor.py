@@ -25,7 +25,7 @@ from flamenco_p2p.farm.devices import (
     describe_eevee,
     feature_names,
 )
-from flamenco_p2p.farm.network_obstacle import NetworkObstacle
+from flamenco_p2p.farm.network_obstacle import FirstNetwork, NetworkObstacle
 from flamenco_p2p.farm.notices import network
 from flamenco_p2p.farm.software import NOEXEC_REMEDY
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
@@ -78,6 +78,7 @@ class OwnNode(Struct, frozen=True, kw_only=True):
     connects_to_all: bool = True  # false for most nodes of a large farm
     foreign_nodes: tuple[str, ...] = ()  # names of nodes of other farms
     obstacle: NetworkObstacle | None = None
+    first_network: FirstNetwork | None = None
 
 
 class OtherNode(Struct, frozen=True, kw_only=True):
@@ -176,6 +177,8 @@ def _check_node(facts: DoctorFacts) -> Iterator[Finding]:
         )  # fmt: skip
     if own.obstacle is not None and own.obstacle.code == network.FOREIGN_NETWORK:
         yield Finding("trust", "ok", own.obstacle.details, own.obstacle.remedy)
+    if (first := own.first_network) is not None:
+        yield Finding("trust", "ok", first.details, first.remedy)
     for note in own.notes:
         hangs = note in own.hanging_drives
         yield Finding("drive", "problem", note) if hangs else Finding("farm", "warning", note)

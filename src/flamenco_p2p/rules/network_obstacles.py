@@ -44,7 +44,8 @@ def for_first_networks(first: Sequence[NearbyNetwork]) -> FirstNetwork | None:
 def _about(code: str, networks: Sequence[NearbyNetwork]) -> Notice:
     names = join_names([f"{one.network} ({one.interface})" for one in networks])
     adapters = join_names([*dict.fromkeys(one.interface for one in networks)])
-    return Notice(code, {"networks": names, "adapter": adapters})
+    why = network.AMBIGUOUS_NETWORK if any(one.is_ambiguous for one in networks) else ""
+    return Notice(code, {"networks": names, "adapter": adapters, "why": why})
 
 
 def _fingerprints(networks: Sequence[NearbyNetwork]) -> tuple[str, ...]:

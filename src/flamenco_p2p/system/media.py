@@ -1,4 +1,4 @@
-"""Ask the system which network adapters are Wi-Fi cards or tunnels. All functions block."""
+"""Ask the system which network adapters are Wi-Fi cards or tunnels."""
 
 from __future__ import annotations
 
@@ -16,12 +16,24 @@ from flamenco_p2p.system.tools import answer_of, runs_on
 
 
 def find_media(names: Mapping[str, str]) -> Mapping[str, Medium]:
-    """Return the media of those adapters that are no cables. `names`: all, by IP address."""
-    if runs_on("linux"):
-        return {name: medium for name in {*names.values()} if (medium := _on_linux(name))}
+    """Return the media of those adapters that are no cables. `names`: all, by IP address.
+
+    This blocks only for new addresses, which the node's own watch of its networks sees first.
+    """
     with suppress(OSError):
-        return _ask_slowly(frozenset(names.items()))
+        return _ask_system(frozenset(names.items()))
     return {}
+
+
+@lru_cache(maxsize=8)
+def _ask_system(names: frozenset[tuple[str, str]]) -> dict[str, Medium]:
+    if runs_on("linux"):
+        return {name: medium for _, name in names if (medium := _on_linux(name))}
+    if runs_on("win32"):
+        indices = windows_interfaces(windows_table("GetIpAddrTable"), dict(names))
+        return tables.windows_media(windows_table("GetIfTable"), indices)
+    taps = {name: Medium.TUNNEL for _, name in names if name.startswith("tap")}
+    return taps | tables.macos_media(answer_of("networksetup", "-listallhardwareports"))
 
 
 def _on_linux(name: str) -> Medium | None:
@@ -33,13 +45,3 @@ def _on_linux(name: str) -> Medium | None:
     # A container without root gets its whole network through such a device.
     is_uplink = hosting.uses_container_network() and not hosting.sees_network_card()
     return None if is_uplink else Medium.TUNNEL
-
-
-@lru_cache(maxsize=1)
-def _ask_slowly(names: frozenset[tuple[str, str]]) -> dict[str, Medium]:
-    """Ask Windows or macOS; the answer holds until an address changes."""
-    if runs_on("win32"):
-        indices = windows_interfaces(windows_table("GetIpAddrTable"), dict(names))
-        return tables.windows_media(windows_table("GetIfTable"), indices)
-    taps = {name: Medium.TUNNEL for _, name in names if name.startswith("tap")}
-    return taps | tables.macos_media(answer_of("networksetup", "-listallhardwareports"))

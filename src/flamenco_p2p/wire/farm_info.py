@@ -118,9 +118,9 @@ class Cluster(Struct, frozen=True, kw_only=True):
     `refused`: members of an open farm that call from a network which is not allowed.
     `has_provider`: the farm asks for machines when tasks wait. `paused`: no job gets machines.
     `obstacle`: a firewall, a missing permission or a network that is not trusted; null for callers
-    on other machines. `first_network`: until the farm is used, the network that this node has
-    trusted by itself; likewise. `addon_is_gone`: this node came with the add-on, no Blender has
-    that any more, and its user has not said whether it stays; false for callers on other machines.
+    on other machines. `first_network`: a network that this node has trusted by itself, and that may
+    be a café's; likewise. `addon_is_gone`: this node came with the add-on, no Blender has that any
+    more, and its user has not said whether it stays; false for callers on other machines.
     """
 
     farm: str

@@ -21,7 +21,8 @@ scene.render.engine, scene.cycles.samples, scene.cycles.use_denoising = "CYCLES"
 scene.render.resolution_percentage = 1
 scene.frame_current, scene.frame_end = 0, len(seconds)
 time.perf_counter = lambda: sum(seconds[: scene.frame_current])
-request = collections.defaultdict(str, holds=None, raw_passes=None, image=None, batch_limit_s=6)
+request = collections.defaultdict(str, holds=None, raw_passes=None, image=None, kept_scene=None)
+request["batch_limit_s"] = 6
 request.update(outputs={folder!r}, output={folder!r} + "/", frames=range(1, len(seconds) + 1))
 
 async def render():

@@ -157,7 +157,7 @@ class TwoLongBatches(FramesAtOnce):
     """A rule that wants two batches at once from the start."""
 
     def begin(self, job: str) -> None:
-        self.count, self.batch = 2, 50
+        self._count, self.batch = 2, 50
 
 
 def test_a_batch_beside_another_one_keeps_its_frames_when_its_job_is_canceled(

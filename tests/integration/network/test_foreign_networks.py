@@ -418,3 +418,24 @@ def test_a_laptop_that_is_installed_in_a_cafe_says_so_and_can_still_join_at_home
     studio.wait_one_farm([laptop, desk], LONG_S)
     travel.go_to(travel.cafe)
     travel.wait_status(401)
+
+
+def test_a_laptop_names_its_first_network_until_somebody_answers(travel: Travel) -> None:
+    laptop = travel.laptop
+    assert not laptop.get(f"{P2P}/cluster")["first_network"]
+    laptop.hidden = [POWER_SUPPLIES]
+    travel.restart()
+    travel.studio.wait_one_farm([laptop])
+    assert "as it was first started here" in laptop.run("doctor", "--farm-only")
+    laptop.run("home")
+    assert not laptop.get(f"{P2P}/cluster")["first_network"]
+    assert travel.first_status() == 200
+
+
+def test_allowed_addresses_do_not_open_a_laptop_in_a_hotel_that_uses_them(travel: Travel) -> None:
+    travel.laptop.run("settings", "callers", "10.77.0.0/16")
+    travel.laptop.hidden = [POWER_SUPPLIES]
+    travel.go_to(travel.cafe)
+    travel.restart()
+    travel.studio.wait_one_farm([travel.laptop])
+    assert travel.first_status() == 401

@@ -7,7 +7,9 @@ import shlex
 from collections.abc import Callable
 from urllib.parse import urlsplit
 
+from flamenco_p2p import routes
 from flamenco_p2p.config import PEERS_FILE
+from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
 from tests.integration.network.lab.machine import PORT, Machine
 from tests.integration.network.lab.namespaces import run
 from tests.integration.network.lab.studio import Studio
@@ -32,10 +34,10 @@ def wait_connected(studio: Studio, hosts: tuple[str, str]) -> None:
     studio.wait_one_farm()
 
 
-def status_for_strangers(studio: Studio, path: str) -> int:
+def status_for_strangers(studio: Studio, path: str, headers: str = "") -> int:
     """Return the desk's answer to a program on the laptop, through the VPN."""
     with studio.lan.connect(1, ADDRESSES[0], PORT, 60) as line, line.makefile("rb") as stream:
-        line.sendall(f"GET {path} HTTP/1.0\r\nHost: {ADDRESSES[0]}\r\n\r\n".encode())
+        line.sendall(f"GET {path} HTTP/1.0\r\nHost: {ADDRESSES[0]}\r\n{headers}\r\n".encode())
         return int(stream.readline().split()[1])
 
 
@@ -102,3 +104,19 @@ def test_an_open_farm_offers_to_allow_a_member_in_another_subnet(
     assert shlex.split(command)[2:] == ["10.99.0.0/24", "10.78.0.0/24"]
     desk.run(*shlex.split(command))
     wait_connected(studio, (desk.address, AWAY))
+
+
+def test_a_member_may_send_from_another_address_than_its_connection_has(
+    make_studio: StudioFactory,
+) -> None:
+    studio = make_studio(2)
+    desk, laptop = studio.machines
+    with vpn(studio.lan, "wg0"):
+        studio.start()
+        wait_connected(studio, (desk.address, laptop.address))
+        desk.run("home", "wg0")
+        (own,) = (one for one in laptop.get(CLUSTER)["nodes"] if one["name"] == laptop.name)
+        path, header = routes.SERVE_SNAPSHOT.path, f"{NODE_HEADER}: {own['id']}\r\n"
+        assert status_for_strangers(studio, path) == 403
+        # The request names no snapshot, which the desk notices only after it has let the caller in.
+        studio.wait(lambda: status_for_strangers(studio, path, header) == 400, "the desk answers")

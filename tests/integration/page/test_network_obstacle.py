@@ -43,7 +43,7 @@ def test_the_first_screen_names_the_trusted_network_and_one_click_undoes_that(
     network = NearbyNetwork("Wi-Fi", "192.0.2.0/24", "the café's router")
     known = node.farm.cluster.networks
     monkeypatch.setattr(
-        known, "trusted_unasked", lambda: (network,) * known.trusts(network.fingerprint)
+        known, "trusted_unasked", lambda **_: (network,) * known.trusts(network.fingerprint)
     )
     body = {"fingerprints": [network.fingerprint]}
     Farm(node.url).ask("POST", "/api/p2p/v1/cluster/homes", body).says(204)

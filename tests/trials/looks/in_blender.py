@@ -68,6 +68,7 @@ def render_as_worker(place, result, names=()):
         "submitted": [],
     }
     request = collections.defaultdict(str, holds=None, image=None, batch_limit_s=None)
+    request.update(kept_scene=None)
     request.update(output=open_file(place).render.filepath, frames=FRAMES, raw_passes=passes)
 
     async def render():

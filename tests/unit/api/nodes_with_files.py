@@ -99,7 +99,7 @@ class Node:
         """Return the jobs that were removed."""
         return [job for job in jobs if job in self.farm_state.removed]
 
-    def is_peer(self, node: NodeId, address: str) -> bool:
+    def is_called_by(self, node: NodeId, address: str) -> bool:
         """Return whether a node is connected, like the transport."""
         return any(member.id == node for member in self.members())
 

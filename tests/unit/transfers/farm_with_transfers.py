@@ -83,7 +83,7 @@ class Member:
     def _members(self) -> Sequence[Peer]:
         return [Peer(each.id, each.name, each.url) for each in self.up if each is not self]
 
-    def is_peer(self, node: NodeId, address: str) -> bool:
+    def is_called_by(self, node: NodeId, address: str) -> bool:
         """Return whether a node is connected, like the transport."""
         return any(member.id == node for member in self._members())
 

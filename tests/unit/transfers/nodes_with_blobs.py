@@ -57,7 +57,7 @@ class Node:
         """Return all other nodes that are online."""
         return [Peer(each.id, each.name, each.url) for each in self.up if each is not self]
 
-    def is_peer(self, node: NodeId, address: str) -> bool:
+    def is_called_by(self, node: NodeId, address: str) -> bool:
         """Return whether a node is connected, like the transport."""
         return any(member.id == node for member in self.members())
 

@@ -53,6 +53,7 @@ class Connection:
 
     def __post_init__(self) -> None:
         self.node, self.name = self.peer_greeting.node, self.peer_greeting.name
+        self.told_hosts = self.peer_greeting.addresses  # all that the peer has, as it last said
         self.own_host = ""
         with suppress(AttributeError, TypeError):  # it is closed already
             self.own_host = normalize_ip(self.websocket.get_extra_info("sockname")[0]) or ""

@@ -242,6 +242,8 @@ class MdnsDiscovery(_Method):
 
     async def _serve(self, interfaces: tuple[Interface, ...]) -> None:
         """Announce and browse until the interfaces change."""
+        for each in interfaces:
+            _require_usable(each)
         mdns = AsyncZeroconf(
             # Never the default interface: a machine without a default route has none.
             interfaces=sorted({each.address for each in interfaces}),
@@ -295,6 +297,18 @@ class MdnsDiscovery(_Method):
             for address in info.parsed_scoped_addresses(_ip_version(self._interfaces)):
                 if at_loopback or not ipaddress.ip_address(address).is_loopback:
                     self._on_sighting(wire.discovered_node(other, address, "mdns"))
+
+
+def _require_usable(interface: Interface) -> None:
+    """Raise `OSError` while the system still tests a new IPv6 address; zeroconf would skip it."""
+    if not interface.is_ipv6:
+        return
+    try:
+        with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as probe:
+            probe.bind((interface.address, 0, 0, socket.if_nametoindex(interface.name)))
+    except OSError as error:
+        if error.errno == errno.EADDRNOTAVAIL:  # Windows knows its adapters by other names here
+            raise
 
 
 def _ip_version(interfaces: tuple[Interface, ...]) -> IPVersion:

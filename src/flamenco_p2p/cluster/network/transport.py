@@ -150,6 +150,11 @@ class Transport:
             return False
         return ip in ends or parse_ip(ip).is_loopback or self.relay.arrives_from(ip)
 
+    def is_called_by(self, node: NodeId, address: str) -> bool:
+        """Return whether a connected node may send from this address; a VPN gives it several."""
+        told = (one.told_hosts for one in self.peers.connections_to(node))
+        return self.is_peer(node, address) or any(address in hosts for hosts in told)
+
     def _on_request_unanswered(self, url: URL) -> None:
         for connection in self.peers.all_connections():
             if connection.address == (url.host, url.port):
@@ -381,13 +386,14 @@ class Transport:
             case FrameKind.NEIGHBOURS:
                 self._on_neighbours(connection, protocol.decode_neighbours(data[1:]))
             case FrameKind.GREETING:
-                self._on_greeting(node, protocol.decode_greeting(data))
+                self._on_greeting(connection, protocol.decode_greeting(data))
             case _:
                 pass  # from a newer version
         self.peers.close_surplus(connection)
 
-    def _on_greeting(self, node: NodeId, greeting: Greeting | None) -> None:
-        if greeting is not None and greeting.node == node:
+    def _on_greeting(self, connection: Connection, greeting: Greeting | None) -> None:
+        if greeting is not None and greeting.node == connection.node:
+            connection.told_hosts = greeting.addresses
             self._on_gossip(greeting, greeting.gossip)
             self.listener.on_greeting(greeting)
 

@@ -143,6 +143,7 @@ class TrustedNetworks:
         chosen = frozenset(fingerprints)
         for link, stay in self._stays.items():
             stay.is_vouched_for |= link.fingerprint in chosen
+        self._own.withdraw(chosen & self.of_farm)  # the person need not be asked about them again
         self.update()
 
     def trusts(self, fingerprint: str | None) -> bool:
@@ -152,13 +153,19 @@ class TrustedNetworks:
     def _chosen(self) -> frozenset[str]:
         return self.of_farm.union(self._own.fingerprints or ())
 
-    def trusted_unasked(self) -> tuple[NearbyNetwork, ...]:
-        """Return the present networks that this node has trusted by itself, and could close."""
+    def trusted_unasked(self, *, is_unused: bool) -> tuple[NearbyNetwork, ...]:
+        """Return the present networks that this node has trusted by itself, and could close.
+
+        Once the farm is in use, only a laptop without another member may be in a café.
+        """
+        if not (is_unused or self._hosting.has_battery):
+            return ()
         own = (self._own.fingerprints or frozenset()) - {DIRECT_LINK}
-        links = (link for link in self.nearby.card_links() if self.may_close(link.interface))
-        shown = map(_shown, links)
         return tuple(
-            one for one in shown if one.fingerprint in own and self.trusts(one.fingerprint)
+            _shown(link)
+            for link in self.nearby.card_links()
+            if link.fingerprint in own and self.trusts(link.fingerprint)
+            if self.may_close(link.interface) and not self._members_on(link, self._answers())
         )
 
     def is_safe(self, own_address: str) -> bool:
@@ -179,6 +186,10 @@ class TrustedNetworks:
         """Return whether an IP address is in a VPN; that may also carry all public traffic."""
         is_inside = private_network_of(host) or self.nearby.fingerprint_for(host)
         return bool(is_inside) and self.own_end_towards(host) in self.nearby.tunnels
+
+    def may_be_guest(self, host: str) -> bool:
+        """Return whether an allowed address proves nothing: a hotel may use the studio's range."""
+        return self._hosting.has_battery and self.own_end_towards(host) not in self.nearby.tunnels
 
     def own_end_towards(self, host: str) -> str:
         """Return this machine's end of the route to an IP address, as of the last look."""
@@ -248,19 +259,22 @@ class TrustedNetworks:
 
     def _judge(self, link: rules.Link, answers: Iterable[Answer]) -> bool:
         """Return whether a link is trusted, after taking note of the members that answer on it."""
-        stay = self._stays[link]
-        # For some seconds, the connections of the network before still seem to work.
-        members = [
-            one.host
-            for one in answers
-            if one.own_host == link.interface.address and one.heard_s > stay.since_s
-            if link.leads_to(one.host)
-        ]
+        stay, members = self._stays[link], self._members_on(link, answers)
         for host in members:
             self._keep_trust_after_answer(link, host)
             stay.is_vouched_for = False  # the member's silence will show that the stay has ended
         is_confirmed = bool(members) or stay.is_vouched_for or not self._hosting.may_travel
         return rules.is_trusted(link, self._chosen(), self._distrusted, is_confirmed=is_confirmed)
+
+    def _members_on(self, link: rules.Link, answers: Iterable[Answer]) -> list[str]:
+        """For some seconds, the connections of the network before still seem to work."""
+        since_s = self._stays[link].since_s if link in self._stays else math.inf
+        return [
+            one.host
+            for one in answers
+            if one.own_host == link.interface.address and one.heard_s > since_s
+            if link.leads_to(one.host)
+        ]
 
     def _is_open(self, link: rules.Link) -> bool:
         has_settled = self._looked_s - self._stays[link].since_s >= link.settling_s
@@ -268,7 +282,8 @@ class TrustedNetworks:
 
 
 def _shown(link: rules.Link) -> NearbyNetwork:
-    return NearbyNetwork(link.interface.name, str(link.interface.network), link.fingerprint)
+    interface = link.interface
+    return NearbyNetwork(interface.name, str(interface.network), link.fingerprint, link.is_ambiguous)
 
 
 def _find_hosting(config: Config) -> rules.Hosting:

@@ -13,17 +13,22 @@ FOREIGN_NETWORK: Final = row(
     "foreign-network",
     "Protected from strangers on {adapter}",
     "Nothing is wrong: your jobs and your own machines work here as usual. The farm does not trust "
-    "{networks}, so it keeps everybody else out.",
+    "{networks}, so it keeps strangers on it out.{why}",
     "In a café or a hotel, leave it so. On your own network, press “Trust This Network” or run "
     "`flamenco-p2p home` to let new machines in.",
     _TRUST,
+)
+AMBIGUOUS_NETWORK: Final = (
+    " No router identifies this network, so even if you trust it, it stays open only while another "
+    "machine of the farm is on it."
 )
 FIRST_NETWORK: Final = row(
     "first-network",
     "Open to everybody on {adapter}",
     "The farm trusts {networks}, as it was first started here. Everybody on it can see the jobs, "
     "and run programs on your machines.",
-    "If this is not your own network, press “Stop trusting” or run `flamenco-p2p home --undo`.",
+    "If this is not your own network, press “Stop trusting” or run `flamenco-p2p home --undo`. "
+    "Else press “It is mine” or run `flamenco-p2p home`.",
     _TRUST,
 )
 FIREWALL_BLOCKS: Final = row(

@@ -30,6 +30,13 @@ export const distrustNetwork = {
   act: (fingerprints) => changeTrust('distrust', fingerprints, 'The farm is closed to strangers there. Machines that have joined stay in it.'),
 };
 
+/** @type {import('./action-button.js').Action<string>} */
+const keepTrust = {
+  name: 'It is mine',
+  fits: Boolean,
+  act: (fingerprints) => changeTrust('homes', fingerprints, 'The farm stays open on that network.'),
+};
+
 /** @param {Obstacle} obstacle */
 function explanation({ details, remedy }) {
   const [advice, ...commands] = remedy.split('\n');
@@ -50,7 +57,7 @@ class NetworkObstacle extends Component {
     this.#showsTrust = false;
     if (obstacle) return html`<p><span role="status" title=${obstacle.details}>${obstacle.line}</span> ${this.#button(obstacle)}</p>`;
     if (!first) return null;
-    return html`<p data-calm><span role="status">${first.details}</span> ${actionButton(distrustNetwork, first.fingerprints)}</p>`;
+    return html`<p data-calm><span role="status">${first.details}</span> ${actionButton(distrustNetwork, first.fingerprints)} ${actionButton(keepTrust, first.fingerprints)}</p>`;
   }
 
   /** A foreign network is no fault, so its button is one step away. @param {Obstacle} obstacle */
@@ -60,7 +67,7 @@ class NetworkObstacle extends Component {
       this.redraw();
     };
     return html`<p data-calm><span role="status">${line}</span> <button class="quiet" aria-expanded=${this.#showsTrust} @click=${toggle}>Details</button></p>
-      ${this.#showsTrust ? html`<p data-calm><span>${details} In a café or a hotel, leave it so.</span> ${actionButton(trustNetwork, fingerprints)}</p>` : ''}`;
+      ${this.#showsTrust ? html`<p data-calm><span>${details} In a café or a hotel, leave it so. On your own network, trust lets new machines join.</span> ${actionButton(trustNetwork, fingerprints)}</p>` : ''}`;
   }
 
   /** @param {Obstacle} obstacle */

@@ -62,6 +62,7 @@ def test_an_obstacle_has_one_line_and_a_button_that_reaches_the_node():
         ("obstacle", "trust", "trust_networks", "Details…"),
         ("obstacle", "allow", "allow_connections", "Press"),
         ("first_network", "distrust", "distrust_networks", "Press"),
+        ("first_network", "distrust", "trust_networks", "It Is Mine"),
     ):
         with view_with(**{field: obstacle(action, "Press")}):
             assert panel().texts.count(obstacle().line) == 1

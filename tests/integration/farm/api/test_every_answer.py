@@ -39,6 +39,7 @@ FIELDS_ELSEWHERE = {
         "compared_setting",
         "from_scratch",
         "holds",
+        "kept_scene",
         "raw_passes",
         "stale_outputs",
     },
@@ -46,6 +47,8 @@ FIELDS_ELSEWHERE = {
     "BatchTask": {"attempt", "epoch", "frame", "task"},
     "HoldOrder": {"frames", "is_checked", "known", "round"},
     "PassOrder": {"checked", "names", "submitted"},
+    "SceneOrder": {"frames_ahead", "round"},
+    "DeviceNeed": {"draws_on_card"},
     "ContentName": {"sha", "size"},
     "JobSummary": {
         "origin",
