@@ -35,6 +35,11 @@ def is_standalone() -> bool:
     return standalone_folder() is not None
 
 
+def is_in_image() -> bool:
+    """Return whether this program is that of the container image (`examples/Dockerfile`)."""
+    return Path(sys.prefix, "IMAGE").is_file()
+
+
 def _installation_mark() -> tuple[int, int] | None:
     try:
         status = Path(__file__).stat()

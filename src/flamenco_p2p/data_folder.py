@@ -24,6 +24,7 @@ import platformdirs
 import psutil
 from msgspec import Struct
 
+from flamenco_p2p.bundled_files import is_in_image
 from flamenco_p2p.farm.errors import Conflict, InternalError, Refused
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
 from flamenco_p2p.rules.files import network_filesystems
@@ -190,6 +191,8 @@ class DataFolder:
 
     def _is_at_its_place_alone(self, file: NodeFile, machine: str) -> bool:
         """Return whether a copied folder is the only one: its origin on this machine is gone."""
+        if is_in_image():  # each volume is mounted at the same place, and sees no other
+            return False
         is_alone = file.place == self._place or read_node_id(Path(file.place)) != file.node_id
         return file.place != "" and is_alone and _is_this_computer(file, machine)
 
@@ -312,8 +315,18 @@ def _refuse_foreign_owner(path: Path) -> None:
     if path.stat().st_uid != user_id():
         raise Refused(
             f"The data folder {path} belongs to another user.",
-            remedy="Name a folder of your own with --data-dir.",
+            remedy=remedy_for_volume() or "Name a folder of your own with --data-dir.",
         )
+
+
+def remedy_for_volume() -> str:
+    """Return how a container gets the right to use its data folder; "" outside the image."""
+    if not is_in_image():
+        return ""
+    return (
+        f"This container runs as the user {user_id()}. Run it as the owner of its volume "
+        f"(NODE_USER for compose.yaml), or run `chown -R {user_id()} FOLDER` on the host."
+    )
 
 
 def _real(path: Path) -> str:

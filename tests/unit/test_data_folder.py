@@ -148,6 +148,20 @@ def test_a_folder_restored_from_a_backup_keeps_its_identity_but_not_its_votes(
     assert (tmp_path / "a" / WRITE_FAILED_MARK).exists()
 
 
+def test_a_copied_volume_gets_a_new_identity_although_its_container_sees_the_same_place(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "IMAGE").touch()
+    monkeypatch.setattr(sys, "prefix", str(tmp_path))
+    monkeypatch.setattr(data_folder, "machine_id", lambda: "")
+    monkeypatch.setattr(data_folder, "unique_addresses", lambda: CARDS)  # those of the host
+    first = identity_in(tmp_path / "data")
+    assert identity_in(tmp_path / "data") == first
+    (tmp_path / "data").rename(tmp_path / "other volume")
+    shutil.copytree(tmp_path / "other volume", tmp_path / "data")
+    assert identity_in(tmp_path / "data").copied_from == first.node
+
+
 def test_a_disk_copied_to_another_machine_gets_a_new_identity(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -37,6 +37,7 @@ from flamenco_p2p.data_folder import (
     NODE_FILE,
     DataFolder,
     default_folder,
+    remedy_for_volume,
     was_on_this_computer,
 )
 from flamenco_p2p.distribution.installation import installation, program_command
@@ -351,8 +352,11 @@ def check_temporary(config: Config, flags: Mapping[str, Any], data_dir: Path) ->
 
 
 def _unusable(data_dir: Path, error: OSError) -> Refused:
-    is_full = is_disk_full(error)
-    remedy = "Free some space on its disk." if is_full else "Choose another one with --data-dir."
+    remedy = "Choose another one with --data-dir."
+    if is_disk_full(error):
+        remedy = "Free some space on its disk."
+    elif isinstance(error, PermissionError):
+        remedy = remedy_for_volume() or remedy
     return Refused(f"The data folder {data_dir} cannot be used: {error.strerror}.", remedy=remedy)
 
 

@@ -57,9 +57,8 @@ class SoftwareService:
     async def own_software(self) -> MachineSoftware:
         config, neighbours = self._context.config, self._context.neighbours()
         newest = max(neighbours, key=lambda one: version_key(one.version), default=None)
-        url = updates.url_for_people(newest)
         build = await asyncio.to_thread(updates.running_build)
-        by_hand = await asyncio.to_thread(updates.how_to_update, config, url)
+        by_hand = await asyncio.to_thread(updates.how_to_update, config, newest)
         return MachineSoftware(
             node=format_id(self._context.node), name=config.name, version=__version__, build=build,
             by_hand=updates.RESTART if build is None else by_hand, step=self.updater.step,

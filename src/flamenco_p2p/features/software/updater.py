@@ -148,12 +148,11 @@ class Updater:
         if source is None:
             raise Conflict("It is not connected to the machine with the new version.")
         running = await asyncio.to_thread(updates.running_build)
-        url = updates.url_for_people(source)
-        if why := await asyncio.to_thread(updates.how_to_update, context.config, url):
+        if why := await asyncio.to_thread(updates.how_to_update, context.config, source):
             raise Conflict(why)
         if running is None or running.id == order.build.id:
             raise Conflict(updates.RESTART if running is None else "It has this version.")
-        by_hand = await asyncio.to_thread(updates.install_by_hand, url)
+        by_hand = await asyncio.to_thread(updates.install_by_hand, updates.url_for_people(source))
         if running.formats != order.build.formats:
             raise Conflict("The new version converts the data, with no way back.", remedy=by_hand)
         folder = updates.build_folder(context.data_dir, order.build)

@@ -24,7 +24,7 @@ import msgspec
 from msgspec import Struct
 
 from flamenco_p2p import __version__
-from flamenco_p2p.bundled_files import standalone_folder, was_replaced
+from flamenco_p2p.bundled_files import is_in_image, standalone_folder, was_replaced
 from flamenco_p2p.data_folder import FORMAT
 from flamenco_p2p.distribution import service
 from flamenco_p2p.distribution.archives import wheel_contents
@@ -239,8 +239,15 @@ def url_for_people(node: NodeView | None) -> str:
     return node.public_url.rstrip("/") if node and node.public_url else "http://MACHINE:8080"
 
 
-def how_to_update(config: Config, url: str) -> str:
-    """Return how a person gets the version of the machine at `url`; "" if the farm does it."""
+def how_to_update(config: Config, source: NodeView | None) -> str:
+    """Return how a person gets the version of the machine `source`; "" if the farm does it."""
+    if is_in_image():
+        needed = max(__version__, source.version if source else __version__, key=version_key)
+        return (
+            f"It runs in a container, and needs the image of version {needed}. Build that from "
+            "the new source, as `docker compose up -d` does, and replace the container."
+        )
+    url = url_for_people(source)
     if config.once or config.temporary:
         return "It stays only for a short time."
     if config.updates == "never":
