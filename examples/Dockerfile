@@ -1,4 +1,5 @@
-# A temporary node with Blender and FFmpeg: it joins a farm, renders, and ends when it is idle.
+# A node with Blender and FFmpeg. `compose.yaml` runs it as a lasting member of a farm.
+# By default it is a temporary node: it joins a farm, renders, and ends when it is idle.
 # In the folder with pyproject.toml:
 #
 #   docker build --platform linux/amd64 -f examples/Dockerfile -t flamenco-p2p .
@@ -8,24 +9,40 @@
 # For a locked farm, add `--env FLAMENCO_P2P_CODE=LINK` after `run`, with a link of the role
 # "everything". Do not build the link into the image.
 
-FROM debian:bookworm-slim AS system
+# Blender's wheels need Python 3.13, which this Debian has.
+FROM docker.io/library/debian:trixie-slim AS packages
 # Blender needs these libraries even without a screen; EEVEE needs Mesa where there is no card.
+# A machine id would differ in each image, and a node would take its own data for a copy.
 RUN apt-get update \
- && apt-get install -y --no-install-recommends ca-certificates python3 tini \
+ && apt-get install -y --no-install-recommends ca-certificates curl python3-venv tini \
     libx11-6 libxrender1 libxfixes3 libxi6 libxkbcommon0 libsm6 libice6 libgl1 libegl1 libgl1-mesa-dri \
- && rm -rf /var/lib/apt/lists/* \
- && useradd --create-home farm
-
-FROM system AS build
-RUN apt-get update && apt-get install -y --no-install-recommends python3-venv
-COPY . /source
-RUN python3 -m venv /opt/farm && /opt/farm/bin/pip install --no-cache-dir '/source[embedded]'
-
-FROM system
-COPY --from=build /opt/farm /opt/farm
-USER farm
-# On Linux, Blender's wheel is only for amd64; for other processors pip leaves it out in silence.
-RUN /opt/farm/bin/python -c "import bpy" \
+ && rm -rf /var/lib/apt/lists/* /etc/machine-id /var/lib/dbus/machine-id \
+ && useradd --uid 1000 --home-dir /data farm
+# The packages come before the program, so that a new version seldom downloads Blender again.
+ARG BLENDER=5.2
+COPY downloads/packages.txt /opt/farm/packages.txt
+RUN test "$(uname -m)" = x86_64 \
  || { echo "Blender does not run in this image. Build it with --platform linux/amd64."; exit 1; }
-ENV PATH=/opt/farm/bin:$PATH FLAMENCO_P2P_USE=always FLAMENCO_P2P_DISK_PERCENT=80
-ENTRYPOINT ["tini", "--", "flamenco-p2p", "--temporary", "--no-discovery"]
+RUN python3 -m venv /opt/farm \
+ && /opt/farm/bin/pip install --no-cache-dir --requirement /opt/farm/packages.txt \
+ && /opt/farm/bin/pip install --no-cache-dir "bpy==$BLENDER.*" imageio-ffmpeg openexr \
+ && /opt/farm/bin/python -c "import bpy"
+
+FROM packages AS build
+COPY . /source
+# Git may have given the script the line ends of Windows.
+RUN /opt/farm/bin/pip install --no-cache-dir --no-deps --root /program /source \
+ && tr -d '\r' </source/examples/run_in_container.sh >/program/opt/farm/run_in_container.sh
+
+FROM packages
+COPY --from=build /program/opt/farm /opt/farm
+# The file IMAGE tells the program that only a new image updates it.
+# All users may write to /data, so that the container can run as any user of its host.
+RUN touch /opt/farm/IMAGE && mkdir --mode 1777 /data
+USER 1000:1000
+ENV PATH=/opt/farm/bin:$PATH HOME=/data FLAMENCO_P2P_DATA_DIR=/data/node
+# The node takes another port if its own is in use, and notes its address in this file.
+HEALTHCHECK --interval=30s --timeout=15s --start-period=2m \
+  CMD curl --fail --silent --show-error --max-time 10 --noproxy '*' \
+      "$(cat "$FLAMENCO_P2P_DATA_DIR/address")/api/v3/version" || exit 1
+ENTRYPOINT ["tini", "--", "sh", "/opt/farm/run_in_container.sh"]
