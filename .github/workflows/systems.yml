@@ -86,8 +86,19 @@ jobs:
           path: dist/checked/
           overwrite: true
 
+  image:
+    if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - run: docker compose --file examples/compose.yaml up --wait # builds it; ends when it is healthy
+        env:
+          NODE_NETWORK: bridge # so that the node meets no farm
+      - run: docker compose --file examples/compose.yaml down --volumes
+
   publish:
-    needs: [test, check]
+    needs: [test, check, image]
     if: github.event_name == 'push' && github.ref_type == 'tag'
     runs-on: ubuntu-24.04
     timeout-minutes: 30

@@ -114,7 +114,7 @@ def commands(job: str) -> list[str]:
 
 
 def test_the_workflow_publishes_only_after_all_tests_and_checks() -> None:
-    assert {*JOBS["publish"]["needs"]} == {"test", "check"}
+    assert {*JOBS["publish"]["needs"]} == {"test", "check", "image"}
     assert not re.search(r"\w\(\)", JOBS["publish"]["if"])  # such as always()
     assert [name for name, job in JOBS.items() if "permissions" in job] == ["publish"]
     assert not [name for name, job in JOBS.items() if "continue-on-error" in job]

@@ -247,16 +247,14 @@ def test_the_example_says_whether_machines_may_have_started(
     assert "FLAMENCO_P2P_CODE='http://anna:8080/as/key' 'farm-image'" in done.stdout
 
 
-def run_with_stand_ins(folder: Path, programs: dict[str, str], *argv: object) -> tuple[int, str]:
+def run_with_stand_ins(
+    folder: Path, programs: dict[str, str], *argv: object, join: str = "[::1]:80,b:80"
+) -> tuple[int, str]:
     """Run a script that finds no other programs than these; return its status and output."""
     for name, code in programs.items():
         (folder / name).write_text(f"#!/bin/sh\n{code}\n")
         (folder / name).chmod(0o755)
-    variables = {
-        "FLAMENCO_MACHINES": "7",
-        "FLAMENCO_REQUEST": "r1",
-        "FLAMENCO_JOIN": "[::1]:80,b:80",
-    }
+    variables = {"FLAMENCO_MACHINES": "7", "FLAMENCO_REQUEST": "r1", "FLAMENCO_JOIN": join}
     done = subprocess.run(
         ["/bin/sh", *map(str, argv)], env={"PATH": str(folder), **variables}, cwd=folder,
         stdout=subprocess.PIPE, text=True, check=False,

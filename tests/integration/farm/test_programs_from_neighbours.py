@@ -46,17 +46,21 @@ def portable_blender(folder: Path, series: str, *, only_there: bool = False) -> 
     return str(program)
 
 
-async def submit(farm: RunningNode, series: str) -> None:
+def job_for(series: str) -> dict[str, Any]:
+    """Return a job that only a Blender of this series may render."""
     settings = {
         "frames": "1-50", "chunk_size": 1, "blendfile": "/a.blend", "format": "PNG", "fps": 0,
         "render_output_root": "/out", "add_path_components": 0, "image_file_extension": ".png",
         "render_output_path": "/out/####", "scene": "", "has_previews": False,
     }  # fmt: skip
-    job = {
+    return {
         "name": series, "type": "simple-blender-render", "priority": 50, "settings": settings,
         "submitter_platform": "linux", "blender": {"version": series, "newer_allowed": False},
     }  # fmt: skip
-    await ask(farm, "/api/v3/jobs", job)
+
+
+async def submit(farm: RunningNode, series: str) -> None:
+    await ask(farm, "/api/v3/jobs", job_for(series))
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="the stand-in Blender is a shell script")

@@ -23,6 +23,11 @@ PACKAGES = {
         "nft": "nftables", "munged": "munge", "sbatch": "slurm-client", "slurmctld": "slurmctld",
         "slurmd": "slurmd", "wget": "wget", "strip": "binutils", **_RENDERING,
     },
+    "container": {
+        "podman": "podman", "runc": "runc", "/usr/lib/podman/netavark": "netavark",
+        "iptables": "iptables", "catatonit": "catatonit", "mmdebstrap": "mmdebstrap",
+        "nft": "nftables", **_OWN_NETWORK,
+    },
 }  # fmt: skip
 """For the lanes of this Python: the Debian package of each program that their tests start."""
 

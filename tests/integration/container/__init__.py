@@ -1,0 +1,1 @@
+"""The container image, run by podman in simulated networks."""
