@@ -29,8 +29,8 @@ class NetworkObstacle(Struct, frozen=True, kw_only=True):
 class FirstNetwork(Struct, frozen=True, kw_only=True):
     """Names the network that a new node has trusted by itself: in a `line`, and in `details`.
 
-    The `button` sends the `fingerprints` to `distrustNetworks`. Sending them to `addHomes` keeps the
-    trust, and ends the question. `remedy` says both in words.
+    The `button` sends the `fingerprints` to `distrustNetworks`. Sending them to `addHomes` keeps
+    the trust, and ends the question. `remedy` says both in words.
     """
 
     line: str

@@ -283,7 +283,9 @@ class TrustedNetworks:
 
 def _shown(link: rules.Link) -> NearbyNetwork:
     interface = link.interface
-    return NearbyNetwork(interface.name, str(interface.network), link.fingerprint, link.is_ambiguous)
+    return NearbyNetwork(
+        interface.name, str(interface.network), link.fingerprint, link.is_ambiguous
+    )
 
 
 def _find_hosting(config: Config) -> rules.Hosting:
