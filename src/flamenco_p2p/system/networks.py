@@ -128,6 +128,7 @@ def own_end_towards(ip: str) -> str:
         found = socket.getaddrinfo(ip, 1, type=socket.SOCK_DGRAM, flags=socket.AI_NUMERICHOST)
         family, kind, _, _, address = found[0]  # it includes the zone of a link-local address
         with socket.socket(family, kind) as probe:
+            probe.setblocking(False)
             probe.connect(address)
             return str(rules.parse_ip(probe.getsockname()[0]))
     return ""
