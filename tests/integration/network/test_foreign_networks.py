@@ -200,7 +200,7 @@ def test_a_silent_router_is_foreign_and_a_cable_is_trusted_once_no_router_comes(
 def test_members_render_in_the_cafe_and_a_new_machine_waits_for_trust(travel: Travel) -> None:
     studio, laptop, desk, guest = travel.studio, travel.laptop, travel.desk, travel.guest
     start(desk, worker=True)
-    studio.wait_one_farm([laptop, desk])
+    studio.wait_keys_known([laptop, desk])
     stand_in_for_blender(laptop, studio.folder)
     travel.go_to(travel.cafe, laptop, desk, guest)
     guest.start()
@@ -300,7 +300,7 @@ def test_a_new_machine_joins_through_a_trusted_vpn_and_does_not_trust_it_itself(
     with travel.vpn("wg0", "10.8.0.1/24", "10.8.0.2/24", to=desk):
         laptop.run("home", "wg0")
         desk.start("--join", "10.8.0.1")
-        studio.wait_one_farm([laptop, desk])
+        studio.wait_keys_known([laptop, desk])
         (tunnel,) = desk.get(routes.FETCH_NETWORKS.path)["vpns"]
         assert not tunnel["is_trusted"]
         laptop.run("home", "wg0", "--undo")
@@ -314,7 +314,7 @@ def test_an_update_trusts_only_the_vpn_through_which_a_member_has_answered(trave
     ends = "10.8.0.1/24", "10.8.0.2/24"
     with travel.vpn("wg0", *ends, to=desk):
         desk.start()
-        studio.wait_one_farm([laptop, desk])
+        studio.wait_keys_known([laptop, desk])
         travel.lan.isolate(desk.number)
         studio.wait(lambda: host_of(desk, at=laptop) == "10.8.0.2", "they use the VPN", LONG_S)
         studio.stop()
@@ -336,7 +336,7 @@ def test_a_laptop_that_is_updated_in_a_cafe_trusts_only_where_a_member_answers(
 ) -> None:
     studio, laptop, desk = travel.studio, travel.laptop, travel.desk
     desk.start()
-    studio.wait_one_farm([laptop, desk])
+    studio.wait_keys_known([laptop, desk])
     studio.stop()
     as_left_by(laptop, "0.3.0")
     laptop.hidden = [POWER_SUPPLIES]
@@ -371,7 +371,7 @@ def test_a_network_that_only_its_addresses_tell_is_open_while_a_member_answers(
     laptop.start()
     assert travel.first_status() == 200
     desk.start()
-    studio.wait_one_farm([laptop, desk])
+    studio.wait_keys_known([laptop, desk])
     travel.wait_status(200)
     travel.lan.isolate(desk.number)  # the laptop is in a café that looks the same
     travel.wait_status(401)

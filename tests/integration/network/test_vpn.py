@@ -72,7 +72,7 @@ def test_an_open_farm_follows_its_laptop_by_its_key_and_keeps_others_in_the_vpn_
     at_home = desk.address, laptop.address
     with vpn(studio.lan, "studio"):  # on Windows, people name it as they like
         studio.start()
-        studio.wait_one_farm()
+        studio.wait_keys_known(studio.machines)
         studio.lan.readdress([desk.address, AWAY])
         wait_connected(studio, ADDRESSES)
         assert status_for_strangers(studio, "/api/v3/jobs") == 401
@@ -93,7 +93,7 @@ def test_an_open_farm_offers_to_allow_a_member_in_another_subnet(
     desk, laptop = studio.machines
     studio.start()
     desk.run("settings", "callers", "10.99.0.0/24")
-    studio.wait_one_farm()
+    studio.wait_keys_known(studio.machines)
     studio.lan.readdress([desk.address, AWAY])
     for namespace in studio.lan.namespaces:
         run("ip", "-n", namespace, "route", "add", "10.64.0.0/10", "dev", "eth0")

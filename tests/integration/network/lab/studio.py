@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import sqlite3
 import time
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from itertools import chain
 from pathlib import Path
 from typing import Self, TypeVar
 
+from flamenco_p2p.store.snapshots import FARM_DB
 from tests.integration.network.lab.lan import Kind, Lan
 from tests.integration.network.lab.machine import Machine, NoAnswer
 from tests.integration.network.lab.time_lapse import TimeLapse
@@ -103,6 +105,12 @@ class Studio:
         among = self._all(machines)
         self.wait(lambda: is_one_farm(among), f"{_names(among)} are one farm", within_s)
 
+    def wait_keys_known(self, machines: Sequence[Machine]) -> None:
+        """Wait until these machines are one farm, and can recognise each other on any network."""
+        self.wait_one_farm(machines)
+        count = len(machines)
+        self.wait(lambda: all(_stored_nodes(one) == count for one in machines), "keys are stored")
+
     def wait_voters(self, count: int, within_s: float = SOON_S) -> None:
         """Wait until all running machines see `count` voters."""
         running = [machine for machine in self.machines if machine.runs]
@@ -153,6 +161,14 @@ def is_one_farm(machines: Sequence[Machine]) -> bool:
         and view.lag == 0
         for view in chain([first], views)
     )
+
+
+def _stored_nodes(machine: Machine) -> int:
+    address = f"{(machine.folder / FARM_DB).as_uri()}?mode=ro"
+    # A snapshot may be replacing the file.
+    with suppress(sqlite3.OperationalError), closing(sqlite3.connect(address, uri=True)) as db:
+        return db.execute("SELECT count(*) FROM nodes").fetchone()[0]
+    return 0
 
 
 def _names(machines: Iterable[Machine]) -> str:
