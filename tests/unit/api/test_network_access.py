@@ -71,6 +71,7 @@ async def test_clients_on_the_farms_or_on_allowed_networks_have_access(
     cluster = SimpleNamespace(
         is_member_address=lambda address: f"//{address}:" in member,
         is_admitted_in_vpn=lambda *_: False,
+        networks=SimpleNamespace(is_in_vpn=lambda _: False),
         view=lambda: SimpleNamespace(nodes=[SimpleNamespace(public_url=member, online=True)]),
     )
     may_call = NetworkAccess(
