@@ -435,6 +435,7 @@ with open(sys.argv[1], "w+b") as output:  # a pipe would end Blender when it wri
     blender.stdin.write(sys.argv[2].encode() + b"\\n")
     blender.stdin.flush()
     while b"Sample" not in open(sys.argv[1], "rb").read():
+        assert blender.poll() is None, "Blender has ended before its first sample"
         time.sleep(0.01)
 print(blender.pid, flush=True)
 time.sleep(600)
@@ -452,7 +453,7 @@ def test_blender_ends_with_the_program_that_started_it(
         "bpy.app.handlers.render_stats.append(lambda text, *_: print(text, flush=True))"
     )
     request = dict.fromkeys(RenderRequest.__annotations__, "")
-    request |= dict.fromkeys(("batch_limit_s", "holds", "raw_passes", "image"))
+    request |= dict.fromkeys(("batch_limit_s", "holds", "kept_scene", "raw_passes", "image"))
     request |= {"frames": [1], "output": f"{tmp_path}/####"}
     message = {"mark": "MARK", "render": request}
     argv = [
@@ -462,9 +463,10 @@ def test_blender_ends_with_the_program_that_started_it(
         *call_arguments(calls.serve_frames),
     ]
     with subprocess.Popen(argv, stdout=subprocess.PIPE) as starter:
-        assert starter.stdout is not None
-        blender = psutil.Process(int(starter.stdout.readline()))
-        starter.kill()
+        try:
+            blender = psutil.Process(int(starter.stdout.readline()))
+        finally:
+            starter.kill()  # also at the time limit, or leaving the `with` would wait for ever
         for _ in range(100):  # until init has taken note of it, it is a zombie
             if not blender.is_running() or blender.status() == psutil.STATUS_ZOMBIE:
                 return
