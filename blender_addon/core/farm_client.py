@@ -83,11 +83,11 @@ class FarmClient:
             self._json("PUT" if change else "GET", f"{_P2P}/node/autostart", change)["is_on"]
         )
 
-    def trust_networks(self, fingerprints: Sequence[str]) -> None:
-        self._json("POST", f"{_P2P}/cluster/homes", {"fingerprints": list(fingerprints)})
+    def trust_networks(self, network_ids: Sequence[str]) -> None:
+        self._json("POST", f"{_P2P}/cluster/homes", {"fingerprints": list(network_ids)})
 
-    def distrust_networks(self, fingerprints: Sequence[str]) -> None:
-        self._json("POST", f"{_P2P}/cluster/distrust", {"fingerprints": list(fingerprints)})
+    def distrust_networks(self, network_ids: Sequence[str]) -> None:
+        self._json("POST", f"{_P2P}/cluster/distrust", {"fingerprints": list(network_ids)})
 
     def allow_connections(self) -> None:
         """Let the node open its firewall. It answers once a person has answered the system."""

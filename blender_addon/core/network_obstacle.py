@@ -14,7 +14,7 @@ class NetworkObstacle:
     remedy: str
     action: str
     button: str
-    fingerprints: tuple[str, ...] = ()
+    network_ids: tuple[str, ...] = ()
 
 
 def read_obstacle(cluster: Mapping[str, Any]) -> NetworkObstacle | None:
@@ -35,5 +35,5 @@ def _read(raw: Mapping[str, Any]) -> NetworkObstacle:
         remedy=raw["remedy"].replace("`", ""),
         action=raw["action"],
         button=raw["button"],
-        fingerprints=tuple(raw.get("fingerprints") or ()),
+        network_ids=tuple(raw.get("fingerprints") or ()),
     )

@@ -85,9 +85,9 @@ class FLAMENCO_P2P_OT_trust_network(WithDetails, bpy.types.Operator):
 
     def execute(self, _context):
         obstacle = session().watch.view.obstacle
-        if obstacle is None or not obstacle.fingerprints:
+        if obstacle is None or not obstacle.network_ids:
             return {"CANCELLED"}
-        request = partial(session().client.trust_networks, obstacle.fingerprints)
+        request = partial(session().client.trust_networks, obstacle.network_ids)
         return _send(request, "Everybody on that network can use the farm now")
 
 
@@ -100,7 +100,7 @@ class FLAMENCO_P2P_OT_distrust_network(WithDetails, bpy.types.Operator):
     def execute(self, _context):
         if (first := session().watch.view.first_network) is None:
             return {"CANCELLED"}
-        request = partial(session().client.distrust_networks, first.fingerprints)
+        request = partial(session().client.distrust_networks, first.network_ids)
         return _send(request, "The farm is closed to strangers on that network")
 
 
@@ -113,7 +113,7 @@ class FLAMENCO_P2P_OT_keep_network(WithDetails, bpy.types.Operator):
     def execute(self, _context):
         if (first := session().watch.view.first_network) is None:
             return {"CANCELLED"}
-        request = partial(session().client.trust_networks, first.fingerprints)
+        request = partial(session().client.trust_networks, first.network_ids)
         return _send(request, "The farm stays open on that network")
 
 

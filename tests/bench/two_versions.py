@@ -12,10 +12,10 @@ from statistics import median
 from rich.console import Console
 
 from flamenco_p2p.rules.changes.comparison import MAIN
-from flamenco_p2p.submit.blend.fingerprint_child import carry_out
-from flamenco_p2p.submit.blend.fingerprint_messages import (
+from flamenco_p2p.submit.blend.inventory_child import carry_out
+from flamenco_p2p.submit.blend.inventory_messages import (
     BlendVersion,
-    FingerprintOrder,
+    InventoryOrder,
     SceneChanges,
 )
 from flamenco_p2p.system.disk import read_json
@@ -37,9 +37,9 @@ def ratio(paths: list[Path], *, knows_old: bool) -> float:
     with tempfile.TemporaryDirectory() as folder:
         common = {"folder": os.fsencode(folder), "old": old}
         if knows_old:
-            carry_out(FingerprintOrder(**common))
+            carry_out(InventoryOrder(**common))
         began_s = time.perf_counter()
-        carry_out(FingerprintOrder(**common, new=new, frames="1-120", answer="answer"))
+        carry_out(InventoryOrder(**common, new=new, frames="1-120", answer="answer"))
         comparing_s = time.perf_counter() - began_s
         assert read_json(Path(folder, "answer"), SceneChanges).frames == "55-66"
     return comparing_s / hashing_s

@@ -43,21 +43,21 @@ async def fetch_networks(farm: Farm) -> wire.Networks:
     known = farm.cluster.networks
     await known.look()
 
-    def render(interface: Interface, fingerprint: str) -> wire.Network:
+    def render(interface: Interface, network_id: str) -> wire.Network:
         return wire.Network(
             interface=interface.name,
             address=interface.address,
             network=str(interface.network),
-            fingerprint=fingerprint,
-            is_trusted=known.trusts(fingerprint),
-            can_close=fingerprint != DIRECT_LINK and known.may_close(interface),
+            fingerprint=network_id,
+            is_trusted=known.trusts(network_id),
+            can_close=network_id != DIRECT_LINK and known.may_close(interface),
         )
 
     tunnels = (link for link in known.nearby.links() if link.interface.is_tunnel)
     return wire.Networks(
         url=await _url_for_new_machines(farm),
         networks=tuple(render(one, name) for one, name in known.nearby.seen if not one.loopback),
-        vpns=tuple(render(link.interface, link.fingerprint) for link in tunnels),
+        vpns=tuple(render(link.interface, link.network_id) for link in tunnels),
     )
 
 

@@ -104,11 +104,11 @@ class LeaderDuties:
         async with self._founding:  # the manager asks for this, too, when it starts
             if self._membership.farms:
                 return
-            fingerprints = await self._membership.networks.trust_for_new_farm()
+            network_ids = await self._membership.networks.trust_for_new_farm()
             farm = FarmId(clock.fresh_request_id())
             await self._replica.propose(CreateFarm(farm=farm, name=self._membership.config.farm))
-            for fingerprint in sorted(fingerprints):
-                await self._replica.propose(AddTrustedNetwork(fingerprint=fingerprint))
+            for network_id in sorted(network_ids):
+                await self._replica.propose(AddTrustedNetwork(fingerprint=network_id))
 
     async def _register_members(self) -> None:
         membership = self._membership

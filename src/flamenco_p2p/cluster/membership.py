@@ -170,8 +170,8 @@ class Membership(NetworkPolicy):
                 self.nodes[node] = (name, key)
                 self.removed.discard(node)
                 self.networks.update()  # it may be connected already
-            case TrustedNetworkAdded(fingerprint=fingerprint):
-                self.networks.follow_farm({*self.networks.of_farm, fingerprint})
+            case TrustedNetworkAdded(fingerprint=network_id):
+                self.networks.follow_farm({*self.networks.of_farm, network_id})
             case LevelRaised(level=level):
                 self.farm_level = level
 
@@ -267,7 +267,7 @@ class Membership(NetworkPolicy):
 
     def _is_trusted(self, address: str) -> bool:
         """Return whether new nodes may join from there."""
-        return self.networks.trusts(self.networks.nearby.fingerprint_for(address))
+        return self.networks.trusts(self.networks.nearby.network_id_for(address))
 
     async def look_before_meeting(self, host: str) -> None:
         # While a peer is heard from that address, this machine has not left their network.

@@ -65,9 +65,9 @@ class JobCompiler:
         self._free = asyncio.Semaphore(_MAX_CHILDREN)
         self._idle: list[RunnerProcess] = []
         self._closed = False
-        self._logged_warnings: set[tuple[str, str]] = set()  # by fingerprint and text
-        self._scripts_over_limit: dict[str, ScriptFailed] = {}  # by fingerprint
-        self._described: dict[str, tuple[str, JobType]] = {}  # with its fingerprint, by name
+        self._logged_warnings: set[tuple[str, str]] = set()  # by digest and text
+        self._scripts_over_limit: dict[str, ScriptFailed] = {}  # by digest
+        self._described: dict[str, tuple[str, JobType]] = {}  # with its digest, by name
 
     async def job_types(self) -> list[JobType]:
         """Return every valid job type, sorted by name. Errors in others are logged once."""
@@ -76,21 +76,21 @@ class JobCompiler:
     async def all_job_types(self) -> dict[str, JobType | ScriptFailed]:
         """Return every job type by name, or the error in its script."""
         job_types: dict[str, JobType | ScriptFailed] = {}
-        for name, fingerprint in (await self._fingerprints()).items():
+        for name, digest in (await self._digests()).items():
             try:
-                job_types[name] = await self._describe(name, fingerprint)
+                job_types[name] = await self._describe(name, digest)
             except UnknownJobType:
                 continue  # deleted a moment ago
             except ScriptFailed as error:
-                self._warn_once(fingerprint, f"Job type {name} is left out: {error.problem}")
+                self._warn_once(digest, f"Job type {name} is left out: {error.problem}")
                 job_types[name] = error
         return job_types
 
     async def job_type(self, name: str) -> JobType:
         """Return one job type. Raises `UnknownJobType` or `ScriptFailed`."""
-        if (fingerprint := (await self._fingerprints()).get(name)) is None:
+        if (digest := (await self._digests()).get(name)) is None:
             raise UnknownJobType(name)
-        return await self._describe(name, fingerprint)
+        return await self._describe(name, digest)
 
     @asynccontextmanager
     async def compile(self, request: messages.CompileRequest) -> AsyncIterator[CompiledJob]:
@@ -137,17 +137,17 @@ class JobCompiler:
         if isinstance(answer, Failed):
             raise ScriptFailed(answer.problem, remedy=answer.remedy)
 
-    async def _fingerprints(self) -> dict[str, str]:
+    async def _digests(self) -> dict[str, str]:
         async with self._child() as child:
             answer = await child.ask(messages.ListNames(), work_s=60.0)
         if not isinstance(answer, messages.JobTypeNames):
             raise AssertionError(answer)
-        return answer.fingerprints
+        return answer.digests
 
-    async def _describe(self, name: str, fingerprint: str) -> JobType:
-        if (known := self._scripts_over_limit.get(fingerprint)) is not None:
+    async def _describe(self, name: str, digest: str) -> JobType:
+        if (known := self._scripts_over_limit.get(digest)) is not None:
             raise ScriptFailed(known.problem, remedy=known.remedy)
-        if (described := self._described.get(name)) is not None and described[0] == fingerprint:
+        if (described := self._described.get(name)) is not None and described[0] == digest:
             return described[1]
         async with self._child() as child:
             try:
@@ -155,18 +155,18 @@ class JobCompiler:
                     messages.Describe(name), work_s=self._limits.describe_time_s
                 )
             except ScriptFailed as error:
-                self._scripts_over_limit[fingerprint] = error
+                self._scripts_over_limit[digest] = error
                 raise
         match answer:
             case JobType():
                 for warning in answer.warnings:
-                    self._warn_once(fingerprint, f"Job type {name}: {warning}")
-                self._described[name] = fingerprint, answer
+                    self._warn_once(digest, f"Job type {name}: {warning}")
+                self._described[name] = digest, answer
                 return answer
             case Failed():
                 failure = ScriptFailed(answer.problem, remedy=answer.remedy)
                 if answer.exceeded_limit:
-                    self._scripts_over_limit[fingerprint] = failure
+                    self._scripts_over_limit[digest] = failure
                 raise failure
             case messages.NoSuchType():
                 raise UnknownJobType(name)
@@ -193,9 +193,9 @@ class JobCompiler:
             write = log.warning if level == "warning" else log.info
             write("Job type %s says: %s", job_type, text)
 
-    def _warn_once(self, fingerprint: str, text: str) -> None:
-        if (fingerprint, text) not in self._logged_warnings:
-            self._logged_warnings.add((fingerprint, text))
+    def _warn_once(self, digest: str, text: str) -> None:
+        if (digest, text) not in self._logged_warnings:
+            self._logged_warnings.add((digest, text))
             log.warning("%s", text)
 
 

@@ -93,7 +93,7 @@ def read_modules(folders: Sequence[Path]) -> dict[str, str]:
     return modules
 
 
-def fingerprint(paths: Sequence[Path], folders: Sequence[Path]) -> str:
+def script_digest(paths: Sequence[Path], folders: Sequence[Path]) -> str:
     """Return a digest that changes whenever the result of these scripts may change."""
     digest = hashlib.sha256()
     for path in paths:

@@ -80,7 +80,7 @@ class DropJob(Struct, tag=True, frozen=True):
 
 
 class JobTypeNames(Struct, tag=True, frozen=True):
-    fingerprints: dict[str, str]  # of the scripts, by job type
+    digests: dict[str, str]  # of the scripts, by job type
 
 
 class JobType(Struct, tag="Described", frozen=True):

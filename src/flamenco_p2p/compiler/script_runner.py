@@ -88,7 +88,7 @@ class ScriptRunner:
             case messages.ListNames():
                 scripts = job_types.find_scripts(self._folders).items()
                 return messages.JobTypeNames(
-                    {name: job_types.fingerprint(paths, self._folders) for name, paths in scripts}
+                    {name: job_types.script_digest(paths, self._folders) for name, paths in scripts}
                 )
             case messages.Describe(name):
                 loaded = self._load_script(name)

@@ -11,7 +11,7 @@ from flamenco_p2p.farm.ids import FarmId, NodeId
 from flamenco_p2p.farm.power import NO_PLAN, PowerPlan
 
 DISTRUSTED_PREFIX: Final = "distrusted."
-"""Before a network's fingerprint in the table of settings; that of trusted networks only grows."""
+"""Before a network's id in the table of settings; that of trusted networks only grows."""
 
 NodeRole = Literal["leader", "voter", "standby", "observer", "guest"]
 Verdict = Literal["ok", "warning", "problem"]
@@ -103,7 +103,7 @@ class NearbyNetwork(Struct, frozen=True):
 
     interface: str
     network: str
-    fingerprint: str
+    network_id: str
     is_ambiguous: bool = False  # only its addresses tell it from others
 
 

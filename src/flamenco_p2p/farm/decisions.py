@@ -58,7 +58,7 @@ def successor_in(public_key: bytes) -> NodeId | None:
 
 
 class AddTrustedNetwork(Decision, frozen=True, kw_only=True, tag="AddHome"):
-    """Accept new nodes on a network. `fingerprint`: see `networks.fingerprint`."""
+    """Accept new nodes on a network. `fingerprint` is the stored name of the network's id."""
 
     fingerprint: str
 

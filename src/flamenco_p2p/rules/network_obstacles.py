@@ -24,7 +24,7 @@ def for_foreign_networks(foreign: Sequence[NearbyNetwork]) -> NetworkObstacle | 
     offered = [one for one in foreign if one.interface == foreign[0].interface]
     if not offered:
         return None
-    return _obstacle(_about(network.FOREIGN_NETWORK, offered), "trust", _fingerprints(offered))
+    return _obstacle(_about(network.FOREIGN_NETWORK, offered), "trust", _network_ids(offered))
 
 
 def for_first_networks(first: Sequence[NearbyNetwork]) -> FirstNetwork | None:
@@ -37,7 +37,7 @@ def for_first_networks(first: Sequence[NearbyNetwork]) -> FirstNetwork | None:
         details=said.details,
         remedy=said.remedy,
         button="Stop trusting",
-        fingerprints=_fingerprints(first),
+        fingerprints=_network_ids(first),
     )
 
 
@@ -48,8 +48,8 @@ def _about(code: str, networks: Sequence[NearbyNetwork]) -> Notice:
     return Notice(code, {"networks": names, "adapter": adapters, "why": why})
 
 
-def _fingerprints(networks: Sequence[NearbyNetwork]) -> tuple[str, ...]:
-    return tuple(sorted({one.fingerprint for one in networks}))
+def _network_ids(networks: Sequence[NearbyNetwork]) -> tuple[str, ...]:
+    return tuple(sorted({one.network_id for one in networks}))
 
 
 def for_local_network() -> NetworkObstacle:
@@ -62,7 +62,7 @@ def for_firewall(firewall: Firewall, remedy: str, action: ObstacleAction) -> Net
 
 
 def _obstacle(
-    notice: Notice, action: ObstacleAction, fingerprints: tuple[str, ...] = ()
+    notice: Notice, action: ObstacleAction, network_ids: tuple[str, ...] = ()
 ) -> NetworkObstacle:
     said = words(notice)
     return NetworkObstacle(
@@ -72,5 +72,5 @@ def _obstacle(
         remedy=said.remedy,
         action=action,
         button=_BUTTONS[action],
-        fingerprints=fingerprints,
+        fingerprints=network_ids,
     )

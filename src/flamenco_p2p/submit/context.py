@@ -58,7 +58,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     `add_retouches`: records them for the deliveries into a folder; it blocks.
     `retouches_among`: returns the results that were recorded like that; it blocks.
     `sources`: the folder for `job_sources`. `outlasts`: it may work on once the job exists.
-    `blob_path`: if files are stored on this machine. `fingerprinting`: see `fingerprints.keep`.
+    `blob_path`: if files are stored on this machine. `inventory_turn`: see `inventories.keep`.
     `workspaces`: lays out such stored files. `blender_for_keys`: takes the artist's Blender and a
     file's version. `runs_scripts`: a worker on this machine runs the scripts of submitted files.
     """
@@ -82,7 +82,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     workspaces: Workspaces | None = None
     blender_for_keys: Callable[[str, tuple[int, int]], Awaitable[Sequence[str]]] | None = None
     runs_scripts: Callable[[], bool] = lambda: False
-    fingerprinting: asyncio.Lock = msgspec.field(default_factory=asyncio.Lock)
+    inventory_turn: asyncio.Lock = msgspec.field(default_factory=asyncio.Lock)
 
     async def awaited_jobs(self, ids: Sequence[str]) -> list[AwaitedJob]:
         """Return those of these jobs that deliver their results here. Raises `FarmError`."""

@@ -90,7 +90,7 @@ class JobSource(Struct, frozen=True, kw_only=True, dict=True):
         return all((one.size, one.mtime_ms) in states for one in opened)
 
     @property
-    def has_fingerprints(self) -> bool:
+    def has_inventories(self) -> bool:
         """Older files differ after each save. Other job types may read what a render ignores."""
         series = str(self.job.get("blender", {}).get("version", "5")).partition(".")[0]
         return self.job.get("type") == DEFAULT_JOB_TYPE and series not in ("2", "3", "4")

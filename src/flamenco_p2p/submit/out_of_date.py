@@ -1,7 +1,7 @@
 """Compare a job's record with the present files and jobs. In doubt, a job is out of date.
 
 No .blend is scanned: while the recorded ones are unchanged, they refer to the same paths. What
-scripts have read besides, workers have observed. `fingerprints` tell how a saved one differs.
+scripts have read besides, workers have observed. `inventories` tell how a saved one differs.
 """
 
 from __future__ import annotations
@@ -41,8 +41,8 @@ from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames,
 from flamenco_p2p.rules.frames.keys import is_same_shot
 from flamenco_p2p.rules.frames.output_files import output_files
 from flamenco_p2p.store.local.digests import FileVersion
-from flamenco_p2p.submit import fingerprints, variants
-from flamenco_p2p.submit.blend.fingerprint_messages import SceneChanges
+from flamenco_p2p.submit import inventories, variants
+from flamenco_p2p.submit.blend.inventory_messages import SceneChanges
 from flamenco_p2p.submit.blend.paths import files_below
 from flamenco_p2p.submit.blend.searches import changed_reads, new_files, path_key
 from flamenco_p2p.submit.context import awaited_ids
@@ -174,7 +174,7 @@ class Comparison:
         changes = (self._change(source, *one) for one in source.blends.values())
         if not await drives.run(source.wanted.blendfile, any, changes, step_s=math.inf):
             return True
-        scene = await fingerprints.compare(self.sources, source)
+        scene = await inventories.compare(self.sources, source)
         return scene is not None and not (scene.named or scene.besides)
 
     async def _last_job(
@@ -236,7 +236,7 @@ class Comparison:
             heard = sorted(files.keys() & {path_key(os.fsdecode(one)) for one in source.sounds})
             scene, sounds = SceneChanges(), []
             if heard or blends & files.keys():
-                found = await fingerprints.compare(self.sources, source)
+                found = await inventories.compare(self.sources, source)
                 scene = found or SceneChanges(obstacle=await self._unknown_scene(source))
                 if found:
                     sounds = [] if found.hears else [files.pop(one) for one in heard]
@@ -245,7 +245,7 @@ class Comparison:
         return self._changes[key]
 
     async def _unknown_scene(self, source: JobSource) -> str:
-        if source.has_fingerprints:
+        if source.has_inventories:
             return f"This machine no longer knows the file of “{await self.title(source.job_id)}”."
         return "Only files of Blender 5 and newer can be compared."
 

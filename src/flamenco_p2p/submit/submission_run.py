@@ -170,11 +170,11 @@ class SubmissionRun:
                 self._lacking_raw_passes = frozenset()
                 self._doubts = Doubts()
                 await asyncio.to_thread(sources.forget_oldest)
-                if source.has_fingerprints:
-                    from flamenco_p2p.submit import fingerprints
+                if source.has_inventories:
+                    from flamenco_p2p.submit import inventories
 
-                    turn = self._context.fingerprinting if self._context.outlasts else None
-                    await fingerprints.keep(sources, source, turn)
+                    turn = self._context.inventory_turn if self._context.outlasts else None
+                    await inventories.keep(sources, source, turn)
         except (OSError, FarmError) as error:
             log.warning("cannot record the files of “%s”: %s", self._request.blendfile, error)
 

@@ -18,8 +18,8 @@ from flamenco_p2p.farm.notices import changes as codes
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.store.local.digests import FileVersion
-from flamenco_p2p.submit import fingerprints
-from flamenco_p2p.submit.blend.fingerprint_messages import SceneChanges
+from flamenco_p2p.submit import inventories
+from flamenco_p2p.submit.blend.inventory_messages import SceneChanges
 from flamenco_p2p.submit.earlier_versions import BESIDES_PICTURES, FILE_NAME, other_surroundings
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
 from flamenco_p2p.submit.out_of_date import Comparison, differing_keys, differing_settings
@@ -45,7 +45,7 @@ async def changes_in(comparison: Comparison, source: JobSource) -> str:
     sources = comparison.sources
     if (before := await _version_before(comparison, source)) is None:
         return ""
-    kept = sources.folder / fingerprints.FOLDER / f"{before.job_id}.{source.job_id}"
+    kept = sources.folder / inventories.FOLDER / f"{before.job_id}.{source.job_id}"
     if (causes := await asyncio.to_thread(read_json, kept, list[str])) is None:
         causes = await _causes(sources, before, source)
         await asyncio.to_thread(_keep, kept, causes)
@@ -72,7 +72,7 @@ async def _series(comparison: Comparison, source: JobSource) -> tuple[object, ..
 async def _causes(sources: JobSources, old: JobSource, new: JobSource) -> list[str]:
     files, in_scene = _changed_files(old, new), list[str]()
     blends = {file.path for file, _ in new.blends.values()}
-    if blends & files and (scene := await fingerprints.between(sources, old, new)):
+    if blends & files and (scene := await inventories.between(sources, old, new)):
         in_scene = [f"{one} changed" for one in _parts(scene, old, new)]
         files -= blends
     in_files = [f"{_name(path)} changed" for path in sorted(files)]

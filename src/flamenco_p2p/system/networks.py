@@ -135,7 +135,7 @@ def own_end_towards(ip: str) -> str:
 
 
 class NearbyNetworks(Struct, frozen=True):
-    seen: tuple[tuple[Interface, str], ...]  # the farm's interfaces, with their fingerprints
+    seen: tuple[tuple[Interface, str], ...]  # the farm's interfaces, with their network ids
     tunnels: frozenset[str] = frozenset()  # this machine's addresses in VPNs
     adapters: tuple[Adapter, ...] = ()  # all but loopback
     silent_routers: frozenset[Router] = frozenset()
@@ -157,18 +157,18 @@ class NearbyNetworks(Struct, frozen=True):
         near = (each.address for each, _ in self.seen if not each.loopback)
         return tuple(dict.fromkeys((*near, *sorted(one for one in self.tunnels if ":" not in one))))
 
-    def fingerprints(self) -> frozenset[str]:
-        """Return the fingerprints of all networks; all direct links have the same one."""
-        return frozenset(fingerprint for _, fingerprint in self.seen)
+    def network_ids(self) -> frozenset[str]:
+        """Return the network ids of all networks; all direct links have the same one."""
+        return frozenset(network_id for _, network_id in self.seen)
 
-    def fingerprint_for(self, host: str) -> str | None:
-        """Return the fingerprint of an IP address's network; this machine is a direct link."""
+    def network_id_for(self, host: str) -> str | None:
+        """Return the network id of an IP address's network; this machine is a direct link."""
         ip = rules.parse_ip(host)
         if ip.is_loopback or any(str(ip) == each.address for each, _ in self.seen):
             return DIRECT_LINK
         # The links include VPNs and the networks of this machine's VMs, which it does not search.
-        known = (*self.seen, *((link.interface, link.fingerprint) for link in self.links()))
-        return next((fingerprint for each, fingerprint in known if ip in each.network), None)
+        known = (*self.seen, *((link.interface, link.network_id) for link in self.links()))
+        return next((network_id for each, network_id in known if ip in each.network), None)
 
 
 def find_nearby_networks(host: str = "", silent: Set[Router] = frozenset()) -> NearbyNetworks:
@@ -185,7 +185,7 @@ def find_nearby_networks(host: str = "", silent: Set[Router] = frozenset()) -> N
     except OSError:
         routers = None
     adapters = describe_adapters(outside, routers)
-    links = {link.interface: link.fingerprint for one in adapters for link in one.links}
+    links = {link.interface: link.network_id for one in adapters for link in one.links}
     seen = {each: links.get(each, DIRECT_LINK) for each in selected}
     if host in rules.ALL_INTERFACES:  # people must be able to trust every network with a router
         seen |= {

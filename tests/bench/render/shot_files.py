@@ -42,7 +42,7 @@ def animation_command(file: Path, output: Path, frames: int) -> list[str]:
     return [*start, str(file), "-o", str(output / "####"), "-e", str(frames), "-a"]
 
 
-class Pace(NamedTuple):
+class Calibration(NamedTuple):
     """The seconds of Blender alone until its first frame, and for each further one."""
 
     first_s: float
@@ -72,21 +72,21 @@ class ShotFiles:
         shutil.copytree(project, target)
         return target / f"{name}.blend"
 
-    async def pace(self, name: str, prefix: Sequence[str]) -> Pace:
-        """Return the pace of a Blender that `prefix` may pin to a core. Raises `RuntimeError`."""
+    async def calibration(self, name: str, prefix: Sequence[str]) -> Calibration:
+        """Return the calibration of a Blender that `prefix` may pin to a core. Raises `RuntimeError`."""
         record = self._folder / f"{name}.{'one-core' if prefix else 'all-cores'}.json"
         if record.exists():
-            return Pace(**json.loads(record.read_text()))
+            return Calibration(**json.loads(record.read_text()))
         for _ in range(CALIBRATION_TRIES):
-            with tempfile.TemporaryDirectory(prefix="flamenco-p2p-pace-") as place:
-                pace = await _calibrate(await self.copy(name, Path(place, name)), prefix)
-            if pace is not None:
-                record.write_text(json.dumps(pace._asdict()))
-                return pace
+            with tempfile.TemporaryDirectory(prefix="flamenco-p2p-calibration-") as place:
+                calibration = await _calibrate(await self.copy(name, Path(place, name)), prefix)
+            if calibration is not None:
+                record.write_text(json.dumps(calibration._asdict()))
+                return calibration
         raise RuntimeError(f"Blender has ended early in {CALIBRATION_TRIES} calibrations.")
 
 
-async def _calibrate(file: Path, prefix: Sequence[str]) -> Pace | None:
+async def _calibrate(file: Path, prefix: Sequence[str]) -> Calibration | None:
     """Render for some seconds after the first frame; return None if Blender ends before."""
     output, began_s = file.with_name("frames"), time.time()
     blender = await asyncio.create_subprocess_exec(
@@ -98,7 +98,7 @@ async def _calibrate(file: Path, prefix: Sequence[str]) -> Pace | None:
             while blender.returncode is None:
                 saved_s = sorted(path.stat().st_ctime for path in output.glob("*.png"))
                 if saved_s and (taken_s := saved_s[-1] - saved_s[0]) >= CALIBRATION_S:
-                    return Pace(saved_s[0] - began_s, taken_s / (len(saved_s) - 1))
+                    return Calibration(saved_s[0] - began_s, taken_s / (len(saved_s) - 1))
                 await asyncio.sleep(0.25)
         return None
     finally:

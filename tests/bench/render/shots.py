@@ -55,12 +55,14 @@ async def prepare(names: Sequence[str], files: ShotFiles, plan: Plan, console: C
     is_complete = True
     for name in names:
         try:
-            pace = await files.pace(name, plan.prefix)
+            calibration = await files.calibration(name, plan.prefix)
         except (RuntimeError, TimeoutError) as error:
             console.print(f"{name}: {_reason(error)}")
             is_complete = False
         else:
-            console.print(f"{name}: {pace.frames_in(plan.seconds)} frames of {pace.frame_s:.2f} s")
+            console.print(
+                f"{name}: {calibration.frames_in(plan.seconds)} frames of {calibration.frame_s:.2f} s"
+            )
     return is_complete
 
 
@@ -99,8 +101,10 @@ async def _measure(
     name: str, files: ShotFiles, plan: Plan, nodes: Sequence[OwnNode], place: Path, console: Console
 ) -> Ratio:
     """Print a shot's row. Raises `RuntimeError` and `TimeoutError`."""
-    pace = await files.pace(name, plan.prefix)  # also with given frames: it compiles the shaders
-    frames = plan.frames or pace.frames_in(plan.seconds)
+    calibration = await files.calibration(
+        name, plan.prefix
+    )  # also with given frames: it compiles the shaders
+    frames = plan.frames or calibration.frames_in(plan.seconds)
     file = await files.copy(name, place / "alone")
     alone = await render_alone(file, frames, plan.prefix, plan.seconds + HANGS_AFTER_S)
     limit_s = plan.give_up_ratio * alone.seconds + GRACE_S

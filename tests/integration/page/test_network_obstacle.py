@@ -22,7 +22,7 @@ def test_a_foreign_network_is_trusted_after_a_warning(
 ) -> None:
     network = NearbyNetwork("Wi-Fi", "192.0.2.0/24", "a new router")
     foreign = property(
-        lambda known: () if known.trusts(network.fingerprint) else (network,), lambda *_: None
+        lambda known: () if known.trusts(network.network_id) else (network,), lambda *_: None
     )
     monkeypatch.setattr(type(node.farm.cluster.networks), "foreign", foreign, raising=False)
     page.goto(node.url)
@@ -43,9 +43,9 @@ def test_the_first_screen_names_the_trusted_network_and_one_click_undoes_that(
     network = NearbyNetwork("Wi-Fi", "192.0.2.0/24", "the café's router")
     known = node.farm.cluster.networks
     monkeypatch.setattr(
-        known, "trusted_unasked", lambda **_: (network,) * known.trusts(network.fingerprint)
+        known, "trusted_unasked", lambda **_: (network,) * known.trusts(network.network_id)
     )
-    body = {"fingerprints": [network.fingerprint]}
+    body = {"fingerprints": [network.network_id]}
     Farm(node.url).ask("POST", "/api/p2p/v1/cluster/homes", body).says(204)
     page.goto(node.url)
     line = page.locator("network-obstacle")
@@ -53,7 +53,7 @@ def test_the_first_screen_names_the_trusted_network_and_one_click_undoes_that(
     assert not serious_violations(page)
     line.get_by_role("button", name="Stop trusting").click()
     expect(line).to_be_empty()
-    assert not known.trusts(network.fingerprint)
+    assert not known.trusts(network.network_id)
 
 
 def test_one_click_opens_the_firewall(page: Page, node, monkeypatch, tmp_path) -> None:

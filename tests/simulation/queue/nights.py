@@ -19,7 +19,7 @@ from typing import NamedTuple
 from flamenco_p2p.farm.deadlines import DeadlineState
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.jobs import Tally
-from flamenco_p2p.rules.jobs.estimates import TaskDuration, pace_of
+from flamenco_p2p.rules.jobs.estimates import TaskDuration, estimate_step
 from flamenco_p2p.rules.queue.forecast import Period, Queue, Remaining, end_with
 from flamenco_p2p.rules.queue.order import QueuedJob
 from flamenco_p2p.rules.queue.sample_search import Finding, Shot, Timing, search
@@ -132,10 +132,10 @@ class Night:
     def _search(self) -> Finding:
         left, other = [*self.waiting, *(one.frame for one in self._running())], self.other
         done = Tally(total=other.frames + len(other.took), done=len(other.took))
-        pace = pace_of(done, [TaskDuration(one, 1) for one in other.took])
+        step_time = estimate_step(done, [TaskDuration(one, 1) for one in other.took])
         entry = QueuedJob(0, JobId(b"other"), 50, other.account)
         queue = Queue(
-            [Remaining(entry, other.frames, other.frames, pace)],
+            [Remaining(entry, other.frames, other.frames, step_time)],
             [Period(0, {0: len(self.machines)})], {"anna": self.lead_s, "ben": 0},
             {}, {}, {}, frozenset(), is_fair=True,
         )  # fmt: skip

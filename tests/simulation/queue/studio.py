@@ -16,7 +16,7 @@ from random import Random
 from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.jobs import Tally
-from flamenco_p2p.rules.jobs.estimates import TaskDuration, pace_of
+from flamenco_p2p.rules.jobs.estimates import TaskDuration, estimate_step
 from flamenco_p2p.rules.queue.forecast import Period, Queue, Remaining, estimate_jobs
 from flamenco_p2p.rules.queue.order import SMALL_STEPS, JobOrder, QueuedJob
 from flamenco_p2p.rules.queue.shares import Ledger
@@ -185,11 +185,11 @@ class Studio:
         for job in self.jobs.values():
             left = job.frames - len(job.took)
             sample = [TaskDuration(one, 1) for one in job.took[:: 1 + len(job.took) // 400]]
-            pace = pace_of(Tally(total=job.frames, done=len(job.took)), sample)
+            step_time = estimate_step(Tally(total=job.frames, done=len(job.took)), sample)
             running_s = [
                 self.now_s - one.began_s
                 for one in self.machines
                 if one.open_job is job and one.takes_s
             ]
-            jobs.append(Remaining(job.entry, left, left, pace, running_s))
+            jobs.append(Remaining(job.entry, left, left, step_time, running_s))
         return estimate_jobs(Queue.of(self.order, jobs, [Period(0, {0: len(self.machines)})]))

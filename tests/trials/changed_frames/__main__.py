@@ -13,7 +13,7 @@ from pathlib import Path
 from flamenco_p2p.rules.changes.comparison import MAIN, Changes, compare
 from flamenco_p2p.rules.frames.keys import known_pictures
 from flamenco_p2p.submit.blend.dependencies import DependencyTracer
-from flamenco_p2p.submit.blend.fingerprint import fingerprint
+from flamenco_p2p.submit.blend.inventory import read_inventory
 from tests.trials.changed_frames import EDITS, in_place
 from tests.trials.holds.__main__ import BLENDERS, make_footage
 
@@ -68,13 +68,13 @@ def run(command, action, pairs):
 
 
 def read(pair, version):
-    """Return the fingerprints, and the contents of the sounds and other files that a scan finds."""
+    """Return the inventories, and the contents of the sounds and other files that a scan finds."""
     with in_place(pair, version) as path:
         (scan := DependencyTracer(path.as_posix(), "", (), ())).run([], ())
         blends = {one: one for one in scan.libraries} | {path.as_posix(): MAIN}
         others = {one: Path(one).read_bytes() for one in scan.files if one not in blends}
         sounds = {one: others.pop(one) for one in [*others] if one in scan.sounds}
-        return {key: fingerprint(Path(one)) for one, key in blends.items()}, sounds, others
+        return {key: read_inventory(Path(one)) for one, key in blends.items()}, sounds, others
 
 
 def ask(pair):

@@ -9,10 +9,10 @@ import pytest
 from flamenco_p2p.compiler.job_types import (
     UnreadableScript,
     find_scripts,
-    fingerprint,
     job_type_name,
     read_modules,
     read_script,
+    script_digest,
 )
 
 TEXT = "const JOB_TYPE = {};"
@@ -83,7 +83,7 @@ def test_a_folder_with_too_many_modules_is_refused(tmp_path: Path) -> None:
         read_modules([tmp_path])
 
 
-def test_the_fingerprint_depends_on_the_script_and_its_modules(tmp_path: Path) -> None:
+def test_the_digest_depends_on_the_script_and_its_modules(tmp_path: Path) -> None:
     script, module = tmp_path / "a.js", tmp_path / "lib.js"
     seen = set()
     for text, lib in [
@@ -94,13 +94,13 @@ def test_the_fingerprint_depends_on_the_script_and_its_modules(tmp_path: Path) -
     ]:
         script.write_text(text)
         module.write_text(lib)
-        seen.add(fingerprint([script], [tmp_path]))
+        seen.add(script_digest([script], [tmp_path]))
     assert len(seen) == 3  # a script without require does not depend on other files
 
 
 def test_a_required_setting_does_not_make_a_script_depend_on_modules(tmp_path: Path) -> None:
     script = tmp_path / "a.js"
     script.write_text('const JOB_TYPE = { settings: [{ key: "frames", required: true }] };')
-    before = fingerprint([script], [tmp_path])
+    before = script_digest([script], [tmp_path])
     (tmp_path / "lib.js").write_text("1")
-    assert fingerprint([script], [tmp_path]) == before
+    assert script_digest([script], [tmp_path]) == before

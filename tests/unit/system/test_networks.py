@@ -100,25 +100,25 @@ CABLE = Interface("eth1", "169.254.3.4", 16)
 
 def test_the_network_of_an_address_is_found() -> None:
     nearby = NearbyNetworks(((WIRE, "studio"), (CABLE, DIRECT_LINK)))
-    assert nearby.fingerprints() == {"studio", DIRECT_LINK}
-    assert nearby.fingerprint_for("192.168.7.99") == "studio"
-    assert nearby.fingerprint_for("::ffff:192.168.7.99") == "studio"
-    assert nearby.fingerprint_for("169.254.9.9") == DIRECT_LINK
-    assert nearby.fingerprint_for("127.0.0.1") == DIRECT_LINK
-    assert nearby.fingerprint_for("192.168.7.20") == DIRECT_LINK  # this machine itself
-    assert nearby.fingerprint_for("8.8.8.8") is None
-    assert nearby.fingerprint_for("fe80::1%eth0") is None
+    assert nearby.network_ids() == {"studio", DIRECT_LINK}
+    assert nearby.network_id_for("192.168.7.99") == "studio"
+    assert nearby.network_id_for("::ffff:192.168.7.99") == "studio"
+    assert nearby.network_id_for("169.254.9.9") == DIRECT_LINK
+    assert nearby.network_id_for("127.0.0.1") == DIRECT_LINK
+    assert nearby.network_id_for("192.168.7.20") == DIRECT_LINK  # this machine itself
+    assert nearby.network_id_for("8.8.8.8") is None
+    assert nearby.network_id_for("fe80::1%eth0") is None
 
 
 def test_the_network_of_a_vm_is_a_direct_link_though_it_is_not_searched() -> None:
     adapters = describe_adapters([Interface("virbr0", "192.168.122.1", 24)], {})
     nearby = NearbyNetworks(((WIRE, "studio"),), adapters=adapters)
-    assert nearby.fingerprint_for("192.168.122.9") == DIRECT_LINK
+    assert nearby.network_id_for("192.168.122.9") == DIRECT_LINK
 
 
 def test_the_networks_nearby_this_machine_are_found() -> None:
     assert any(each.loopback for each in interfaces())
-    assert find_nearby_networks("127.0.0.1").fingerprints() == {DIRECT_LINK}
+    assert find_nearby_networks("127.0.0.1").network_ids() == {DIRECT_LINK}
     assert find_nearby_networks().seen
 
 

@@ -21,14 +21,14 @@ FORMER_USE_FILE: Final = "former-networks.json"
 
 
 class OwnTrust:
-    """`fingerprints`: the networks of the node's first start, and those kept in an update.
+    """`network_ids`: the networks of the node's first start, and those kept in an update.
 
     They are None until they are settled; versions up to 0.3.0 stored none.
     """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self.fingerprints: frozenset[str] | None = None
+        self.network_ids: frozenset[str] | None = None
         self.former_use = FormerUse()
         self._saved: dict[str, object] = {}  # by the file's name
         self._saving = asyncio.Lock()
@@ -36,20 +36,20 @@ class OwnTrust:
     async def load(self, answered_at: Iterable[str]) -> None:
         """`answered_at`: the IP addresses at which members have answered so far."""
         path = self._folder / FIRST_NETWORKS_FILE
-        self.fingerprints = await asyncio.to_thread(read_json, path, frozenset[str], warns=True)
+        self.network_ids = await asyncio.to_thread(read_json, path, frozenset[str], warns=True)
         path = self._folder / FORMER_USE_FILE
         stored = await asyncio.to_thread(read_json, path, FormerUse, warns=True)
-        self._saved = {FIRST_NETWORKS_FILE: self.fingerprints, FORMER_USE_FILE: stored}
-        at_update = FormerUse(frozenset(answered_at), trusted_all=self.fingerprints is None)
+        self._saved = {FIRST_NETWORKS_FILE: self.network_ids, FORMER_USE_FILE: stored}
+        at_update = FormerUse(frozenset(answered_at), trusted_all=self.network_ids is None)
         self.former_use = at_update if stored is None else stored
 
-    def add(self, fingerprints: Iterable[str]) -> None:
-        self.fingerprints = frozenset(fingerprints).union(self.fingerprints or ())
+    def add(self, network_ids: Iterable[str]) -> None:
+        self.network_ids = frozenset(network_ids).union(self.network_ids or ())
 
-    def withdraw(self, fingerprints: Iterable[str]) -> None:
+    def withdraw(self, network_ids: Iterable[str]) -> None:
         """Forget networks, since the farm's own record of that ends if the node joins another."""
-        if self.fingerprints is not None:
-            self.fingerprints = self.fingerprints.difference(fingerprints)
+        if self.network_ids is not None:
+            self.network_ids = self.network_ids.difference(network_ids)
 
     async def save(self) -> None:
         """Write what has changed. After a crash in between, an update's adoption is repeated."""
@@ -57,7 +57,7 @@ class OwnTrust:
             is_first = self._saved.get(FORMER_USE_FILE) is None
             if is_first:  # it depends on whether the other file exists
                 await self._write(FORMER_USE_FILE, self.former_use)
-            await self._write(FIRST_NETWORKS_FILE, self.fingerprints)
+            await self._write(FIRST_NETWORKS_FILE, self.network_ids)
             await self._write(FORMER_USE_FILE, self.former_use)
 
     async def _write(self, name: str, value: object) -> None:

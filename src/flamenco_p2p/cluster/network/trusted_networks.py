@@ -64,7 +64,7 @@ class TrustedNetworks:
         self._hosting = rules.Hosting()
         self._safe_addresses = frozenset[str]()
         self._stays: dict[rules.Link, _Stay] = {}
-        self._is_trusted: dict[str, bool] = {}  # by the fingerprints of the present links
+        self._is_trusted: dict[str, bool] = {}  # by the network ids of the present links
         self._own_ends: dict[str, str] = {}  # of the routes to hosts, since the last look
         self._met: set[str] = set()  # the hosts since the last change
         self._looked_s = -math.inf
@@ -89,7 +89,7 @@ class TrustedNetworks:
         for link in nearby.links():
             if not link.interface.is_link_local_ipv6:  # at a login, DHCP may still be under way
                 self._stays[link] = _Stay(-math.inf)
-        if self._own.fingerprints is None and is_new:
+        if self._own.network_ids is None and is_new:
             self._trust_unasked(nearby.card_links())
         await self._take_in(nearby)
 
@@ -98,17 +98,17 @@ class TrustedNetworks:
         await self.look()
         self._trust_unasked(self.nearby.card_links())
         await self._take_in(self.nearby)
-        return self.nearby.fingerprints()
+        return self.nearby.network_ids()
 
     def _trust_unasked(self, links: Sequence[rules.Link]) -> None:
-        self._own.add(link.fingerprint for link in links)
+        self._own.add(link.network_id for link in links)
         for link in links:
             self._stays.setdefault(link, _Stay(self._looked_s)).is_vouched_for = True
 
     def _keep_trust_of_desktop(self, nearby: NearbyNetworks) -> None:
         """A desktop is updated where it is used. At a login, its network may come a bit later."""
-        links = [link for link in nearby.card_links() if link.fingerprint != DIRECT_LINK]
-        if self._own.fingerprints is None and links and not self._hosting.has_battery:
+        links = [link for link in nearby.card_links() if link.network_id != DIRECT_LINK]
+        if self._own.network_ids is None and links and not self._hosting.has_battery:
             self._report_kept(links)
             self._trust_unasked(links)
 
@@ -117,41 +117,41 @@ class TrustedNetworks:
         self._own.former_use = before.after_answer(link, host)
         if self._own.former_use != before:
             self._report_kept([link])
-            self._own.add([link.fingerprint])
+            self._own.add([link.network_id])
 
     def _report_kept(self, links: Iterable[rules.Link]) -> None:
         for link in links:
-            if link.fingerprint not in {DIRECT_LINK, *self._chosen(), *self._distrusted}:
+            if link.network_id not in {DIRECT_LINK, *self._chosen(), *self._distrusted}:
                 log.warning(
                     "The farm stays open on %s (%s). If that network is not yours, press "
                     "“Stop trusting” under Settings on the farm's page.",
                     link.interface.network, link.interface.name,
                 )  # fmt: skip
 
-    def follow_farm(self, fingerprints: Iterable[str]) -> None:
-        self.of_farm = frozenset(fingerprints)
+    def follow_farm(self, network_ids: Iterable[str]) -> None:
+        self.of_farm = frozenset(network_ids)
         self.update()
 
-    def distrust(self, fingerprints: Iterable[str]) -> None:
-        self._distrusted = frozenset(fingerprints)
+    def distrust(self, network_ids: Iterable[str]) -> None:
+        self._distrusted = frozenset(network_ids)
         self._own.withdraw(self._distrusted)
         self.update()
 
-    async def note_choice(self, fingerprints: Iterable[str]) -> None:
+    async def note_choice(self, network_ids: Iterable[str]) -> None:
         """Record that a person has trusted these networks through this node, here and now."""
         await self.look(FRESH_S)
-        chosen = frozenset(fingerprints)
+        chosen = frozenset(network_ids)
         for link, stay in self._stays.items():
-            stay.is_vouched_for |= link.fingerprint in chosen
+            stay.is_vouched_for |= link.network_id in chosen
         self._own.withdraw(chosen & self.of_farm)  # the person need not be asked about them again
         self.update()
 
-    def trusts(self, fingerprint: str | None) -> bool:
-        is_chosen = is_trusted_network(fingerprint, self._chosen() - self._distrusted)
-        return self._is_trusted.get(fingerprint or "", is_chosen)
+    def trusts(self, network_id: str | None) -> bool:
+        is_chosen = is_trusted_network(network_id, self._chosen() - self._distrusted)
+        return self._is_trusted.get(network_id or "", is_chosen)
 
     def _chosen(self) -> frozenset[str]:
-        return self.of_farm.union(self._own.fingerprints or ())
+        return self.of_farm.union(self._own.network_ids or ())
 
     def trusted_unasked(self, *, is_unused: bool) -> tuple[NearbyNetwork, ...]:
         """Return the present networks that this node has trusted by itself, and could close.
@@ -160,11 +160,11 @@ class TrustedNetworks:
         """
         if not (is_unused or self._hosting.has_battery):
             return ()
-        own = (self._own.fingerprints or frozenset()) - {DIRECT_LINK}
+        own = (self._own.network_ids or frozenset()) - {DIRECT_LINK}
         return tuple(
             _shown(link)
             for link in self.nearby.card_links()
-            if link.fingerprint in own and self.trusts(link.fingerprint)
+            if link.network_id in own and self.trusts(link.network_id)
             if self.may_close(link.interface) and not self._members_on(link, self._answers())
         )
 
@@ -184,7 +184,7 @@ class TrustedNetworks:
 
     def is_in_vpn(self, host: str) -> bool:
         """Return whether an IP address is in a VPN; that may also carry all public traffic."""
-        is_inside = private_network_of(host) or self.nearby.fingerprint_for(host)
+        is_inside = private_network_of(host) or self.nearby.network_id_for(host)
         return bool(is_inside) and self.own_end_towards(host) in self.nearby.tunnels
 
     def may_be_guest(self, host: str) -> bool:
@@ -239,17 +239,15 @@ class TrustedNetworks:
         stays = self._stays
         self._stays = {link: stays.get(link) or _Stay(self._looked_s) for link in nearby.links()}
         self._is_trusted, answers = {}, self._answers()
-        for link in self._stays:  # two cards in one network share their fingerprint
-            is_trusted = self._judge(link, answers) or self._is_trusted.get(link.fingerprint, False)
-            self._is_trusted[link.fingerprint] = is_trusted
+        for link in self._stays:  # two cards in one network share their network id
+            is_trusted = self._judge(link, answers) or self._is_trusted.get(link.network_id, False)
+            self._is_trusted[link.network_id] = is_trusted
         safe, foreign = set[str](), list[NearbyNetwork]()
         for adapter in nearby.adapters:
             if any(map(self._is_open, adapter.links)):
                 safe |= adapter.addresses
             elif self._hosting.may_travel and adapter.addresses.isdisjoint(nearby.tunnels):
-                foreign += (
-                    _shown(one) for one in adapter.links if not self.trusts(one.fingerprint)
-                )
+                foreign += (_shown(one) for one in adapter.links if not self.trusts(one.network_id))
         self._safe_addresses, self.foreign = frozenset(safe), tuple(dict.fromkeys(foreign))
         self._own_ends.clear()
         if (self.nearby, self._safe_addresses, self.foreign) != before:
@@ -278,14 +276,12 @@ class TrustedNetworks:
 
     def _is_open(self, link: rules.Link) -> bool:
         has_settled = self._looked_s - self._stays[link].since_s >= link.settling_s
-        return has_settled and self.trusts(link.fingerprint)
+        return has_settled and self.trusts(link.network_id)
 
 
 def _shown(link: rules.Link) -> NearbyNetwork:
     interface = link.interface
-    return NearbyNetwork(
-        interface.name, str(interface.network), link.fingerprint, link.is_ambiguous
-    )
+    return NearbyNetwork(interface.name, str(interface.network), link.network_id, link.is_ambiguous)
 
 
 def _find_hosting(config: Config) -> rules.Hosting:

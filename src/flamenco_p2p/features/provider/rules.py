@@ -82,7 +82,7 @@ def demand_of(
     if not working:
         reason += ", and no machine works on them."
     else:
-        about = "about" if all(one.job.pace is not None for one in waiting) else "at least"
+        about = "about" if all(one.job.step_time is not None for one in waiting) else "at least"
         time = rough_duration(work_s / max(1, min(working, useful)))
         reason += f"; {count_noun(working, 'machine')} would need {about} {time}."
     if math.ceil(needed) <= working:
@@ -96,10 +96,10 @@ def demand_of(
 
 def _work_s(job: Remaining) -> float:
     """Return the machine time that is left. Without a measure, only what is certain counts."""
-    if job.pace is None:
+    if job.step_time is None:
         task_s = max([UNMEASURED_TASK_S, *job.running_s])
         return task_s * job.tasks
-    total_s = job.pace.usual * job.steps
+    total_s = job.step_time.usual * job.steps
     task_s = total_s / max(1, job.tasks)
     return max(0.0, total_s - sum(min(task_s, ran_s) for ran_s in job.running_s))
 

@@ -433,20 +433,20 @@ class JobControl(ManagerPart):
         """Accept another farm; the two merge when they meet."""
         await self._proposer.propose(AcceptFarmMerge(farm=farm, name=name), request=request)
 
-    async def trust_networks(self, fingerprints: Iterable[str], request: RequestId) -> None:
+    async def trust_networks(self, network_ids: Iterable[str], request: RequestId) -> None:
         """Open the farm on these networks, and let new nodes join there by themselves."""
-        for fingerprint in fingerprints:
-            part_request = derive_request_id(request, fingerprint.encode())
+        for network_id in network_ids:
+            part_request = derive_request_id(request, network_id.encode())
             await self._proposer.propose(
-                AddTrustedNetwork(fingerprint=fingerprint), request=part_request
+                AddTrustedNetwork(fingerprint=network_id), request=part_request
             )
-            if fingerprint in self._settings.distrusted_networks():
-                reset = ChangeSettings(values={DISTRUSTED_PREFIX + fingerprint: None})
+            if network_id in self._settings.distrusted_networks():
+                reset = ChangeSettings(values={DISTRUSTED_PREFIX + network_id: None})
                 await self._proposer.propose(reset, request=derive_request_id(part_request))
 
-    async def distrust_networks(self, fingerprints: Iterable[str], request: RequestId) -> None:
+    async def distrust_networks(self, network_ids: Iterable[str], request: RequestId) -> None:
         """Close an open farm on these networks again."""
-        change = ChangeSettings(values={DISTRUSTED_PREFIX + one: "true" for one in fingerprints})
+        change = ChangeSettings(values={DISTRUSTED_PREFIX + one: "true" for one in network_ids})
         await self._proposer.propose(change, request=request)
 
 

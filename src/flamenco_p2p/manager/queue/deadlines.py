@@ -187,7 +187,9 @@ class Deadlines(ManagerPart):
         self._endless.pop(job.id, None)
         if start_s > left_s > 0 and not job.tally.active and not self._is_early(job, own):
             end_s = (
-                await asyncio.to_thread(end_with, queue, own, own.pace.usual) if own.pace else inf
+                await asyncio.to_thread(end_with, queue, own, own.step_time.usual)
+                if own.step_time
+                else inf
             )
             end_ms = _instant_ms(now_ms, end_s)
             return outlook(state=DeadlineState.LATE, end_ms=end_ms, why="Its turn comes too late.")
@@ -205,7 +207,7 @@ class Deadlines(ManagerPart):
             state = DeadlineState.LATE if estimate.likely_s > left_s else DeadlineState.ON_TIME
             found = Finding(state, estimate.likely_s)
         else:
-            least_s = (estimate.earliest_s or 0) if own.pace else 0  # else it is only a guess
+            least_s = (estimate.earliest_s or 0) if own.step_time else 0  # else it is only a guess
             found = Finding(DeadlineState.MEASURING if left_s > least_s else DeadlineState.LATE)
         if found.probes:
             await self._add_probes(job, tasks, found)

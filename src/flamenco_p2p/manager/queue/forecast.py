@@ -26,12 +26,12 @@ from flamenco_p2p.rules.frames.holds import rendered_share
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE, SLICES
 from flamenco_p2p.rules.jobs.estimates import (
     MIN_FINISHED_TASKS,
-    Pace,
+    StepEstimate,
     TaskDuration,
+    estimate_step,
     failing_estimate,
     is_reliable,
     is_slower_than,
-    pace_of,
     remaining_work,
 )
 from flamenco_p2p.rules.jobs.progress import renders_first_test
@@ -55,7 +55,7 @@ _Night = tuple[float, float]  # seconds from now
 
 class _Measure(NamedTuple):
     done: int  # the frames that were done by then
-    pace: Pace | None
+    step_time: StepEstimate | None
     at_once: float
     overrides: Overrides
     workers: frozenset[WorkerId]
@@ -70,7 +70,7 @@ class Forecast(ManagerPart):
     _scheduler: SleepScheduler
     _held_frames: HeldFrames
     _earlier_times: dict[JobId, list[TaskDuration]] = field(default_factory=dict)
-    _paces: dict[JobId, _Measure] = field(default_factory=dict)
+    _step_times: dict[JobId, _Measure] = field(default_factory=dict)
     _last: tuple[float, rules.Queue, dict[JobId, JobEstimate]] | None = None
     _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
@@ -200,13 +200,15 @@ class Forecast(ManagerPart):
         }
         await self._look_up_earlier_jobs(due, running_s)
         for job in due.values():
-            self._paces[job.id] = await self._measure(job, leases[job.id], workers[pools[job.id]])
+            self._step_times[job.id] = await self._measure(
+                job, leases[job.id], workers[pools[job.id]]
+            )
         jobs = [
             rules.Remaining(
                 self._fair_queue.entry(job)._replace(priority=job.priority),  # as after its test
                 *remaining_work(job, [one.steps_total - one.steps_done for one in leases[job.id]]),
-                pace=self._paces[job.id].pace,
-                at_once=self._paces[job.id].at_once,
+                step_time=self._step_times[job.id].step_time,
+                at_once=self._step_times[job.id].at_once,
                 running_s=running_s[job.id],
                 batches=[1 + len(one.batch) for one in leases[job.id]],
                 pool=pools[job.id],
@@ -222,21 +224,23 @@ class Forecast(ManagerPart):
     async def _look_up_earlier_jobs(
         self, due: Mapping[JobId, Job], running_s: Mapping[JobId, Sequence[float]]
     ) -> None:
-        """Keep the times of previous jobs, and the paces, for as long as they apply."""
-        paces = self._paces = {
+        """Keep the times of previous jobs, and the step times, for as long as they apply."""
+        step_times = self._step_times = {
             job: one
-            for job, one in self._paces.items()
+            for job, one in self._step_times.items()
             if job in due and one.overrides == due[job].spec.overrides
         }
-        earlier = self._earlier_times = {j: t for j, t in self._earlier_times.items() if j in paces}
+        earlier = self._earlier_times = {
+            j: t for j, t in self._earlier_times.items() if j in step_times
+        }
         new = [job for job in due.values() if job.id not in earlier and not is_reliable(job.tally)]
         for job in new[:MAX_HISTORY_LOOKUPS]:
             earlier[job.id] = await self._history.previous_job_duration(job, clock.now_ms())
-            paces.pop(job.id, None)
+            step_times.pop(job.id, None)
         for id_, times in earlier.items():
             if times and is_slower_than(times, running_s[id_]):
                 earlier[id_] = []
-                paces.pop(id_, None)
+                step_times.pop(id_, None)
 
     async def _measure(
         self, job: Job, leases: Sequence[Claim], workers: frozenset[WorkerId]
@@ -245,10 +249,10 @@ class Forecast(ManagerPart):
             return _Measure(0, None, 1.0, job.spec.overrides, workers)
         has_chunks = job.steps_total > job.tally.total
         tally = Tally(total=job.steps_total, done=job.steps_done) if has_chunks else job.tally
-        known, earlier = self._paces.get(job.id), self._earlier_times.get(job.id, ())
+        known, earlier = self._step_times.get(job.id), self._earlier_times.get(job.id, ())
         done = tally.done
         if known and known.workers == workers:
-            is_settled = known.pace is not None and known.pace.is_reliable
+            is_settled = known.step_time is not None and known.step_time.is_reliable
             if known.done <= done <= known.done * (_MEASURED_AGAIN if is_settled else 1):
                 return known
         own = await self._history.task_durations(job) if done else []
@@ -259,13 +263,13 @@ class Forecast(ManagerPart):
             tally = Tally(total=tally.total, done=measured)  # without tests and earlier overrides
         if earlier and is_slower_than(earlier, [one.step_s for one in own]):
             earlier = ()
-        pace = pace_of(tally, own, earlier, workers)
+        step_time = estimate_step(tally, own, earlier, workers)
         at_once = 1.0  # the previous job's time is machine time
-        if pace and (is_reliable(tally) or not earlier):
+        if step_time and (is_reliable(tally) or not earlier):
             at_once = await self._history.tasks_at_once(job.id, clock.now_ms())
             if job.held_frames:
-                pace = pace.times(rendered_share(job, await self.finished_holds(job)))
-        return _Measure(done, pace, at_once, job.spec.overrides, workers)
+                step_time = step_time.times(rendered_share(job, await self.finished_holds(job)))
+        return _Measure(done, step_time, at_once, job.spec.overrides, workers)
 
     async def _pools(
         self, jobs: Iterable[Job]

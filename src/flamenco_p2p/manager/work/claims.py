@@ -35,7 +35,7 @@ from flamenco_p2p.farm.kept_scenes import SceneOrder
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S
-from flamenco_p2p.rules.plan.runs import Lane, Position
+from flamenco_p2p.rules.plan.runs import BlenderId, Position
 from flamenco_p2p.wire.tasks import TaskUpdate
 
 RESERVED_S: Final = 12.0
@@ -103,8 +103,8 @@ class Claim(Struct, eq=False):
     frame_ms: int = 0  # when this node heard of that
 
     @property
-    def lane(self) -> Lane:
-        return Lane(self.worker, self.is_beside)
+    def blender(self) -> BlenderId:
+        return BlenderId(self.worker, self.is_beside)
 
     def seen_run_ms(self, now_ms: int) -> int:
         """Return the run time by which a task is judged to be slow."""

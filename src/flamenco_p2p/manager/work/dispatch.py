@@ -434,7 +434,7 @@ class Dispatch(ManagerPart):
             return first
         if (queue := self._ready_tasks.queue_of(claim.task.job)) is None:
             return first
-        taken = await queue.take_following(claim.lane, first.task.no, first.type, size - 1)
+        taken = await queue.take_following(claim.blender, first.task.no, first.type, size - 1)
         frames: list[int] = []
         try:
             keys = [claim.task, *(one.task for one in taken)]

@@ -26,7 +26,7 @@ from flamenco_p2p.manager.work.raw_passes import RawPasses
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.plan.kept_scenes import scene_order
-from flamenco_p2p.rules.plan.runs import Lane
+from flamenco_p2p.rules.plan.runs import BlenderId
 from flamenco_p2p.wire.tasks import TaskUpdate
 
 
@@ -45,10 +45,10 @@ class FramePlans(ManagerPart):
         runs, now_s = queue.frames, clock.steady_s()
         if update.times or update.costs:
             times, frames = update.times or TaskTimes(), max(1, lease.steps_total)
-            runs.add_report(lease.lane, _costs_of(update), times, frames, now_s)
+            runs.add_report(lease.blender, _costs_of(update), times, frames, now_s)
         reported = {one.task for one in update.batch}
         left = [one.position for key, one in lease.batch.items() if key.no not in reported]
-        runs.keep(lease.lane, left, now_s)
+        runs.keep(lease.blender, left, now_s)
         return bool(left)
 
     async def scene_order(self, worker: WorkerId, assignment: Assignment) -> SceneOrder | None:
@@ -61,20 +61,20 @@ class FramePlans(ManagerPart):
             is_on = self._settings.now.keep_scenes and await self._reads.level() >= KEPT_SCENES
             is_retry = claim.chosen is not None and claim.chosen.again  # keeping may be the cause
             epochs = assignment.epoch, *(one.epoch for one in assignment.batch)
-            order = scene_order(queue.job, epochs, len(queue.frames.by_lane))
+            order = scene_order(queue.job, epochs, len(queue.frames.by_blender))
             claim.scene_order = order if is_on and not is_retry else None
         return claim.scene_order
 
     async def check(self, _now_ms: int) -> None:
         """Let idle workers ask again: a run may have lost its Blender, or that may be slow."""
-        at_work = defaultdict[JobId, dict[Lane, set[int]]](dict)
+        at_work = defaultdict[JobId, dict[BlenderId, set[int]]](dict)
         for claim in self._claims:
             is_working = claim.stage is not Stage.LOST and claim.suspended_ms is None
             if is_working and not isinstance(claim, Extra):
-                tasks = at_work[claim.task.job].setdefault(claim.lane, set())
+                tasks = at_work[claim.task.job].setdefault(claim.blender, set())
                 tasks.update(one.no for one in (claim.task, *claim.batch))
         for queue in filter(None, map(self._ready_tasks.queue_of, self._live_state.jobs)):
-            if any(queue.frames.by_lane.values()):
+            if any(queue.frames.by_blender.values()):
                 self._wake_ups.wake(WORK_AVAILABLE)
             self._raw_passes.forget_useless(queue)
             can_work = partial(self._workers.can_work_on, job=queue.job)

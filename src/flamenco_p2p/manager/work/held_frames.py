@@ -51,7 +51,7 @@ class HeldFrames(ManagerPart):
             for claim in (lease, *self._claims_of(queue)):
                 for task in (claim.task, *claim.batch):
                     copies = holds.copies_for(claim.worker, task.no)
-                    queue.frames.own(claim.lane, Reason.HOLD, copies, clock.steady_s())
+                    queue.frames.own(claim.blender, Reason.HOLD, copies, clock.steady_s())
         did_copy = holds.does_copy(lease.worker)
         holds.add_result(lease.worker, lease.task.no, report)
         if did_copy and not holds.does_copy(lease.worker):  # it would render them all alone

@@ -33,7 +33,7 @@ _SPEEDS_KEPT_S: Final = 60.0
 
 @dataclass
 class _Image:
-    paces: dict[WorkerId, rules.Pace] = field(default_factory=dict)
+    range_times: dict[WorkerId, rules.RangeTimes] = field(default_factory=dict)
     ended_s: float = 0.0  # when the last range has ended
     wake_up: asyncio.TimerHandle | None = None
 
@@ -49,15 +49,15 @@ class Images(ManagerPart):
     def size_of(self, new: Range) -> int:
         if (job := self._live_state.jobs.get(new.task.job)) is None:
             return 1
-        paces = self._images.setdefault(job.id, _Image()).paces
-        others = [paces.get(one) for one in self._claims.workers_on(job.id) - {new.worker}]
+        range_times = self._images.setdefault(job.id, _Image()).range_times
+        others = [range_times.get(one) for one in self._claims.workers_on(job.id) - {new.worker}]
         begun = sum(
-            paces[one.worker].left_of(one.slices, clock.steady_s() - one.confirmed_s)
+            range_times[one.worker].left_of(one.slices, clock.steady_s() - one.confirmed_s)
             for one in self._claims.leases.values()
-            if isinstance(one, Range) and one.task.job == job.id and one.worker in paces
+            if isinstance(one, Range) and one.task.job == job.id and one.worker in range_times
         )
         waiting = self._claims.count_waiting(job)
-        return rules.range_size(paces.get(new.worker), others, waiting=waiting, begun=begun)
+        return rules.range_size(range_times.get(new.worker), others, waiting=waiting, begun=begun)
 
     def would_save_time(self, worker: WorkerId, job: Job) -> bool:
         """Return whether a job is done sooner if this worker gets a task of it now."""
@@ -65,11 +65,11 @@ class Images(ManagerPart):
             return True
         since_s = clock.steady_s() - image.ended_s
         others = [
-            pace
-            for other, pace in image.paces.items()
+            times
+            for other, times in image.range_times.items()
             if other != worker and self._goes_on(other, job.id, is_recent=since_s < PATIENCE_S)
         ]
-        wait_s = rules.patience_s(image.paces.get(worker), others, left=job.tally.ready)
+        wait_s = rules.patience_s(image.range_times.get(worker), others, left=job.tally.ready)
         if since_s >= wait_s + PATIENCE_S or not wait_s:
             return True
         if image.wake_up is not None:
@@ -90,8 +90,8 @@ class Images(ManagerPart):
                 image, now_s = self._images[key.job], clock.steady_s()
                 ranges = [one for one in self._claims.at(key) if isinstance(one, Range)]
                 if ranges and (last := ranges[-1]).slices and last.confirmed_s <= now_s:
-                    pace, took_s = image.paces.get(last.worker), now_s - last.confirmed_s
-                    image.paces[last.worker] = rules.add_range(pace, last.slices, took_s)
+                    times, took_s = image.range_times.get(last.worker), now_s - last.confirmed_s
+                    image.range_times[last.worker] = rules.add_range(times, last.slices, took_s)
                     image.ended_s, last.slices = now_s, 0
             case JobChanged(job=job) if job.status in ENDED_STATUSES:
                 self._images.pop(job.id, None)

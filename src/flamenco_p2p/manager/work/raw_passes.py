@@ -22,7 +22,7 @@ from flamenco_p2p.manager.work.task_queue import Queue
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames import raw_passes as rules
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
-from flamenco_p2p.rules.plan.runs import Lane, Position, Reason
+from flamenco_p2p.rules.plan.runs import BlenderId, Position, Reason
 from flamenco_p2p.store.reads.kept import KeptReads
 
 
@@ -78,9 +78,9 @@ class RawPasses(ManagerPart):
         for task, frame in owned:
             groups[frame.worker, Reason.RAW_PASSES if frame.name else Reason.CHECK].append(task)
         for (worker, reason), tasks in groups.items():
-            queue.frames.own(Lane(worker), reason, tasks, clock.steady_s())
+            queue.frames.own(BlenderId(worker), reason, tasks, clock.steady_s())
             if not self._workers.can_work_on(worker, queue.job):
-                queue.frames.dissolve(Lane(worker))
+                queue.frames.dissolve(BlenderId(worker))
         self.forget_useless(queue)
 
     def forget_useless(self, queue: Queue) -> None:

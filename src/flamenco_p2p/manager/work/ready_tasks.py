@@ -28,7 +28,7 @@ from flamenco_p2p.rules.frames.holds import Holds, has_same_holds
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.jobs.final_video import can_make
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable
-from flamenco_p2p.rules.plan.runs import Lane, Reason
+from flamenco_p2p.rules.plan.runs import BlenderId, Reason
 from flamenco_p2p.store.reads.farm import RejectionReason
 
 
@@ -58,10 +58,10 @@ class ReadyTasks(ManagerPart):
         """
         failed = self._workers.failed_jobs(worker.id)
         queues: Iterable[Queue] = self.queues_for(worker)
-        lane = Lane(worker.id, is_beside=job is not None)
+        blender = BlenderId(worker.id, is_beside=job is not None)
         last = self._queues.get(self._last_jobs.get(worker.id, JobId(b"")))
         # Another job would close the Blender with the picture.
-        if last and await last.can_copy(lane):
+        if last and await last.can_copy(blender):
             queues = sorted(queues, key=lambda one: one is not last)
         if failed:
             queues = sorted(queues, key=lambda one: one.job.id in failed)
@@ -78,9 +78,9 @@ class ReadyTasks(ManagerPart):
             ]
             await self._raw_passes.find_owners(queue)
             is_doubted = any(queue.doubted.values())
-            chosen = await self._repeated(queue, lane, types) if is_doubted else None
-            chosen = chosen or await queue.take(lane, types)
-            chosen = chosen or await self._repeated(queue, lane, types)
+            chosen = await self._repeated(queue, blender, types) if is_doubted else None
+            chosen = chosen or await queue.take(blender, types)
+            chosen = chosen or await self._repeated(queue, blender, types)
             if chosen is None or await self._leaves_to_others(worker, queue, chosen):
                 continue
             self._fair_queue.choose(worker.id, chosen.task, queue.job)
@@ -89,7 +89,7 @@ class ReadyTasks(ManagerPart):
                 return None
             purpose = Range if is_image else Claim
             claim = purpose(worker.id, chosen.task, clock.fresh_attempt_id(), chosen=chosen)
-            claim.is_beside, self._last_jobs[worker.id] = lane.is_beside, chosen.job
+            claim.is_beside, self._last_jobs[worker.id] = blender.is_beside, chosen.job
             self._claims.add(claim)
             return claim
         return None
@@ -120,12 +120,16 @@ class ReadyTasks(ManagerPart):
         """Return the ready tasks of a job; None if it gets no workers."""
         return self._queues.get(job)
 
-    async def _repeated(self, queue: Queue, lane: Lane, types: Collection[str]) -> Candidate | None:
+    async def _repeated(
+        self, queue: Queue, blender: BlenderId, types: Collection[str]
+    ) -> Candidate | None:
         """Take out a task that this worker has failed and may try again."""
-        for one in queue.exclusions.failed_by(lane.worker, types):
+        for one in queue.exclusions.failed_by(blender.worker, types):
             found = await self._reads.task(one.task)
-            may_repeat = found is not None and await self._workers.may_repeat(lane.worker, *found)
-            if may_repeat and (taken := queue.take_failed(lane, one)):
+            may_repeat = found is not None and await self._workers.may_repeat(
+                blender.worker, *found
+            )
+            if may_repeat and (taken := queue.take_failed(blender, one)):
                 return taken
         return None
 

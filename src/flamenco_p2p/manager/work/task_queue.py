@@ -19,7 +19,7 @@ from flamenco_p2p.rules.frames.raw_passes import PassOwners
 from flamenco_p2p.rules.jobs.approval import PendingPause
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.rules.plan.choice import Wishes, choose, choose_following
-from flamenco_p2p.rules.plan.runs import Choice, Lane, Position, Runs
+from flamenco_p2p.rules.plan.runs import BlenderId, Choice, Position, Runs
 from flamenco_p2p.rules.queue.waiting import FrameGate
 from flamenco_p2p.store.reads.farm import FarmReads
 
@@ -49,23 +49,23 @@ class Queue:
 
     # --- choosing
 
-    async def take(self, lane: Lane, types: Sequence[str]) -> Candidate | None:
+    async def take(self, blender: BlenderId, types: Sequence[str]) -> Candidate | None:
         """Take out the task that a Blender should have next."""
         await self.pending_pause()
-        types = [one for one in types if self.exclusions.allows(lane.worker, one)]
+        types = [one for one in types if self.exclusions.allows(blender.worker, one)]
         for task_type in types:
             await self._load_ahead(task_type)
         while True:
-            choices = {one: self._choose(lane, one) for one in types}
+            choices = {one: self._choose(blender, one) for one in types}
             empty = [one for one in types if not (choices[one] or self._has_loaded_all(one))]
             if not empty:
                 break
             await self._window(empty[0]).refill(self._reads, self.job.id, empty[0])
         firsts = [(choice.task, one, choice) for one, choice in choices.items() if choice]
-        return self._give(lane, *min(firsts)[1:]) if firsts else None
+        return self._give(blender, *min(firsts)[1:]) if firsts else None
 
     async def take_following(
-        self, lane: Lane, after: int, task_type: str, most: int
+        self, blender: BlenderId, after: int, task_type: str, most: int
     ) -> list[Candidate]:
         """Take out the tasks that follow one, unless the job is doubted or not approved yet."""
         await self.pending_pause()
@@ -73,27 +73,27 @@ class Queue:
             return []
         await self._load_ahead(task_type)
         runs, taken = self.runs[task_type], list[Candidate]()
-        runs.meet(lane, clock.steady_s(), self.exclusions.barred_for(lane.worker))
-        while len(taken) < most and (choice := choose_following(runs, lane, after)):
+        runs.meet(blender, clock.steady_s(), self.exclusions.barred_for(blender.worker))
+        while len(taken) < most and (choice := choose_following(runs, blender, after)):
             if self._may_start(task_type, choice):
-                taken.append(self._give(lane, task_type, choice))
+                taken.append(self._give(blender, task_type, choice))
                 after = taken[-1].position[1]
         return taken
 
-    def take_failed(self, lane: Lane, task: Candidate) -> Candidate | None:
+    def take_failed(self, blender: BlenderId, task: Candidate) -> Candidate | None:
         """Take out a task that the Blender's worker has failed before, if it waits."""
         runs = self.runs[task.type]
-        runs.meet(lane, clock.steady_s(), self.exclusions.barred_for(lane.worker))
+        runs.meet(blender, clock.steady_s(), self.exclusions.barred_for(blender.worker))
         if task.position not in runs.pool or self._claims.is_taken(task.task):
             return None
         choice = Choice(task.position, runs.pool, is_asked_for=True)
-        return self._give(lane, task.type, choice)._replace(again=True)
+        return self._give(blender, task.type, choice)._replace(again=True)
 
-    def _choose(self, lane: Lane, task_type: str) -> Choice | None:
+    def _choose(self, blender: BlenderId, task_type: str) -> Choice | None:
         runs, now_s = self.runs[task_type], clock.steady_s()
         wishes = Wishes(self._tests, self.doubted.get(task_type))
-        runs.meet(lane, now_s, self.exclusions.barred_for(lane.worker))
-        while choice := choose(runs, lane, wishes, now_s):
+        runs.meet(blender, now_s, self.exclusions.barred_for(blender.worker))
+        while choice := choose(runs, blender, wishes, now_s):
             if self._may_start(task_type, choice):
                 break
         return choice
@@ -108,17 +108,17 @@ class Queue:
         choice.source.cut(choice.task)
         return False
 
-    def _give(self, lane: Lane, task_type: str, choice: Choice) -> Candidate:
-        is_reused = choice.source is self.runs[task_type].by_lane[lane].reused
-        hold = () if is_reused else self.holds.copies_for(lane.worker, choice.task[1])
-        task = self.runs[task_type].give(lane, choice, clock.steady_s(), hold)
+    def _give(self, blender: BlenderId, task_type: str, choice: Choice) -> Candidate:
+        is_reused = choice.source is self.runs[task_type].by_blender[blender].reused
+        hold = () if is_reused else self.holds.copies_for(blender.worker, choice.task[1])
+        task = self.runs[task_type].give(blender, choice, clock.steady_s(), hold)
         return Candidate(self.job.id, task_type, task)
 
-    async def can_copy(self, lane: Lane) -> bool:
+    async def can_copy(self, blender: BlenderId) -> bool:
         if not self.holds.known:
             return False
         await self._load_ahead(BLENDER_TASK_TYPE)
-        run = self.frames.by_lane.get(lane)
+        run = self.frames.by_blender.get(blender)
         return bool(run is not None and run.reused and run.reused.ordered[0][1] in self.holds)
 
     # --- loading

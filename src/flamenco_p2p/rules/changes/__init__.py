@@ -1,1 +1,1 @@
-"""Prove from their fingerprints which frames two versions of a .blend have in common."""
+"""Prove from their inventories which frames two versions of a .blend have in common."""

@@ -12,13 +12,13 @@ from typing import Final, NamedTuple
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices import changes as codes
 from flamenco_p2p.farm.text import join_names
-from flamenco_p2p.rules.changes import fingerprints as prints
+from flamenco_p2p.rules.changes import inventories
 from flamenco_p2p.rules.changes.curves import ALWAYS, Span, constant, differing_spans
-from flamenco_p2p.rules.changes.fingerprints import Block, Curve, Fingerprint
+from flamenco_p2p.rules.changes.inventories import Block, Curve, Inventory
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 
 MAIN: Final = ""  # the key of the .blend itself; those of libraries are the same in both versions
-Version = Mapping[str, Fingerprint]
+Version = Mapping[str, Inventory]
 _Place = tuple[str, str]  # the keys of a file, and of a block in it
 _DATA: Final = ("AR", "CA", "CU", "CV", "GP", "KE", "LA", "LT", "MB", "ME", "PT", "SK", "VO")
 _ENGINES: Final = ("cycles", "eevee", "workbench")
@@ -114,12 +114,12 @@ def _incomparable(old: Version, new: Version, differing: Iterable[str]) -> Notic
         blenders = {one[key].blender for one in (old, new) if key in one} - {0}
         if len(blenders) > 1:
             return Notice(codes.OTHER_BLENDER)
-        if any(one < prints.FIRST_BLENDER for one in blenders):
+        if any(one < inventories.FIRST_BLENDER for one in blenders):
             return Notice(codes.OLD_BLENDER)
     return None
 
 
-def _moved(one: Block, other: Block, old: Fingerprint, new: Fingerprint) -> list[Span]:
+def _moved(one: Block, other: Block, old: Inventory, new: Inventory) -> list[Span]:
     """Return the times at which the animated values of a block may differ."""
     before = {k: v for index in one.actions for k, v in old.actions[index].items()}
     after = {k: v for index in other.actions for k, v in new.actions[index].items()}
@@ -175,7 +175,7 @@ class _Shot:
         }
         self.reach = max((one.reach for one in scenes.values()), default=0.0)
         for name, value in overrides.items():
-            if prints.REACHING.search(name) and value is not False:
+            if inventories.REACHING.search(name) and value is not False:
                 shutter = value if isinstance(value, (int, float)) else math.inf
                 self.reach = max(self.reach, 1, shutter, *(s.shutter for s in scenes.values()))
         # Drivers read other scenes as these were saved.
@@ -221,7 +221,7 @@ class _Shot:
 
     def limits(self) -> Iterator[Notice]:
         for file in self.version.values():
-            if file.format != prints.FORMAT or not self._own:
+            if file.format != inventories.FORMAT or not self._own:
                 yield Notice(codes.UNREADABLE)
             if file.limit:
                 yield file.limit
@@ -234,7 +234,7 @@ class _Shot:
             is_foreign = name.endswith("engine") and not any(
                 e in str(value).lower() for e in _ENGINES
             )
-            if is_foreign or prints.RELIED_ON.search(prints.without_names(name)):
+            if is_foreign or inventories.RELIED_ON.search(inventories.without_names(name)):
                 yield Notice(codes.READS_ALL, {"what": f"the override {name}"})
 
     def is_edited(self, place: _Place, old: Block, new: Block) -> bool:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import Final
 
-from flamenco_p2p.rules.changes.fingerprints import KEY, Curve
+from flamenco_p2p.rules.changes.inventories import KEY, Curve
 
 Span = tuple[float, float]  # without its ends
 ALWAYS: Final[Span] = (-math.inf, math.inf)

@@ -71,9 +71,9 @@ def relation_between(
     return FarmRelation.MAY_JOIN if requested_by_person or invited else FarmRelation.FOREIGN
 
 
-def is_trusted_network(fingerprint: str | None, trusted_networks: frozenset[str]) -> bool:
+def is_trusted_network(network_id: str | None, trusted_networks: frozenset[str]) -> bool:
     """Return whether the farm accepts new nodes on a network; None: an unknown one."""
-    return fingerprint == DIRECT_LINK or fingerprint in trusted_networks
+    return network_id == DIRECT_LINK or network_id in trusted_networks
 
 
 class MachineTraits(Struct, frozen=True, kw_only=True):

@@ -1,6 +1,6 @@
 """Recognise the networks of a machine, and decide on which of them an open farm is open.
 
-A fingerprint tells networks with the same addresses apart: it consists of the router's hardware
+A network id tells networks with the same addresses apart: it consists of the router's hardware
 address and the network's prefix. That of a VPN has this machine's own address in it. A private
 cable without a router is a direct link, and always trusted. Any other network is *ambiguous*: a
 café may look the same, so it is trusted only while something confirms it.
@@ -31,15 +31,15 @@ class Link(Struct, frozen=True):
     """A network to which an interface leads. `is_identified`: its router has answered."""
 
     interface: Interface
-    fingerprint: str
+    network_id: str
     has_router: bool = False
     is_identified: bool = False
 
     @property
     def is_ambiguous(self) -> bool:
-        """Whether countless other networks have this fingerprint; IPv6 prefixes are unique."""
+        """Whether countless other networks have this network id; IPv6 prefixes are unique."""
         interface = self.interface
-        if self.is_identified or self.fingerprint == DIRECT_LINK or interface.is_tunnel:
+        if self.is_identified or self.network_id == DIRECT_LINK or interface.is_tunnel:
             return False
         return not interface.is_ipv6 or interface.is_link_local_ipv6
 
@@ -86,7 +86,7 @@ def describe_adapters(
 
 def _most_telling(links: Sequence[Link]) -> tuple[Link, ...]:
     """Prefer links with a router, and then IPv4, as providers change the prefixes of IPv6."""
-    indirect = [link for link in links if link.fingerprint != DIRECT_LINK]
+    indirect = [link for link in links if link.network_id != DIRECT_LINK]
     best = [link for link in links if link.has_router] or indirect or links
     return tuple([link for link in best if not link.interface.is_ipv6] or best)
 
@@ -102,8 +102,8 @@ def _link_of(interface: Interface, routers: HardwareAddresses | None) -> Link:
         found = [one for one in known if parse_ip(one.address) in network]
     if routers and found:
         hardware = routers[found[0]]
-        fingerprint = f"{hardware or found[0].address} {network}"
-        return Link(interface, fingerprint, has_router=True, is_identified=bool(hardware))
+        network_id = f"{hardware or found[0].address} {network}"
+        return Link(interface, network_id, has_router=True, is_identified=bool(hardware))
     is_private = ip.is_private and ip not in _PUBLIC_IPV6
     if routers is not None and is_private and interface.medium is Medium.CABLE:
         return Link(interface, DIRECT_LINK)
@@ -113,15 +113,15 @@ def _link_of(interface: Interface, routers: HardwareAddresses | None) -> Link:
 def is_trusted(link: Link, chosen: Set[str], withdrawn: Set[str], *, is_confirmed: bool) -> bool:
     """Return whether strangers may use an open farm on a link.
 
-    `chosen`, `withdrawn`: the fingerprints that have got trust, and those that have lost it.
+    `chosen`, `withdrawn`: the network ids that have got trust, and those that have lost it.
     `is_confirmed`: a member answers on the link, or a person has trusted it during this stay.
     """
     trusted = frozenset(chosen - withdrawn)
     if not link.is_ambiguous:
-        return is_trusted_network(link.fingerprint, trusted)
+        return is_trusted_network(link.network_id, trusted)
     # The system may have shown the router's hardware address when the network was chosen.
     is_known = any(one.endswith(f" {link.interface.network}") for one in trusted)
-    return is_known and is_confirmed and link.fingerprint not in withdrawn
+    return is_known and is_confirmed and link.network_id not in withdrawn
 
 
 class FormerUse(Struct, frozen=True):

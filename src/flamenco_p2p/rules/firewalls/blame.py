@@ -22,13 +22,13 @@ def farm_adapters(
 ) -> tuple[str, ...]:
     """Return the names of the adapters at which the farm's other machines would arrive.
 
-    `seen` has the node's networks with their fingerprints, and `hosts` the known addresses of those
+    `seen` has the node's networks with their network_ids, and `hosts` the known addresses of those
     machines. A machine whose networks are all `foreign` adapters is away, and expects no calls.
     """
     outside = [one for one, _ in seen if not one.loopback]
     cards = [one for one in outside if one not in tunnels] or outside
     with_members = [one for one in cards if _leads_to(one, hosts)]
-    with_router = [one for one, fingerprint in seen if one in cards and fingerprint != DIRECT_LINK]
+    with_router = [one for one, network_id in seen if one in cards and network_id != DIRECT_LINK]
     used = [one for one in with_members or with_router or cards if one.name not in foreign]
     if used:
         used += [one for one in tunnels if _leads_to(one, hosts)]

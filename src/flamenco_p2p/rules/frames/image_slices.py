@@ -46,7 +46,7 @@ class ImagePart(msgspec.Struct, frozen=True):
     is_whole: bool = False
 
 
-class Pace(NamedTuple):
+class RangeTimes(NamedTuple):
     """What a machine has managed of a job.
 
     `first_s`: its first range, for which it opened the scene. `slices`, `seconds`: the later ones;
@@ -68,17 +68,17 @@ class Pace(NamedTuple):
         return max(0.0, slices - after_s * self.slices_per_s)
 
 
-def add_range(pace: Pace | None, slices: int, seconds: float) -> Pace:
-    if pace is None:
-        return Pace(seconds, slices, seconds, slices)
-    before = pace if pace.ranges > 1 else pace._replace(slices=0, seconds=0.0)
-    return Pace(
-        pace.first_s, before.slices + slices, before.seconds + seconds, slices, pace.ranges + 1
+def add_range(times: RangeTimes | None, slices: int, seconds: float) -> RangeTimes:
+    if times is None:
+        return RangeTimes(seconds, slices, seconds, slices)
+    before = times if times.ranges > 1 else times._replace(slices=0, seconds=0.0)
+    return RangeTimes(
+        times.first_s, before.slices + slices, before.seconds + seconds, slices, times.ranges + 1
     )
 
 
 def range_size(
-    own: Pace | None, others: Collection[Pace | None], *, waiting: int, begun: float
+    own: RangeTimes | None, others: Collection[RangeTimes | None], *, waiting: int, begun: float
 ) -> int:
     """Return how many of the waiting slices a machine gets: about half of its share.
 
@@ -94,7 +94,7 @@ def range_size(
     return max(1, round(min(size, waiting, longest, max(_GROWTH * own.last, speed * SHORTEST_S))))
 
 
-def patience_s(own: Pace | None, others: Collection[Pace], *, left: int) -> float:
+def patience_s(own: RangeTimes | None, others: Collection[RangeTimes], *, left: int) -> float:
     """Return how long a machine should leave a job to the others; 0: it would save time.
 
     It does not if they finish all that is `left` before it has rendered one slice. They need
@@ -115,14 +115,14 @@ def count_faster(
     return sum(speeds.get(one, 1.0) > _CLEARLY_FASTER * speeds.get(own, 1.0) for one in others)
 
 
-def _speeds(paces: Sequence[Pace]) -> list[float]:
+def _speeds(range_times: Sequence[RangeTimes]) -> list[float]:
     """Return the slices per second. A first range is mostly loading, so it is only compared."""
-    known = next((one for one in paces if one.ranges > 1), None)
+    known = next((one for one in range_times if one.ranges > 1), None)
     return [
         one.slices_per_s
         if known is None or one.ranges > 1
         else max(one.slices_per_s, known.slices_per_s * known.first_s / max(one.first_s, 0.001))
-        for one in paces
+        for one in range_times
     ]
 
 

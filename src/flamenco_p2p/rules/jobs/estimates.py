@@ -79,7 +79,7 @@ class TaskDuration(Struct, frozen=True):
         return self.seconds / max(1, self.steps)
 
 
-class Pace(NamedTuple):
+class StepEstimate(NamedTuple):
     """Seconds per step. `is_reliable`: the usual time may be shown."""
 
     quick: float
@@ -87,8 +87,10 @@ class Pace(NamedTuple):
     slow: float
     is_reliable: bool = True
 
-    def times(self, factor: float) -> Pace:
-        return Pace(self.quick * factor, self.usual * factor, self.slow * factor, self.is_reliable)
+    def times(self, factor: float) -> StepEstimate:
+        return StepEstimate(
+            self.quick * factor, self.usual * factor, self.slow * factor, self.is_reliable
+        )
 
 
 def is_reliable(tally: Tally) -> bool:
@@ -97,27 +99,27 @@ def is_reliable(tally: Tally) -> bool:
     return done >= min(MIN_FINISHED_TASKS, max(1, total - 1)) and done * _MIN_SHARE >= total
 
 
-def pace_of(
+def estimate_step(
     tally: Tally, own: Sequence[TaskDuration], earlier: Sequence[TaskDuration] = (),
     workers: Collection[WorkerId] = (),
-) -> Pace | None:  # fmt: skip
-    """Return a job's pace from its finished tasks, or from the previous job of its file.
+) -> StepEstimate | None:  # fmt: skip
+    """Return a job's time per step from its finished tasks, or from the previous job of its file.
 
     `workers`: those that render the rest.
     """
     if own and is_reliable(tally):
-        return _pace_on(workers, own)
+        return _estimate_on(workers, own)
     if not own and not earlier:
         return None
-    if own and earlier and _pace(own).usual * _UNCERTAINTY < _pace(earlier).usual:
+    if own and earlier and _estimate(own).usual * _UNCERTAINTY < _estimate(earlier).usual:
         earlier = ()  # its file has changed; slower first frames may only include Blender's start
-    quick, usual, slow, _ = _pace(earlier) if earlier else _pace_on(workers, own)
-    return Pace(quick / _UNCERTAINTY, usual, slow * _UNCERTAINTY, is_reliable=bool(earlier))
+    quick, usual, slow, _ = _estimate(earlier) if earlier else _estimate_on(workers, own)
+    return StepEstimate(quick / _UNCERTAINTY, usual, slow * _UNCERTAINTY, is_reliable=bool(earlier))
 
 
 def is_slower_than(earlier: Sequence[TaskDuration], steps_s: Sequence[float]) -> bool:
     """Return whether a job's first steps show that the previous job of its file was lighter."""
-    return bool(steps_s) and median(steps_s) > _UNCERTAINTY * _pace(earlier).usual + _STARTING_S
+    return bool(steps_s) and median(steps_s) > _UNCERTAINTY * _estimate(earlier).usual + _STARTING_S
 
 
 def failing_estimate(failed_in_a_row: int) -> JobEstimate | None:
@@ -126,32 +128,32 @@ def failing_estimate(failed_in_a_row: int) -> JobEstimate | None:
     return JobEstimate(why=f"Its last {failed_in_a_row} attempts have failed.", is_failing=True)
 
 
-def _pace_on(workers: Collection[WorkerId], sample: Sequence[TaskDuration]) -> Pace:
-    """Return the pace at which as many equal machines would get as far as these."""
-    pace, by_worker = _pace(sample), defaultdict[bytes, list[TaskDuration]](list)
+def _estimate_on(workers: Collection[WorkerId], sample: Sequence[TaskDuration]) -> StepEstimate:
+    """Return the time per step at which as many equal machines would get as far as these."""
+    step_time, by_worker = _estimate(sample), defaultdict[bytes, list[TaskDuration]](list)
     for one in sample:
         by_worker[one.worker].append(one)
     usual = [
         # A machine's first frame includes the start of Blender.
-        _pace(own).usual if own[MIN_FINISHED_TASKS:] else median_low(one.step_s for one in own)
+        _estimate(own).usual if own[MIN_FINISHED_TASKS:] else median_low(one.step_s for one in own)
         for own in (by_worker.get(worker) for worker in workers)
         if own
     ]
-    if not (usual and pace.usual and all(usual)):
-        return pace
-    return pace.times(
-        harmonic_mean(usual + [pace.usual] * (len(workers) - len(usual))) / pace.usual
+    if not (usual and step_time.usual and all(usual)):
+        return step_time
+    return step_time.times(
+        harmonic_mean(usual + [step_time.usual] * (len(workers) - len(usual))) / step_time.usual
     )
 
 
-def _pace(sample: Sequence[TaskDuration]) -> Pace:
-    paces = sorted(duration.step_s for duration in sample)
-    quarter = len(paces) // 4
-    usual = fmean(paces[quarter : len(paces) - quarter])
-    certainty = max(1.0, sqrt(len(paces)) / 2)
-    below = max(usual - paces[quarter], _LEAST_SPREAD * usual) / certainty
-    above = max(paces[-1 - quarter] - usual, _LEAST_SPREAD * usual) / certainty
-    return Pace(max(0.0, usual - below), usual, usual + above)
+def _estimate(sample: Sequence[TaskDuration]) -> StepEstimate:
+    step_times = sorted(duration.step_s for duration in sample)
+    quarter = len(step_times) // 4
+    usual = fmean(step_times[quarter : len(step_times) - quarter])
+    certainty = max(1.0, sqrt(len(step_times)) / 2)
+    below = max(usual - step_times[quarter], _LEAST_SPREAD * usual) / certainty
+    above = max(step_times[-1 - quarter] - usual, _LEAST_SPREAD * usual) / certainty
+    return StepEstimate(max(0.0, usual - below), usual, usual + above)
 
 
 def remaining_work(job: Job, running: Sequence[int]) -> tuple[int, int]:

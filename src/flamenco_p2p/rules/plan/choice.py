@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
-from flamenco_p2p.rules.plan.runs import Choice, Lane, Position, Run, Runs, Tasks
+from flamenco_p2p.rules.plan.runs import BlenderId, Choice, Position, Run, Runs, Tasks
 from flamenco_p2p.rules.plan.takeover import far_end_for
 
 
@@ -20,21 +20,21 @@ class Wishes(NamedTuple):
     doubted: Collection[int] | None = None
 
 
-def choose(runs: Runs, lane: Lane, wishes: Wishes, now_s: float) -> Choice | None:
+def choose(runs: Runs, blender: BlenderId, wishes: Wishes, now_s: float) -> Choice | None:
     """Return the first of these that there is. None: the others end before it could help."""
-    own = runs.by_lane[lane]
+    own = runs.by_blender[blender]
     return (
         _test_frame(runs, own, wishes.tests)
         or _first_of(own.reused, own.reused, own)  # its pictures and raw passes
         or _proof_of_doubt(runs.pool, own, wishes.doubted)
         or _next_to_render(runs, own, own.last)
-        or far_end_for(runs, lane, now_s)
+        or far_end_for(runs, blender, now_s)
     )
 
 
-def choose_following(runs: Runs, lane: Lane, after: int) -> Choice | None:
+def choose_following(runs: Runs, blender: BlenderId, after: int) -> Choice | None:
     """Return the task that a Blender gets next anyway, if it can join a batch after another one."""
-    own = runs.by_lane[lane]
+    own = runs.by_blender[blender]
     choice = _first_of(own.reused, own.reused, own) or _next_to_render(runs, own, after)
     if choice is None or choice.task[1] <= after:
         return None

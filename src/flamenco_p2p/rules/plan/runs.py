@@ -23,7 +23,7 @@ _FEW: Final = 50  # tasks, which are quicker to remove one by one
 Position = tuple[int, int]  # of a task in the queue: (-priority, number)
 
 
-class Lane(NamedTuple):
+class BlenderId(NamedTuple):
     """A worker's first Blender, or those that render beside it."""
 
     worker: WorkerId
@@ -148,7 +148,7 @@ class Choice(NamedTuple):
 
 
 class _Owner(NamedTuple):
-    lane: Lane
+    blender: BlenderId
     reason: Reason
     task: Position
 
@@ -158,7 +158,7 @@ class Runs:
 
     def __init__(self) -> None:
         self.pool = Tasks()
-        self.by_lane: dict[Lane, Run] = {}
+        self.by_blender: dict[BlenderId, Run] = {}
         self.are_turns_costly = False
         self._newest_pace = UNKNOWN_PACE
         self._owners: dict[int, _Owner] = {}  # also of tasks that are not waiting now
@@ -166,7 +166,7 @@ class Runs:
 
     def __len__(self) -> int:
         return len(self.pool) + sum(
-            len(part) for run in self.by_lane.values() for part in run.parts
+            len(part) for run in self.by_blender.values() for part in run.parts
         )
 
     def pace_of(self, run: Run) -> Pace | None:
@@ -189,9 +189,11 @@ class Runs:
         for task in tasks:
             self.end_attempt(task[1])
             owner = self._owners.get(task[1])
-            is_awaited = owner is not None and self.by_lane[owner.lane].is_present
+            is_awaited = owner is not None and self.by_blender[owner.blender].is_present
             place = (
-                self.by_lane[owner.lane].part_for(owner.reason) if owner and is_awaited else None
+                self.by_blender[owner.blender].part_for(owner.reason)
+                if owner and is_awaited
+                else None
             )
             places.setdefault(self.pool if place is None else place, []).append(task)
         for place, some in places.items():
@@ -199,23 +201,23 @@ class Runs:
 
     def clear(self) -> None:
         """Forget which tasks wait, but not their owners."""
-        for part in (self.pool, *(part for run in self.by_lane.values() for part in run.parts)):
+        for part in (self.pool, *(part for run in self.by_blender.values() for part in run.parts)):
             part.ordered.clear()
 
     def give(
-        self, lane: Lane, choice: Choice, now_s: float, hold: Sequence[Position] = ()
+        self, blender: BlenderId, choice: Choice, now_s: float, hold: Sequence[Position] = ()
     ) -> Position:
         """Take out a chosen task, and return it, or the first one of its `hold`.
 
         The frames of a batch must ascend, so a Blender enters a hold at its beginning.
         """
-        run, task = self.by_lane[lane], choice.task
+        run, task = self.by_blender[blender], choice.task
         is_rendered = choice.source is not run.reused
         if is_rendered and choice.source is not run.checks:
             run.row.add(taken := choice.source.cut(task, choice.length))
             for one in taken:
                 self._owners.pop(one[1], None)
-            held = self.own(lane, Reason.HOLD, hold, now_s)
+            held = self.own(blender, Reason.HOLD, hold, now_s)
             task = task if choice.is_asked_for else min((task, *held), key=itemgetter(1))
         for part in run.parts:
             part.take_out([task])
@@ -244,41 +246,41 @@ class Runs:
     # --- owners
 
     def own(
-        self, lane: Lane, reason: Reason, tasks: Collection[Position], now_s: float
+        self, blender: BlenderId, reason: Reason, tasks: Collection[Position], now_s: float
     ) -> list[Position]:
         """Give a Blender tasks that have no owner yet; return those that were waiting."""
-        run = self._run_of(lane, now_s)
+        run = self._run_of(blender, now_s)
         free = [task for task in tasks if task[1] not in self._owners]
-        self._owners |= {task[1]: _Owner(lane, reason, task) for task in free}
+        self._owners |= {task[1]: _Owner(blender, reason, task) for task in free}
         self.add(waiting := self.pool.take_out(free) + run.row.take_out(free))
         return waiting
 
-    def keep(self, lane: Lane, tasks: Collection[Position], now_s: float) -> None:
+    def keep(self, blender: BlenderId, tasks: Collection[Position], now_s: float) -> None:
         """Leave a Blender what its batch has not reached, unless others can go back for it."""
-        if self.is_going_back_costly(self._run_of(lane, now_s)):
-            self.own(lane, Reason.ROW, tasks, now_s)
+        if self.is_going_back_costly(self._run_of(blender, now_s)):
+            self.own(blender, Reason.ROW, tasks, now_s)
 
     def disown(self, no: int) -> None:
         self._owners.pop(no, None)
 
     def forget(self, *reasons: Reason, worker: WorkerId | None = None) -> None:
         """Return the tasks to the pool that are owned for some reasons, by one worker or by any."""
-        for lane, run in self.by_lane.items():
-            if worker in (None, lane.worker):
-                tasks = self._owned_by(lane, reasons)
+        for blender, run in self.by_blender.items():
+            if worker in (None, blender.worker):
+                tasks = self._owned_by(blender, reasons)
                 for task in tasks:
                     self.disown(task[1])
                 self.pool.add([one for part in run.parts for one in part.take_out(tasks)])
 
-    def _owned_by(self, lane: Lane, reasons: Collection[Reason]) -> list[Position]:
+    def _owned_by(self, blender: BlenderId, reasons: Collection[Reason]) -> list[Position]:
         owners = self._owners.values()
-        return [one.task for one in owners if one.lane == lane and one.reason in reasons]
+        return [one.task for one in owners if one.blender == blender and one.reason in reasons]
 
     # --- Blenders come and go
 
-    def meet(self, lane: Lane, now_s: float, barred: Collection[int]) -> None:
+    def meet(self, blender: BlenderId, now_s: float, barred: Collection[int]) -> None:
         """Bring the runs up to date for a Blender that asks."""
-        run = self._run_of(lane, now_s)
+        run = self._run_of(blender, now_s)
         run.barred = barred
         if barred:
             self.pool.add(run.row.take_out([task for task in run.row if task[1] in barred]))
@@ -286,10 +288,10 @@ class Runs:
             run.seen_s = now_s
         if not run.is_present:
             run.is_present = True
-            owned = self._owned_by(lane, {*Reason})
+            owned = self._owned_by(blender, {*Reason})
             self.add(self.pool.take_out([task for task in owned if task[1] not in barred]))
         if self.are_turns_costly:
-            for other in self.by_lane.values():
+            for other in self.by_blender.values():
                 self._continue_row(other)
 
     def _continue_row(self, run: Run) -> None:
@@ -299,43 +301,46 @@ class Runs:
             if count := self.pool.count_in_row(following):
                 run.row.add(self.pool.cut(following, count))
 
-    def _run_of(self, lane: Lane, now_s: float) -> Run:
-        if lane not in self.by_lane:
-            self.by_lane[lane] = Run(now_s)
-        return self.by_lane[lane]
+    def _run_of(self, blender: BlenderId, now_s: float) -> Run:
+        if blender not in self.by_blender:
+            self.by_blender[blender] = Run(now_s)
+        return self.by_blender[blender]
 
     def add_report(
-        self, lane: Lane, costs: BlenderCosts, times: TaskTimes, frames: int, now_s: float
+        self, blender: BlenderId, costs: BlenderCosts, times: TaskTimes, frames: int, now_s: float
     ) -> None:
         """Learn from a completed task of some `frames`."""
-        known = self._run_of(lane, now_s).pace
-        self.set_pace(lane, measured_pace(known, costs, times, frames=frames), now_s)
+        known = self._run_of(blender, now_s).pace
+        self.set_pace(blender, measured_pace(known, costs, times, frames=frames), now_s)
 
-    def set_pace(self, lane: Lane, pace: Pace, now_s: float) -> None:
-        self._run_of(lane, now_s).pace = pace
+    def set_pace(self, blender: BlenderId, pace: Pace, now_s: float) -> None:
+        self._run_of(blender, now_s).pace = pace
         self._newest_pace = pace.completed_by(self._newest_pace)
         if usable := self._newest_pace.usable():
-            self.are_turns_costly |= usable.are_turns_costly(len(self.by_lane))
+            self.are_turns_costly |= usable.are_turns_costly(len(self.by_blender))
 
     def follow(
-        self, now_s: float, at_work: Mapping[Lane, Set[int]], can_work: Callable[[WorkerId], bool]
+        self,
+        now_s: float,
+        at_work: Mapping[BlenderId, Set[int]],
+        can_work: Callable[[WorkerId], bool],
     ) -> None:
         """Note which tasks the Blenders have now; dissolve the runs of those that have left."""
-        for lane, run in self.by_lane.items():
-            for no in run.given.keys() - at_work.get(lane, ()):
+        for blender, run in self.by_blender.items():
+            for no in run.given.keys() - at_work.get(blender, ()):
                 self.end_attempt(no)
-            if lane in at_work:
+            if blender in at_work:
                 run.seen_s = now_s
             if run.is_present and (
-                now_s - run.seen_s >= PATIENCE_S or (run and not can_work(lane.worker))
+                now_s - run.seen_s >= PATIENCE_S or (run and not can_work(blender.worker))
             ):
-                self.dissolve(lane)
+                self.dissolve(blender)
 
-    def dissolve(self, lane: Lane) -> None:
+    def dissolve(self, blender: BlenderId) -> None:
         """Put a run into the pool. A machine that returns still has its passes and its checks."""
-        run = self.by_lane[lane]
+        run = self.by_blender[blender]
         run.is_present = False
-        for task in self._owned_by(lane, (Reason.HOLD, Reason.ROW)):
+        for task in self._owned_by(blender, (Reason.HOLD, Reason.ROW)):
             self.disown(task[1])
         for part in run.parts:
             self.pool.add(part.ordered)

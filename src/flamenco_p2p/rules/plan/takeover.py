@@ -10,13 +10,13 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from flamenco_p2p.rules.plan.pace import NOTICEABLE_S, UNKNOWN_PACE, Pace
-from flamenco_p2p.rules.plan.runs import Choice, Lane, Reason, Run, Runs, Tasks
+from flamenco_p2p.rules.plan.runs import BlenderId, Choice, Reason, Run, Runs, Tasks
 
 _HALVINGS: Final = 14  # of the search for the soonest end
 
 
-class _Blender(NamedTuple):
-    lane: Lane
+class _Renderer(NamedTuple):
+    blender: BlenderId
     pace: Pace
     last: int
     delay_s: float  # until it can begin another task
@@ -26,16 +26,16 @@ class _FarEnd(NamedTuple):
     """The part of a run to which its owner comes last."""
 
     tasks: Tasks
-    owner: _Blender
+    owner: _Renderer
     reason: Reason
 
-    def seconds_for(self, blender: _Blender, indexes: range) -> float:
+    def seconds_for(self, renderer: _Renderer, indexes: range) -> float:
         """Return when a Blender would end some of the tasks."""
-        pace, count = blender.pace, len(indexes)
-        if blender is self.owner and self.reason is not Reason.ROW:
-            return blender.delay_s + count * pace.reused_s
+        pace, count = renderer.pace, len(indexes)
+        if renderer is self.owner and self.reason is not Reason.ROW:
+            return renderer.delay_s + count * pace.reused_s
         first, last = (self.tasks.ordered[indexes[at]][1] for at in (0, -1))
-        first_s = blender.delay_s + pace.seconds_to(first, blender.last) + pace.task_s
+        first_s = renderer.delay_s + pace.seconds_to(first, renderer.last) + pace.task_s
         if self.reason is Reason.HOLD:  # a helper renders the picture once more
             return first_s + (count - 1) * max(pace.reused_s, self.owner.pace.reused_s)
         left_out = max(0, last - first + 1 - count)
@@ -54,7 +54,7 @@ class _FarEnd(NamedTuple):
         indexes = range(len(self.tasks))
         return indexes[bisect_left(indexes, True, key=is_late) :]
 
-    def last_within(self, seconds: float, helper: _Blender, indexes: range) -> range:
+    def last_within(self, seconds: float, helper: _Renderer, indexes: range) -> range:
         """Return the most of the last indexes that a helper can end in a time."""
 
         def fits(start: int) -> bool:
@@ -63,31 +63,31 @@ class _FarEnd(NamedTuple):
         return indexes[bisect_left(indexes, True, key=fits) :]
 
 
-def far_end_for(runs: Runs, lane: Lane, now_s: float) -> Choice | None:
+def far_end_for(runs: Runs, blender: BlenderId, now_s: float) -> Choice | None:
     """Return the first of the tasks that a Blender should take over, if any."""
-    own = runs.by_lane[lane]
+    own = runs.by_blender[blender]
     reports_soon = own.given and own.pace == UNKNOWN_PACE  # it may turn out far slower than others
-    if reports_soon or not (runs.pace_of(own) and any(runs.by_lane.values())):
+    if reports_soon or not (runs.pace_of(own) and any(runs.by_blender.values())):
         return None
     ends, helpers = [], {}
-    for other, run in runs.by_lane.items():
+    for other, run in runs.by_blender.items():
         if (pace := runs.pace_of(run)) and run.is_present:
-            blender = _Blender(other, pace, run.last, run.delay_s(now_s))
-            if other == lane or not run:
-                helpers[other] = blender
-            elif end := _far_end(runs, run, blender):
+            renderer = _Renderer(other, pace, run.last, run.delay_s(now_s))
+            if other == blender or not run:
+                helpers[other] = renderer
+            elif end := _far_end(runs, run, renderer):
                 ends.append(end)
-    if not any(_can_shorten(helpers[lane], end) for end in ends):
+    if not any(_can_shorten(helpers[blender], end) for end in ends):
         return None
     ends.sort(key=lambda end: end.tasks.ordered[0])
     # If the helpers are too few for all long runs, they begin with the longest.
     longest = max(ends, key=lambda end: end.alone_s)
     plan = _soonest_plan(ends, [*helpers.values()]) or _soonest_plan([longest], [*helpers.values()])
-    choice = plan.get(lane)
+    choice = plan.get(blender)
     return None if choice is None or choice.task[1] in own.barred else choice
 
 
-def _far_end(runs: Runs, run: Run, owner: _Blender) -> _FarEnd | None:
+def _far_end(runs: Runs, run: Run, owner: _Renderer) -> _FarEnd | None:
     """Checks stay with their machine."""
     if run.row:
         before_s = len(run.reused) * owner.pace.reused_s + len(run.checks) * owner.pace.task_s
@@ -97,12 +97,12 @@ def _far_end(runs: Runs, run: Run, owner: _Blender) -> _FarEnd | None:
     return None
 
 
-def _can_shorten(helper: _Blender, end: _FarEnd) -> bool:
+def _can_shorten(helper: _Renderer, end: _FarEnd) -> bool:
     only_last = range(len(end.tasks))[-1:]
     return end.seconds_for(helper, only_last) <= end.alone_s - NOTICEABLE_S
 
 
-def _soonest_plan(ends: Sequence[_FarEnd], helpers: Sequence[_Blender]) -> dict[Lane, Choice]:
+def _soonest_plan(ends: Sequence[_FarEnd], helpers: Sequence[_Renderer]) -> dict[BlenderId, Choice]:
     """Return what each helper takes that is needed, so that all end soonest."""
     too_short_s, enough_s = 0.0, max(end.alone_s for end in ends) - NOTICEABLE_S
     best = _plan_within(enough_s, ends, helpers) or {}
@@ -116,8 +116,8 @@ def _soonest_plan(ends: Sequence[_FarEnd], helpers: Sequence[_Blender]) -> dict[
 
 
 def _plan_within(
-    seconds: float, ends: Sequence[_FarEnd], helpers: Sequence[_Blender]
-) -> dict[Lane, Choice] | None:
+    seconds: float, ends: Sequence[_FarEnd], helpers: Sequence[_Renderer]
+) -> dict[BlenderId, Choice] | None:
     """Return what the helpers take; None if the time is too short.
 
     What the owners do not reach is given out from the end, first to who gets there soonest.
@@ -132,6 +132,6 @@ def _plan_within(
         if taken := end.last_within(seconds, helper, rest):
             # It gets all up to the end; a helper that asks later takes its part from that.
             count = len(end.tasks) - taken.start
-            plan[helper.lane] = Choice(end.tasks.ordered[taken.start], end.tasks, count)
+            plan[helper.blender] = Choice(end.tasks.ordered[taken.start], end.tasks, count)
             rests[-1:] = [(end, rest[: -len(taken)])] if len(taken) < len(rest) else []
     return None if rests else plan

@@ -24,7 +24,7 @@ from msgspec import structs
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import Delay, JobEstimate, PriorityOutlook
 from flamenco_p2p.farm.jobs import Job, JobDependency
-from flamenco_p2p.rules.jobs.estimates import Pace
+from flamenco_p2p.rules.jobs.estimates import StepEstimate
 from flamenco_p2p.rules.queue.order import JobOrder, QueuedJob, dequeue
 from flamenco_p2p.rules.queue.shares import (
     HALF_LIFE_S,
@@ -75,13 +75,13 @@ class Remaining(NamedTuple):
     entry: QueuedJob
     steps: int
     tasks: int
-    pace: Pace | None
+    step_time: StepEstimate | None
     running_s: Sequence[float] = ()  # how long each of its running steps has run
     pool: int = 0  # its machines, as a `Resource`
     start_s: float = 0.0
     after: Sequence[JobDependency] = ()  # jobs that are not completed
     stranded: Sequence[tuple[float, int]] = ()  # on absent machines: when a task moves, its steps
-    at_once: float = 1.0  # how many of its tasks a machine runs at a time, each at this pace
+    at_once: float = 1.0  # how many of its tasks a machine runs at a time, each at this speed
     batches: Sequence[int] = ()  # how many tasks each of `running_s` is for, if not one
 
     @property
@@ -121,20 +121,29 @@ class Queue(NamedTuple):
 
 
 def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
-    known = [job.pace.usual for job in queue.jobs if job.pace is not None]
+    known = [job.step_time.usual for job in queue.jobs if job.step_time is not None]
     usual = median(known) if known else 1.0
     slow_s = max(usual * _GUESS_FACTOR, _SLOW_GUESS_S)
-    guess = Pace(usual / _GUESS_FACTOR, usual, slow_s, is_reliable=False)
-    paces = {job.entry.id: job.pace or guess for job in queue.jobs}
+    guess = StepEstimate(usual / _GUESS_FACTOR, usual, slow_s, is_reliable=False)
+    step_times = {job.entry.id: job.step_time or guess for job in queue.jobs}
     outcomes = [
-        _ends(_if_machines_return(queue), {job: pace.quick for job, pace in paces.items()}),
-        _ends(queue, {job: pace.usual for job, pace in paces.items()}),
-        _ends(queue, {job: pace.slow for job, pace in paces.items()}, _later_jobs(queue)),
+        _ends(
+            _if_machines_return(queue),
+            {job: step_time.quick for job, step_time in step_times.items()},
+        ),
+        _ends(queue, {job: step_time.usual for job, step_time in step_times.items()}),
+        _ends(
+            queue,
+            {job: step_time.slow for job, step_time in step_times.items()},
+            _later_jobs(queue),
+        ),
     ]
-    slower = {j.entry.id: j.pace.usual if j.pace else _SLOWER * usual for j in queue.jobs}
+    slower = {j.entry.id: j.step_time.usual if j.step_time else _SLOWER * usual for j in queue.jobs}
     if_slower = _ends(queue, slower) if 0 < len(known) < len(queue.jobs) else outcomes[1]
     free_s = _first_free_s(queue)
-    tasks_s = {j.entry.id: paces[j.entry.id].slow * j.steps / max(1, j.tasks) for j in queue.jobs}
+    tasks_s = {
+        j.entry.id: step_times[j.entry.id].slow * j.steps / max(1, j.tasks) for j in queue.jobs
+    }
     busy_s = max((tasks_s[job.entry.id] for job in queue.jobs if job.running_s), default=0.0)
     takes_turns = queue.is_fair and len({job.entry.account for job in queue.jobs}) > 1
     margin = _TURNS_MARGIN if takes_turns else _MARGIN
@@ -156,10 +165,12 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
             why = OVERDUE if _is_overdue(job, likely.at_s) else ""
             if if_slower.get(id_, likely).at_s > _MUCH_LATER * likely.at_s + _OVERDUE_S:
                 why = WAITS
-            why = why if paces[id_].is_reliable else TOO_FEW
+            why = why if step_times[id_].is_reliable else TOO_FEW
             if free_s and not job.running_s:  # no running task is interrupted for it
                 most = max(one.machines[job.pool] for one in queue.periods)
-                own_s = paces[id_].usual * job.steps / max(1, min(job.tasks, most * job.at_once))
+                own_s = (
+                    step_times[id_].usual * job.steps / max(1, min(job.tasks, most * job.at_once))
+                )
                 likely = likely._replace(at_s=max(likely.at_s, free_s + own_s))
             start_s = max(job.start_s, min(awake_s, likely.at_s))
             estimates[id_] = JobEstimate(
@@ -175,7 +186,9 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
 def _first_free_s(queue: Queue) -> float:
     """Return when the first machine has no task; 0 if that is unknown."""
     left_s = [
-        max(0.0, size * job.pace.usual * job.steps / max(1, job.tasks) - ran_s) if job.pace else 0.0
+        max(0.0, size * job.step_time.usual * job.steps / max(1, job.tasks) - ran_s)
+        if job.step_time
+        else 0.0
         for job in queue.jobs
         for ran_s, size in job.running
     ]
@@ -189,20 +202,20 @@ def _if_machines_return(queue: Queue) -> Queue:
 
 def _is_overdue(job: Remaining, left_s: float) -> bool:
     """Return whether the estimate has stood still for a good part of the time that it names."""
-    if job.pace is None or not job.running_s:
+    if job.step_time is None or not job.running_s:
         return False
-    return median(ran_s - 2 * size * job.pace.slow for ran_s, size in job.running) > max(
+    return median(ran_s - 2 * size * job.step_time.slow for ran_s, size in job.running) > max(
         _OVERDUE_S, left_s / 4
     )
 
 
 def end_with(queue: Queue, job: Remaining, step_s: float) -> float:
-    """Return when a job of the queue ends if this is left of it, at this pace; `inf`: never."""
+    """Return when a job of the queue ends if this is left of it, at this step_time; `inf`: never."""
     others = [one for one in queue.jobs if one.entry.id != job.entry.id]
-    known = {one.entry.id: one.pace.usual for one in others if one.pace is not None}
-    guess = median([*known.values()] or [job.pace.usual if job.pace else step_s])
-    paces = {one.entry.id: guess for one in others} | known | {job.entry.id: step_s}
-    end = _ends(queue._replace(jobs=[*others, job]), paces).get(job.entry.id)
+    known = {one.entry.id: one.step_time.usual for one in others if one.step_time is not None}
+    guess = median([*known.values()] or [job.step_time.usual if job.step_time else step_s])
+    step_times = {one.entry.id: guess for one in others} | known | {job.entry.id: step_s}
+    end = _ends(queue._replace(jobs=[*others, job]), step_times).get(job.entry.id)
     return inf if end is None else end.at_s
 
 

@@ -53,7 +53,7 @@ def viewed():
 
 def obstacle(action="trust", button="Trust This Network"):
     words = {"line": "Protected from strangers on Wi-Fi", "details": "Why.", "remedy": "How."}
-    return SimpleNamespace(action=action, button=button, fingerprints=("a router",), **words)
+    return SimpleNamespace(action=action, button=button, network_ids=("a router",), **words)
 
 
 def test_an_obstacle_has_one_line_and_a_button_that_reaches_the_node():

@@ -13,9 +13,9 @@ import pytest
 from blender_asset_tracer.blendfile import BlendFile
 
 from flamenco_p2p.in_blender.tables.simulation_kinds import SimulationKind
-from flamenco_p2p.rules.changes.fingerprints import FIRST_BLENDER
+from flamenco_p2p.rules.changes.inventories import FIRST_BLENDER
 from flamenco_p2p.submit import blend
-from flamenco_p2p.submit.blend.fingerprint import animation, ignored_fields
+from flamenco_p2p.submit.blend.inventory import animation, ignored_fields
 from tests.support.projects.blenders import BOTH, make
 
 pytestmark = pytest.mark.each_wheel
@@ -86,7 +86,7 @@ def parsed(module: str) -> ast.AST:
 
 def names_asked_by(module: str) -> set[str]:
     """Return the structures and fields that a module names: as bytes, or to a `Piece`."""
-    if not module.startswith("fingerprint/"):
+    if not module.startswith("inventory/"):
         words = words_in(parsed(module), bytes) - OTHER_WORDS.get(module, set())
         return {word for word in words if not NODE_TYPE.match(word)}
     words = set()
@@ -101,14 +101,14 @@ def names_asked_by(module: str) -> set[str]:
 
 def names_to_check(version: int) -> set[str]:
     """Return all structures, and fields such as `Scene.r.sfra`, that count in a Blender's files."""
-    has_fingerprints = version >= FIRST_BLENDER
+    has_inventories = version >= FIRST_BLENDER
     names = {kind.structure.decode() for kind in SimulationKind}
     for module in MODULES:
-        if has_fingerprints or not module.startswith("fingerprint/"):
+        if has_inventories or not module.startswith("inventory/"):
             names.update(filter(STRUCTURE.fullmatch, names_asked_by(module)))
             for owner, fields in FIELDS.get(module, {}).items():
                 names.update(f"{owner}.{field}" for field in fields)
-    if has_fingerprints:
+    if has_inventories:
         names.update(map(".".join, ignored_fields._BITS))
         for owner, properties in animation._PROPERTIES.items():
             example = "ArrayModifierData" if owner == "ModifierData" else owner
@@ -133,7 +133,7 @@ def test_the_table_has_exactly_the_fields_that_a_module_names(module):
     listed = {part for path in paths for part in path.split(".") if not part.isdigit()}
     asked = {name for name in names_asked_by(module) if not STRUCTURE.fullmatch(name)}
     assert not asked - listed, "add these to read_fields.toml"
-    written = words_in(parsed(module), str if module.startswith("fingerprint/") else bytes)
+    written = words_in(parsed(module), str if module.startswith("inventory/") else bytes)
     assert not listed - written - JOINED_NAMES, "the module no longer names these"
 
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.features.provider.rules import Demand, Waiting, demand_of
-from flamenco_p2p.rules.jobs.estimates import Pace
+from flamenco_p2p.rules.jobs.estimates import StepEstimate
 from flamenco_p2p.rules.queue.forecast import Remaining
 from flamenco_p2p.rules.queue.order import QueuedJob
 
@@ -14,10 +14,12 @@ from flamenco_p2p.rules.queue.order import QueuedJob
 def job(
     tasks: int, task_s: float | None, running_s: tuple[float, ...] = (), **entry: Any
 ) -> Waiting:
-    pace = None if task_s is None else Pace(task_s, task_s, task_s)
+    step_time = None if task_s is None else StepEstimate(task_s, task_s, task_s)
     queued = QueuedJob(0, JobId(b"j"), 50, "ana", **entry)
     return Waiting(
-        Remaining(queued, tasks, tasks, pace, running_s), tasks - len(running_s), len(running_s)
+        Remaining(queued, tasks, tasks, step_time, running_s),
+        tasks - len(running_s),
+        len(running_s),
     )
 
 

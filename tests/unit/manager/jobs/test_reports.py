@@ -15,7 +15,7 @@ from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Availability, Takes
 from flamenco_p2p.manager.queue import forecast
-from flamenco_p2p.rules.jobs.estimates import Pace
+from flamenco_p2p.rules.jobs.estimates import StepEstimate
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -56,7 +56,7 @@ async def test_steps_of_canceled_tasks_do_not_count_for_the_estimate(
     farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     job_reports = farm.manager.job_reports
-    monkeypatch.setattr(forecast, "pace_of", lambda *_: Pace(1, 1, 1))
+    monkeypatch.setattr(forecast, "estimate_step", lambda *_: StepEstimate(1, 1, 1))
     job = await farm.job(*[Task(steps=10)] * 40)
     await farm.worker()
 

@@ -1,4 +1,4 @@
-"""Which frames two fingerprints prove to be the same."""
+"""Which frames two inventories prove to be the same."""
 
 from bisect import bisect_right
 from itertools import pairwise
@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices import changes as codes
 from flamenco_p2p.rules.changes.comparison import MAIN, compare
-from flamenco_p2p.rules.changes.fingerprints import FORMAT, KEY, Block, Curve, Fingerprint, Scene
+from flamenco_p2p.rules.changes.inventories import FORMAT, KEY, Block, Curve, Inventory, Scene
 
 FRAMES = [*range(1, 21)]
 CONSTANT, LINEAR, BEZIER = range(3)
@@ -33,7 +33,7 @@ def shot(keys, *, extrapolates=False, scene=SCENE, limits=(), night=b"", **more)
     }
     actions = [{"location[0]": Curve(b"".join(packed), extrapolates)}]
     content = repr((blocks, actions, scene)).encode()
-    found = Fingerprint(FORMAT, content, 502, b"", "SCShot", blocks, {"SCShot": scene}, actions)
+    found = Inventory(FORMAT, content, 502, b"", "SCShot", blocks, {"SCShot": scene}, actions)
     return {MAIN: replace(found, **more)}
 
 

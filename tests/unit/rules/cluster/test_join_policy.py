@@ -71,8 +71,8 @@ def test_both_nodes_come_to_the_same_result(
 
 
 @pytest.mark.parametrize(
-    ("fingerprint", "home"),
+    ("network_id", "home"),
     [("router studio", True), ("router café", False), (DIRECT_LINK, True), (None, False)],
 )
-def test_trusted_networks_include_direct_links(fingerprint: str | None, home: bool) -> None:
-    assert is_trusted_network(fingerprint, frozenset({"router studio"})) is home
+def test_trusted_networks_include_direct_links(network_id: str | None, home: bool) -> None:
+    assert is_trusted_network(network_id, frozenset({"router studio"})) is home

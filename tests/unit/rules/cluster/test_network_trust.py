@@ -62,7 +62,7 @@ HOME = "02:fc:00:00:00:05 192.168.7.0/24"
 )
 def test_a_card_is_known_by_its_router(interfaces, routers, expected) -> None:
     adapters = describe_adapters(interfaces, routers)
-    assert [[link.fingerprint for link in one.links] for one in adapters] == expected
+    assert [[link.network_id for link in one.links] for one in adapters] == expected
     assert {ip for one in adapters for ip in one.addresses} == {one.address for one in interfaces}
 
 
@@ -80,7 +80,7 @@ def test_a_network_with_the_addresses_of_home_and_another_router_is_closed() -> 
 def test_home_is_recognised_by_its_members_once_the_system_hides_its_router() -> None:
     link = link_with({ROUTER: ""})
     assert is_trusted(link, {HOME}, set(), is_confirmed=True)
-    assert not is_trusted(link, {HOME}, {link.fingerprint}, is_confirmed=True)
+    assert not is_trusted(link, {HOME}, {link.network_id}, is_confirmed=True)
     assert not is_trusted(link, {"02:fc:00:00:00:05 10.0.0.0/24"}, set(), is_confirmed=True)
 
 
@@ -99,12 +99,12 @@ LINKS = st.builds(
 
 @given(LINKS, st.lists(LINKS))
 def test_no_network_but_a_private_cable_is_trusted_for_its_addresses_or_its_kind(link, earlier):
-    chosen = {one.fingerprint for one in earlier}
+    chosen = {one.network_id for one in earlier}
     if is_trusted(link, chosen, set(), is_confirmed=False):
         interface = link.interface
         is_cable = interface.medium is Medium.CABLE and not link.has_router
         is_private = interface.address.startswith(("192.168.", "169.254."))
-        was_chosen = link.fingerprint in chosen and (link.is_identified or interface.is_tunnel)
+        was_chosen = link.network_id in chosen and (link.is_identified or interface.is_tunnel)
         assert was_chosen or (is_cable and is_private)
 
 

@@ -12,9 +12,9 @@ from hypothesis import strategies as st
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.rules.plan.choice import Wishes, choose
 from flamenco_p2p.rules.plan.pace import Pace
-from flamenco_p2p.rules.plan.runs import PATIENCE_S, Lane, Reason, Runs
+from flamenco_p2p.rules.plan.runs import PATIENCE_S, BlenderId, Reason, Runs
 
-ANNA, BERTA = (Lane(WorkerId(name)) for name in (b"anna", b"berta"))
+ANNA, BERTA = (BlenderId(WorkerId(name)) for name in (b"anna", b"berta"))
 
 
 def positions(numbers):
@@ -27,29 +27,29 @@ def waiting(numbers) -> Runs:
     return runs
 
 
-def take(runs: Runs, lane: Lane, now_s: float = 0.0, barred=()) -> int | None:
-    runs.meet(lane, now_s, barred)
-    choice = choose(runs, lane, Wishes(), now_s)
-    return choice and runs.give(lane, choice, now_s)[1]
+def take(runs: Runs, blender: BlenderId, now_s: float = 0.0, barred=()) -> int | None:
+    runs.meet(blender, now_s, barred)
+    choice = choose(runs, blender, Wishes(), now_s)
+    return choice and runs.give(blender, choice, now_s)[1]
 
 
 def seconds_for(tasks: int, paces: Sequence[Pace], *, are_reported: bool) -> float:
     """Return how long Blenders take for a job. Each asks again whenever another ends a task."""
     runs, done = waiting(range(1, tasks + 1)), []
-    pace_of = {Lane(WorkerId(b"%d" % number)): pace for number, pace in enumerate(paces)}
+    pace_of = {BlenderId(WorkerId(b"%d" % number)): pace for number, pace in enumerate(paces)}
     last, claimed, ends, now_s = dict.fromkeys(pace_of, 0), {}, [], 0.0
     while len(done) < tasks:
-        for lane in sorted(pace_of.keys() - claimed.keys()):
-            if (task := take(runs, lane, now_s)) is not None:
-                claimed[lane], pace = task, pace_of[lane]
-                end_s = now_s + pace.seconds_to(task, last[lane]) + pace.task_s
-                heapq.heappush(ends, (end_s, lane))
-        now_s, lane = heapq.heappop(ends)  # fails if tasks wait, but nobody renders
-        done.append(task := claimed.pop(lane))
+        for blender in sorted(pace_of.keys() - claimed.keys()):
+            if (task := take(runs, blender, now_s)) is not None:
+                claimed[blender], pace = task, pace_of[blender]
+                end_s = now_s + pace.seconds_to(task, last[blender]) + pace.task_s
+                heapq.heappush(ends, (end_s, blender))
+        now_s, blender = heapq.heappop(ends)  # fails if tasks wait, but nobody renders
+        done.append(task := claimed.pop(blender))
         runs.complete(task, now_s)
-        last[lane] = task
+        last[blender] = task
         if are_reported:
-            runs.set_pace(lane, pace_of[lane], now_s)
+            runs.set_pace(blender, pace_of[blender], now_s)
     assert sorted(done) == [*range(1, tasks + 1)]
     return now_s
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.jobs import JobDependency
-from flamenco_p2p.rules.jobs.estimates import Pace
+from flamenco_p2p.rules.jobs.estimates import StepEstimate
 from flamenco_p2p.rules.queue.forecast import (
     NO_MACHINE,
     WAITS,
@@ -23,14 +23,14 @@ from flamenco_p2p.rules.queue.forecast import (
 from flamenco_p2p.rules.queue.order import JobOrder, QueuedJob
 from flamenco_p2p.rules.queue.shares import Ledger
 
-MINUTE = Pace(50, 60, 70)
+MINUTE = StepEstimate(50, 60, 70)
 FOUR = (Period(0, {0: 4, 1: 1, 2: 0}),)
 
 
 def job(no: int, frames: int, person: str = "ana", **more: Any) -> Remaining:
     own = {name: more.pop(name) for name in ("max_machines", "limits") if name in more}
     entry = QueuedJob(no, JobId(bytes([no])), more.pop("priority", 50), person, **own)
-    return Remaining(entry, frames, frames, more.pop("pace", MINUTE), **more)
+    return Remaining(entry, frames, frames, more.pop("step_time", MINUTE), **more)
 
 
 def estimates(*jobs: Remaining, periods: Sequence[Period] = FOUR, **more: Any) -> list[JobEstimate]:
@@ -80,8 +80,8 @@ def test_a_job_without_an_end_says_why() -> None:
 
 
 def test_a_job_has_only_a_range_until_it_is_measured() -> None:
-    assert estimates(job(1, 10, pace=None))[0].latest_s is None
-    _, new = estimates(job(1, 10), job(2, 10, pace=None))
+    assert estimates(job(1, 10, step_time=None))[0].latest_s is None
+    _, new = estimates(job(1, 10), job(2, 10, step_time=None))
     assert (new.likely_s, bool(new.why), bool(new.latest_s)) == (None, True, True)
 
 
@@ -95,7 +95,15 @@ JOBS = st.tuples(
 @given(st.lists(JOBS, min_size=1, max_size=8))
 def test_any_queue_ends_with_each_likely_time_in_its_range(values: list[Any]) -> None:
     jobs = [
-        job(no, frames, who, priority=priority, pool=pool, pace=Pace(s, s, s), max_machines=most)
+        job(
+            no,
+            frames,
+            who,
+            priority=priority,
+            pool=pool,
+            step_time=StepEstimate(s, s, s),
+            max_machines=most,
+        )
         for no, (frames, who, priority, pool, s, most) in enumerate(values)
     ]
     for one in estimates(*jobs, standings={"a": 1e5}, used_s={"b": 1e5}):
@@ -116,17 +124,17 @@ def test_a_range_does_not_begin_before_a_machine_wakes() -> None:
 
 
 def test_quick_tasks_of_the_past_do_not_promise_an_end_at_once() -> None:
-    quick = Pace(0.01, 0.01, 0.01)
-    running, new = estimates(job(1, 1, pace=quick, running_s=[20]), job(2, 1, pace=None))
+    quick = StepEstimate(0.01, 0.01, 0.01)
+    running, new = estimates(job(1, 1, step_time=quick, running_s=[20]), job(2, 1, step_time=None))
     assert (running.latest_s or 0) >= 20
     assert (new.latest_s or 0) >= 60
 
 
 def test_no_end_is_promised_while_the_running_frames_are_far_overdue() -> None:
     """As when Blender evaluates all earlier frames first."""
-    quick = Pace(1, 2, 3)
-    (overdue,) = estimates(job(1, 8, pace=quick, running_s=[40]))
+    quick = StepEstimate(1, 2, 3)
+    (overdue,) = estimates(job(1, 8, step_time=quick, running_s=[40]))
     assert overdue.likely_s is None
     assert "much longer" in overdue.why
-    assert minutes(job(1, 8, pace=quick, running_s=[8])) != [None]
-    assert minutes(job(1, 8000, pace=quick, running_s=[40])) != [None]  # it hardly matters
+    assert minutes(job(1, 8, step_time=quick, running_s=[8])) != [None]
+    assert minutes(job(1, 8000, step_time=quick, running_s=[40])) != [None]  # it hardly matters

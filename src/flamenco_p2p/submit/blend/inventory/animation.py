@@ -8,10 +8,10 @@ import struct
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from flamenco_p2p.rules.changes.fingerprints import KEY, Curve
-from flamenco_p2p.submit.blend.fingerprint.digests import digest_of
-from flamenco_p2p.submit.blend.fingerprint.ignored_fields import ignored_bits
-from flamenco_p2p.submit.blend.fingerprint.pieces import DataBlock, File, Piece
+from flamenco_p2p.rules.changes.inventories import KEY, Curve
+from flamenco_p2p.submit.blend.inventory.digests import digest_of
+from flamenco_p2p.submit.blend.inventory.ignored_fields import ignored_bits
+from flamenco_p2p.submit.blend.inventory.pieces import DataBlock, File, Piece
 
 # Properties that set one field and nothing else: name=field*items, or name=field&bit.
 _TABLE: Final = {

@@ -13,9 +13,9 @@ from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices import changes as codes
 from flamenco_p2p.in_blender.tables import timeless_types, zone_nodes
 from flamenco_p2p.in_blender.tables.engines import BUILT_IN_ENGINES, NEWEST_DENOISER
-from flamenco_p2p.rules.changes.fingerprints import REACHING, RELIED_ON, without_names
-from flamenco_p2p.submit.blend.fingerprint.animation import PLAIN_PROPERTIES, Channel, channel
-from flamenco_p2p.submit.blend.fingerprint.pieces import DataBlock, File, Piece
+from flamenco_p2p.rules.changes.inventories import REACHING, RELIED_ON, without_names
+from flamenco_p2p.submit.blend.inventory.animation import PLAIN_PROPERTIES, Channel, channel
+from flamenco_p2p.submit.blend.inventory.pieces import DataBlock, File, Piece
 
 # Besides the timeless ones: those that read only the present time, or have other names in files.
 _MORE_MODIFIERS: Final = {

@@ -19,7 +19,7 @@ from typing import IO, Any, Final, NamedTuple
 import zstandard
 from nacl.bindings import crypto_shorthash_siphashx24
 
-from flamenco_p2p.submit.blend.fingerprint.ignored_fields import ignored_bits
+from flamenco_p2p.submit.blend.inventory.ignored_fields import ignored_bits
 
 _FORMATS: Final = {
     "char": "B", "uchar": "B", "int8_t": "b", "short": "h", "ushort": "H", "int": "i", "float": "f",

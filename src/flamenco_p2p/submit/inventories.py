@@ -1,4 +1,4 @@
-"""Keep fingerprints of the .blend files of jobs, and compare them with the present files.
+"""Keep inventories of the .blend files of jobs, and compare them with the present files.
 
 They lie beside the `job_sources`, named by content, and so do the answers of comparisons. A child
 process makes both: reading a .blend is slow Python, and takes memory. What is lost, as after a
@@ -23,9 +23,9 @@ from msgspec import structs
 
 from flamenco_p2p import __version__, clock
 from flamenco_p2p.store.local.digests import FileVersion
-from flamenco_p2p.submit.blend.fingerprint_messages import (
+from flamenco_p2p.submit.blend.inventory_messages import (
     BlendVersion,
-    FingerprintOrder,
+    InventoryOrder,
     SceneChanges,
 )
 from flamenco_p2p.submit.file_upload import PATIENCE_S, is_settled, present_version
@@ -34,15 +34,15 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.system.tools import NO_WINDOW
 
-FOLDER: Final = "fingerprints"
-_COMMAND: Final = (sys.executable, "-P", "-m", "flamenco_p2p.submit.blend.fingerprint_child")
+FOLDER: Final = "fingerprints"  # the name that released versions have stored
+_COMMAND: Final = (sys.executable, "-P", "-m", "flamenco_p2p.submit.blend.inventory_child")
 _FIRST_FRAMES_S: Final = 5.0
 _LOW_NICE: Final = 10  # below the renders, but not starved by them: the file may be saved again
 _LOW_ON_WINDOWS: Final[int] = getattr(subprocess, "BELOW_NORMAL_PRIORITY_CLASS", 0)
 
 
 async def keep(sources: JobSources, source: JobSource, turn: asyncio.Lock | None) -> None:
-    """Keep the fingerprints of a new job's files. Raises `OSError`, `FarmError`.
+    """Keep the inventories of a new job's files. Raises `OSError`, `FarmError`.
 
     `turn`: lets a node run one child at a time. A command has none, and waits for no child.
     """
@@ -62,7 +62,7 @@ async def keep(sources: JobSources, source: JobSource, turn: asyncio.Lock | None
 
 async def compare(sources: JobSources, source: JobSource) -> SceneChanges | None:
     """Return how a job's .blend files have changed; None if that is unknown. Raises `FarmError`."""
-    if not source.has_fingerprints:
+    if not source.has_inventories:
         return None
     try:
         new = await drives.run(source.wanted.blendfile, _present, sources, source, step_s=math.inf)
@@ -73,7 +73,7 @@ async def compare(sources: JobSources, source: JobSource) -> SceneChanges | None
 
 async def between(sources: JobSources, old: JobSource, new: JobSource) -> SceneChanges | None:
     """Return how the .blend files of two jobs differ; None if unknown. Raises `FarmError`."""
-    if not (old.has_fingerprints and new.has_fingerprints):
+    if not (old.has_inventories and new.has_inventories):
         return None
     try:
         return await _compare(sources, new, _order(sources, old), _order(sources, new).old)
@@ -82,7 +82,7 @@ async def between(sources: JobSources, old: JobSource, new: JobSource) -> SceneC
 
 
 async def _compare(
-    sources: JobSources, source: JobSource, order: FingerprintOrder, new: dict[str, BlendVersion]
+    sources: JobSources, source: JobSource, order: InventoryOrder, new: dict[str, BlendVersion]
 ) -> SceneChanges | None:
     """Compare the files of an order with `new`, as a job renders them. Raises `OSError`."""
     settings = source.job["settings"]
@@ -100,13 +100,13 @@ async def _compare(
     return await asyncio.to_thread(read_json, answer, SceneChanges)
 
 
-def _order(sources: JobSources, source: JobSource) -> FingerprintOrder:
+def _order(sources: JobSources, source: JobSource) -> InventoryOrder:
     old = {}
     for key, (file, sha) in source.blends.items():
         backup = file.path + b"1"  # Blender renames the file to this when it saves
         places = (*filter(None, [source.copies.get(sha)]), file.path, backup)
         old[key] = _version(file, sha, places, source.scanned_ms)
-    return FingerprintOrder(folder=os.fsencode(sources.folder / FOLDER), old=old)
+    return InventoryOrder(folder=os.fsencode(sources.folder / FOLDER), old=old)
 
 
 def _present(sources: JobSources, source: JobSource) -> dict[str, BlendVersion]:
@@ -128,7 +128,7 @@ def _hash(value: object) -> str:
     return hashlib.sha256(msgspec.json.encode(value)).hexdigest()
 
 
-async def _run(order: FingerprintOrder, sources: JobSources, source: JobSource) -> None:
+async def _run(order: InventoryOrder, sources: JobSources, source: JobSource) -> None:
     """Run the child to its end; with a low priority, unless somebody waits for its answer."""
     child = await asyncio.create_subprocess_exec(
         *_COMMAND,
@@ -160,7 +160,7 @@ async def _ends_within(child: asyncio.subprocess.Process, limit_s: float) -> boo
     return child.returncode is not None
 
 
-def _start_detached(order: FingerprintOrder) -> None:
+def _start_detached(order: InventoryOrder) -> None:
     """Start a child with a low priority, which may outlive this process. Blocks."""
     child = subprocess.Popen(  # noqa: S603 -- this program
         _COMMAND,

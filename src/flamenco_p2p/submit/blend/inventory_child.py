@@ -1,6 +1,6 @@
-"""The child process that keeps and compares fingerprints; see `submit/fingerprints`.
+"""The child process that keeps and compares inventories; see `submit/inventories`.
 
-It reads a `FingerprintOrder` from stdin. Its results are files, so it may outlive its parent.
+It reads an `InventoryOrder` from stdin. Its results are files, so it may outlive its parent.
 """
 
 from __future__ import annotations
@@ -16,28 +16,28 @@ import msgspec
 
 from flamenco_p2p.farm.notices import words
 from flamenco_p2p.rules.changes.comparison import compare
-from flamenco_p2p.rules.changes.fingerprints import FORMAT, Fingerprint
+from flamenco_p2p.rules.changes.inventories import FORMAT, Inventory
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
-from flamenco_p2p.submit.blend.fingerprint import fingerprint
-from flamenco_p2p.submit.blend.fingerprint_messages import (
+from flamenco_p2p.submit.blend.inventory import read_inventory
+from flamenco_p2p.submit.blend.inventory_messages import (
     BlendVersion,
-    FingerprintOrder,
+    InventoryOrder,
     SceneChanges,
 )
 from flamenco_p2p.system.disk import replace
 
 
-def _fingerprint_of(version: BlendVersion, folder: Path) -> Fingerprint:
+def _inventory_of(version: BlendVersion, folder: Path) -> Inventory:
     """Raises `OSError`, also if that content is nowhere any more."""
     kept = folder / version.key
     with suppress(OSError, msgspec.DecodeError):
         os.utime(kept)  # the oldest ones are deleted
-        if (found := msgspec.msgpack.decode(kept.read_bytes(), type=Fingerprint)).format == FORMAT:
+        if (found := msgspec.msgpack.decode(kept.read_bytes(), type=Inventory)).format == FORMAT:
             return found
     for path in map(Path, map(os.fsdecode, version.places)):
         with suppress(OSError):
             if (before := _status(path)) == version.status or _sha(path) == version.key:
-                found = fingerprint(path)
+                found = read_inventory(path)
                 if _status(path) == before:
                     _save(kept, msgspec.msgpack.encode(found))
                     return found
@@ -61,11 +61,11 @@ def _save(path: Path, content: bytes) -> None:
     replace(part, path)
 
 
-def carry_out(order: FingerprintOrder) -> None:
+def carry_out(order: InventoryOrder) -> None:
     """Raises `OSError`."""
     folder = Path(os.fsdecode(order.folder))
     old, new = (
-        {key: _fingerprint_of(one, folder) for key, one in files.items()}
+        {key: _inventory_of(one, folder) for key, one in files.items()}
         for files in (order.old, order.new)
     )
     if order.answer:
@@ -86,7 +86,7 @@ def carry_out(order: FingerprintOrder) -> None:
 def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # its parent decides
     with suppress(OSError, msgspec.DecodeError):  # the parent finds no answer
-        carry_out(msgspec.json.decode(sys.stdin.buffer.read(), type=FingerprintOrder))
+        carry_out(msgspec.json.decode(sys.stdin.buffer.read(), type=InventoryOrder))
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from flamenco_p2p.submit.blend.fingerprint.pieces import DataBlock, File, Piece, as_in_a_file
+from flamenco_p2p.submit.blend.inventory.pieces import DataBlock, File, Piece, as_in_a_file
 
 _SELECTIONS: Final = (".select_", ".selection", ".uv_select_")
 _COUNTS: Final = ("totvert", "totedge", "totpoly", "totloop")  # by an attribute's domain

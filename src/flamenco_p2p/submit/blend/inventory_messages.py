@@ -1,4 +1,4 @@
-"""What the child process for fingerprints is asked, and what it answers."""
+"""What the child process for inventories is asked, and what it answers."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from msgspec import Struct
 
 
 class BlendVersion(Struct, frozen=True):
-    """One content of a .blend. `key`: its SHA-256 if that is known; it names the fingerprint.
+    """One content of a .blend. `key`: its SHA-256 if that is known; it names the inventory.
 
     `places`: where that content may still be. `status`: the size, time and inode by which it is
     recognized there; None if only its SHA-256 tells.
@@ -19,8 +19,8 @@ class BlendVersion(Struct, frozen=True):
     status: tuple[int, int, int] | None
 
 
-class FingerprintOrder(Struct, frozen=True, kw_only=True):
-    """Keep the fingerprints of these files in `folder`. The others: as for `rules/changes`.
+class InventoryOrder(Struct, frozen=True, kw_only=True):
+    """Keep the inventories of these files in `folder`. The others: as for `rules/changes`.
 
     `answer`: the name under which to save the `SceneChanges` from `old` to `new` there.
     """

@@ -1,4 +1,4 @@
-"""Read the fingerprint of a .blend without Blender. `rules/changes/README.md` has the proof."""
+"""Read the inventory of a .blend without Blender. `rules/changes/README.md` has the proof."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from zstandard import ZstdError
 from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.notices import changes as codes
 from flamenco_p2p.in_blender.submission.stored_variants import TEXT_NAME
-from flamenco_p2p.rules.changes import fingerprints as prints
-from flamenco_p2p.rules.changes.fingerprints import Block, Curve, Fingerprint, Scene
-from flamenco_p2p.submit.blend.fingerprint import limits, pieces
-from flamenco_p2p.submit.blend.fingerprint.animation import Channel, Player, curve_of
-from flamenco_p2p.submit.blend.fingerprint.cycles import blocks_in_cycles
-from flamenco_p2p.submit.blend.fingerprint.digests import digest_of, orphans
-from flamenco_p2p.submit.blend.fingerprint.ignored_parts import drop_ignored_parts
-from flamenco_p2p.submit.blend.fingerprint.pieces import DataBlock, File
+from flamenco_p2p.rules.changes import inventories
+from flamenco_p2p.rules.changes.inventories import Block, Curve, Inventory, Scene
+from flamenco_p2p.submit.blend.inventory import limits, pieces
+from flamenco_p2p.submit.blend.inventory.animation import Channel, Player, curve_of
+from flamenco_p2p.submit.blend.inventory.cycles import blocks_in_cycles
+from flamenco_p2p.submit.blend.inventory.digests import digest_of, orphans
+from flamenco_p2p.submit.blend.inventory.ignored_parts import drop_ignored_parts
+from flamenco_p2p.submit.blend.inventory.pieces import DataBlock, File
 
 _MOTION_BLUR, _VECTOR_PASS, _SINGLE_LAYER = 1 << 14, 1 << 9, 1 << 9
 _ACTIVE_TEXTURE: Final = 1 << 14 | 1 << 19
@@ -30,15 +30,15 @@ _DAMAGED: Final = (
 _OF_SOUND: Final = ("sequence_editor.", "audio_")
 
 
-def fingerprint(path: Path) -> Fingerprint:
+def read_inventory(path: Path) -> Inventory:
     """Blocks. Raises `OSError`; what is no readable .blend gets one that proves nothing."""
     with path.open("rb") as file:
         try:
-            return _Reader(pieces.read(file)).fingerprint()
+            return _Reader(pieces.read(file)).inventory()
         except _DAMAGED:
             file.seek(0)
             content = hashlib.file_digest(file, "sha256").digest()
-            return Fingerprint(prints.FORMAT, content, limit=Notice(codes.UNREADABLE))
+            return Inventory(inventories.FORMAT, content, limit=Notice(codes.UNREADABLE))
 
 
 class _Reader:
@@ -63,11 +63,11 @@ class _Reader:
         drivers = {k: [one for each in v for one in each.drivers] for k, v in self._players.items()}
         self._in_cycles = {*blocks_in_cycles(file, drivers)}
 
-    def fingerprint(self) -> Fingerprint:
+    def inventory(self) -> Inventory:
         file, settings = self._file, self._file.settings
-        is_too_new = file.blender > prints.LAST_BLENDER
-        return Fingerprint(
-            prints.FORMAT,
+        is_too_new = file.blender > inventories.LAST_BLENDER
+        return Inventory(
+            inventories.FORMAT,
             file.content,
             file.blender,
             settings.take("colorspace_scene_linear_to_xyz"),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from itertools import chain
 
-from flamenco_p2p.submit.blend.fingerprint.pieces import Piece, digest
+from flamenco_p2p.submit.blend.inventory.pieces import Piece, digest
 
 
 def digest_of(

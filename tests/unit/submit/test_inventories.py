@@ -1,4 +1,4 @@
-"""The child process that makes fingerprints does not outlive the node that waits for it."""
+"""The child process that makes inventories does not outlive the node that waits for it."""
 
 import asyncio
 import os
@@ -7,7 +7,7 @@ import psutil
 import pytest
 from msgspec import Raw, structs
 
-from flamenco_p2p.submit import fingerprints
+from flamenco_p2p.submit import inventories
 from flamenco_p2p.submit.file_upload import present_version
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
 from flamenco_p2p.wire.submissions import SubmissionWanted
@@ -43,7 +43,7 @@ def test_a_node_that_stops_at_any_moment_leaves_no_child(endless_source, tmp_pat
     async def keep_and_stop():
         turn = ObservedTurn()
         async with asyncio.TaskGroup() as group:
-            task = group.create_task(fingerprints.keep(sources, endless_source, turn))
+            task = group.create_task(inventories.keep(sources, endless_source, turn))
             await turn.taken.wait()
             for _ in range(loop_turns):
                 await asyncio.sleep(0)

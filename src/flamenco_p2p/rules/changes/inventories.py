@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from flamenco_p2p.farm.notices import Notice
 
-FORMAT: Final = 6  # raise it whenever the same file gets another fingerprint
+FORMAT: Final = 6  # raise it whenever the same file gets another inventory
 FIRST_BLENDER, LAST_BLENDER = 500, 503  # whose fields have been judged
 KEY: Final = struct.Struct("<6f2B3f")
 """Time and value of the left handle, key and right handle; the interpolation and its settings."""
@@ -74,7 +74,7 @@ class Scene(Struct, frozen=True):
     may_be_workbench: bool = False
 
 
-class Fingerprint(Struct, frozen=True):
+class Inventory(Struct, frozen=True):
     """`content`: a digest of the whole file. `limit`: what restricts the proof for all of it."""
 
     format: int

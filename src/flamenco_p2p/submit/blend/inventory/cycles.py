@@ -8,8 +8,8 @@ from collections.abc import Iterator, Mapping
 from graphlib import CycleError, TopologicalSorter
 from typing import Final
 
-from flamenco_p2p.submit.blend.fingerprint.animation import Channel
-from flamenco_p2p.submit.blend.fingerprint.pieces import File, Piece
+from flamenco_p2p.submit.blend.inventory.animation import Channel
+from flamenco_p2p.submit.blend.inventory.pieces import File, Piece
 
 # The address of a data-block, and: "" for its transform, a bone's name, or one of these.
 _Part = tuple[int, object]

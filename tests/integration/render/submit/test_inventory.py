@@ -1,4 +1,4 @@
-"""What the fingerprints of two real files prove. `trials/changed_frames` judges it by renders."""
+"""What the inventories of two real files prove. `trials/changed_frames` judges it by renders."""
 
 import json
 from pathlib import Path
@@ -10,8 +10,8 @@ import zstandard
 from flamenco_p2p.farm.notices import changes as codes
 from flamenco_p2p.farm.notices import words
 from flamenco_p2p.rules.changes.comparison import MAIN, compare
-from flamenco_p2p.rules.changes.fingerprints import Fingerprint
-from flamenco_p2p.submit.blend.fingerprint import fingerprint
+from flamenco_p2p.rules.changes.inventories import Inventory
+from flamenco_p2p.submit.blend.inventory import read_inventory
 from tests.support.projects.blenders import run_script
 
 pytestmark = pytest.mark.bpy("5.0")
@@ -260,8 +260,8 @@ def folder(tmp_path_factory):
 
 def version(folder, name, library=None):
     files = {MAIN: name, "library": library} if library else {MAIN: name}
-    found = {key: fingerprint(folder / f"{one}.blend") for key, one in files.items()}
-    return msgspec.msgpack.decode(msgspec.msgpack.encode(found), type=dict[str, Fingerprint])
+    found = {key: read_inventory(folder / f"{one}.blend") for key, one in files.items()}
+    return msgspec.msgpack.decode(msgspec.msgpack.encode(found), type=dict[str, Inventory])
 
 
 def changes(folder, name, **more):
@@ -326,7 +326,7 @@ def test_a_damaged_file_proves_nothing(folder, tmp_path, size):
 
 def test_an_older_file_is_only_known_to_equal_itself(tmp_path):
     example = Path(__file__).parents[4] / "examples/orrery.blend"
-    old = fingerprint(example)
+    old = read_inventory(example)
     assert old.blender < 500
     assert compare({MAIN: old}, {MAIN: old}, FRAMES).frames == []
     new = msgspec.structs.replace(old, content=b"other")
