@@ -21,7 +21,7 @@ from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.work.claims import Claim
 from flamenco_p2p.rules.jobs.job_views import job_view
 from flamenco_p2p.rules.jobs.set_views import set_view
-from flamenco_p2p.rules.jobs.waiting_reasons import SECOND_ATTEMPT
+from flamenco_p2p.rules.jobs.waiting_facts import SECOND_ATTEMPT
 from flamenco_p2p.store.reads.lists import JobOrder, JobQuery
 from flamenco_p2p.wire import jobs as wire_jobs
 from flamenco_p2p.wire import workers as wire_workers

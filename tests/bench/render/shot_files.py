@@ -73,7 +73,7 @@ class ShotFiles:
         return target / f"{name}.blend"
 
     async def calibration(self, name: str, prefix: Sequence[str]) -> Calibration:
-        """Return the calibration of a Blender that `prefix` may pin to a core. Raises `RuntimeError`."""
+        """Time a Blender, which `prefix` may pin to a core. Raises `RuntimeError`."""
         record = self._folder / f"{name}.{'one-core' if prefix else 'all-cores'}.json"
         if record.exists():
             return Calibration(**json.loads(record.read_text()))

@@ -60,9 +60,8 @@ async def prepare(names: Sequence[str], files: ShotFiles, plan: Plan, console: C
             console.print(f"{name}: {_reason(error)}")
             is_complete = False
         else:
-            console.print(
-                f"{name}: {calibration.frames_in(plan.seconds)} frames of {calibration.frame_s:.2f} s"
-            )
+            frames = calibration.frames_in(plan.seconds)
+            console.print(f"{name}: {frames} frames of {calibration.frame_s:.2f} s")
     return is_complete
 
 
@@ -101,9 +100,8 @@ async def _measure(
     name: str, files: ShotFiles, plan: Plan, nodes: Sequence[OwnNode], place: Path, console: Console
 ) -> Ratio:
     """Print a shot's row. Raises `RuntimeError` and `TimeoutError`."""
-    calibration = await files.calibration(
-        name, plan.prefix
-    )  # also with given frames: it compiles the shaders
+    # The calibration also runs if the frames are given, as it compiles the shaders.
+    calibration = await files.calibration(name, plan.prefix)
     frames = plan.frames or calibration.frames_in(plan.seconds)
     file = await files.copy(name, place / "alone")
     alone = await render_alone(file, frames, plan.prefix, plan.seconds + HANGS_AFTER_S)

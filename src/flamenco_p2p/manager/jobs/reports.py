@@ -54,6 +54,7 @@ from flamenco_p2p.rules.jobs.job_views import JobFacts, job_view
 from flamenco_p2p.rules.jobs.one_blender import other_choice, version_remark
 from flamenco_p2p.rules.jobs.repairs import overrides_of, repair_of_failure
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
+from flamenco_p2p.rules.jobs.waiting_facts import FarmContext, JobWork, WakeTime
 from flamenco_p2p.rules.queue.deadlines import late_remark
 from flamenco_p2p.rules.queue.waiting import time_text
 from flamenco_p2p.rules.workers.presence import use_text
@@ -239,7 +240,7 @@ class JobReports(ManagerPart):
         expected = with_processors(job, self._live_state)
         return task, job, waiting_reasons.task_waiting_reasons(expected, facts, context)
 
-    async def _scheduling_context(self, job: Job, *tasks: Task) -> waiting_reasons.FarmContext:
+    async def _scheduling_context(self, job: Job, *tasks: Task) -> FarmContext:
         """Return what explains why these tasks wait, of which each has another type."""
         provider_trouble = await self._provider.trouble_for(job.id)
         competes = self._workers.rivals_of(job)
@@ -248,7 +249,7 @@ class JobReports(ManagerPart):
         waiting_jobs = state.waiting_jobs
         workers = sorted(state.workers.values(), key=lambda worker: (worker.name, worker.id))
         ended = self._provider.demand.ended_workers()  # nobody can wake these
-        return waiting_reasons.FarmContext(
+        return FarmContext(
             workers=tuple(one for one in workers if one.id not in ended),
             work={one.id: work for one in workers if (work := self._work_of(one.id, job.id))},
             tags={tag.id: tag.name for tag in state.tags.values()},
@@ -284,25 +285,21 @@ class JobReports(ManagerPart):
             },
         )
 
-    def _work_of(self, worker: WorkerId, preferred: JobId) -> waiting_reasons.JobWork | None:
+    def _work_of(self, worker: WorkerId, preferred: JobId) -> JobWork | None:
         """Return a worker's tasks in one job."""
         if not (leases := sorted(self._claims.leases_of(worker), key=lambda one: one.task)):
             second = self._live_state.availability_of(worker).second_attempt
-            return second and waiting_reasons.JobWork(second.job, ())
+            return second and JobWork(second.job, ())
         jobs = [one.task.job for one in leases]
         job = preferred if preferred in jobs else jobs[0]
-        return waiting_reasons.JobWork(
-            job, tuple(one.name for one in leases if one.task.job == job)
-        )
+        return JobWork(job, tuple(one.name for one in leases if one.task.job == job))
 
-    async def _wake_times(
-        self, job: Job, workers: list[Worker]
-    ) -> dict[WorkerId, waiting_reasons.WakeTime]:
+    async def _wake_times(self, job: Job, workers: list[Worker]) -> dict[WorkerId, WakeTime]:
         if not (times := await self._sleep_scheduler.wake_times(workers, clock.now_ms())):
             return {}
         now = await asyncio.to_thread(local_time, job, clock.now_ms())  # may read its time zone
         return {
-            id_: waiting_reasons.WakeTime(at_ms, time_text(local_time(job, at_ms), now))
+            id_: WakeTime(at_ms, time_text(local_time(job, at_ms), now))
             for id_, at_ms in times.items()
         }
 

@@ -54,7 +54,7 @@ from flamenco_p2p.rules.jobs.plain_views import ALMOST_FULL, KINDS, progress_tex
 from flamenco_p2p.rules.jobs.repairs import first_sentence
 from flamenco_p2p.rules.jobs.speed_ups import speed_ups
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE
-from flamenco_p2p.rules.jobs.waiting_reasons import PERMANENT_OBSTACLES
+from flamenco_p2p.rules.jobs.worker_eligibility import PERMANENT_OBSTACLES
 from flamenco_p2p.rules.plan.kept_scenes import kept_scene_notice
 
 MAX_PRIORITY: Final = 100

@@ -210,7 +210,7 @@ def _is_overdue(job: Remaining, left_s: float) -> bool:
 
 
 def end_with(queue: Queue, job: Remaining, step_s: float) -> float:
-    """Return when a job of the queue ends if this is left of it, at this step_time; `inf`: never."""
+    """Return when a job of the queue ends if its steps take `step_s`; `inf` means never."""
     others = [one for one in queue.jobs if one.entry.id != job.entry.id]
     known = {one.entry.id: one.step_time.usual for one in others if one.step_time is not None}
     guess = median([*known.values()] or [job.step_time.usual if job.step_time else step_s])

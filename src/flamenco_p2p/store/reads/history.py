@@ -30,7 +30,7 @@ from flamenco_p2p.rules.jobs.estimates import PHASES, TaskDuration, split_phases
 from flamenco_p2p.rules.jobs.job_summary import task_groups
 from flamenco_p2p.rules.jobs.retry_policy import FailedTry, FailureInARow
 from flamenco_p2p.rules.jobs.status import task_status
-from flamenco_p2p.rules.jobs.waiting_reasons import Dependency, TaskFacts
+from flamenco_p2p.rules.jobs.waiting_facts import Dependency, TaskFacts
 from flamenco_p2p.rules.plan.runs import Position
 from flamenco_p2p.rules.queue.shares import HISTORY_S, SLOT_S, Ledger, PastWork, account_of, recount
 from flamenco_p2p.rules.queue.waiting import FrameGate, Unfinished

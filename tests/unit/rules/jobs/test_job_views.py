@@ -24,7 +24,8 @@ from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.rules.jobs.job_views import JobFacts, job_view
 from flamenco_p2p.rules.jobs.plain_views import KINDS
 from flamenco_p2p.rules.jobs.set_views import set_view
-from flamenco_p2p.rules.jobs.waiting_reasons import FarmContext, JobWork, job_waiting_reasons
+from flamenco_p2p.rules.jobs.waiting_facts import FarmContext, JobWork
+from flamenco_p2p.rules.jobs.waiting_reasons import job_waiting_reasons
 from tests.unit.rules.jobs.test_waiting_reasons import (
     ANNA,
     BERTA,

@@ -26,16 +26,15 @@ from flamenco_p2p.farm.workers import (
 )
 from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types
-from flamenco_p2p.rules.jobs.waiting_reasons import (
+from flamenco_p2p.rules.jobs.waiting_facts import (
     Dependency,
     FarmContext,
     JobWork,
     TaskFacts,
     WakeTime,
-    job_waiting_reasons,
-    task_waiting_reasons,
-    worker_eligibility,
 )
+from flamenco_p2p.rules.jobs.waiting_reasons import job_waiting_reasons, task_waiting_reasons
+from flamenco_p2p.rules.jobs.worker_eligibility import worker_eligibility
 
 THIS, OTHER = JobId(b"j" * 13 + bytes(3)), JobId(b"o" * 13 + bytes(3))
 GPU = TagId(b"t" * 16)
