@@ -136,7 +136,9 @@ def network_access_middleware(
         has_code = caller.checked and caller.key and request.match_info.route.name == "joinWithCode"
         if remote is not None and not (caller.via or has_code or access(remote, caller.key)):
             remedy = access.remedy_for(remote, request.headers)
-            raise NotAllowed(f"{remote} is not on an allowed network.", remedy=remedy)
+            raise NotAllowed(
+                f"{remote} is not on an allowed network.", remedy=remedy, is_for_other_machine=True
+            )
         if not await names.accepts(request.host, request.headers):
             raise NotAllowed(
                 f"“{request.host}” is not known as a name of this machine.",

@@ -318,6 +318,7 @@ async def join_farm(request: web.Request, farm: Farm) -> wire.JoinedFarm:
             "A code is entered on the machine that joins.",
             remedy="Enter it on its own page, under “Access” in the settings, or run "
             "`flamenco-p2p join CODE` there.",
+            is_for_other_machine=True,
         )
     joining = await api.read_record(request, wire.Joining, "request")
     try:

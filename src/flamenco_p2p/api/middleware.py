@@ -15,6 +15,7 @@ from urllib.parse import unquote, urlsplit
 import msgspec
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
+from msgspec import UNSET
 
 from flamenco_p2p.api import request_context
 from flamenco_p2p.api.request_context import FARM, context_of, empty_response, routing_of
@@ -62,7 +63,12 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
         if is_page and isinstance(error, NotAllowed):
             headers = {"X-Content-Type-Options": "nosniff"}
             return web.Response(status=error.status, text=f"{error}\n", headers=headers)
-        return error_response(error.status, str(error))
+        body = Error(
+            code=error.status,
+            message=str(error),
+            is_for_other_machine=error.is_for_other_machine or UNSET,
+        )
+        return request_context.json_response(body, status=error.status)
     except web.HTTPException as error:
         if error.status < 400:
             raise

@@ -194,7 +194,8 @@ def _print_findings(findings: tuple[Finding, ...]) -> None:
     for finding in findings:
         target.print(coloured(f"{finding.verdict:8}"), f"{finding.name}: {finding.finding}")
         if finding.remedy:
-            advice, *commands = with_command(finding.remedy).splitlines()
+            remedy = with_command(finding.remedy, is_for_other_machine=finding.is_for_other_machine)
+            advice, *commands = remedy.splitlines()
             target.print(f"         → {advice}")
             for command in commands:  # on one line, so that it can be copied
                 target.print(command, soft_wrap=True)

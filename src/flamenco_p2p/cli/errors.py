@@ -89,7 +89,10 @@ def _report(context: click.Context, error: Exception) -> None:
         print_note("".join(traceback.format_exception(error)))
     farm_error = find_farm_error(error)
     message = str(farm_error) if farm_error is not None else _save_traceback(context, error)
-    print_note(message[:1].upper() + message[1:])  # messages of job types may begin in lower case
+    print_note(
+        message[:1].upper() + message[1:],  # messages of job types may begin in lower case
+        is_for_other_machine=farm_error is not None and farm_error.is_for_other_machine,
+    )
     if context.params.get("open_page"):
         from flamenco_p2p.cli.app import show_failure  # commands start without it
 

@@ -22,26 +22,28 @@ _NAME: Final = "flamenco-p2p"
 _IN_A_HINT: Final = re.compile(
     rf"(?<![^\s`(]){_NAME}(?=`| --[a-z]| (?:{'|'.join(COMMANDS)})(?![\w-]))"
 )
-_NEEDS_NO_FOLDER: Final = re.compile(
-    rf"--data-dir|{_NAME} join|\bthere\b|\bon a machine\b|` on (?!this)"
-)
-"""In a line that names the folder itself, or whose command is for another machine."""
 
 
-def with_command(text: str, command: str | None = None) -> str:
-    """Return a text whose commands begin with `command`; None: with what starts this program."""
+def with_command(
+    text: str, command: str | None = None, *, is_for_other_machine: bool = False
+) -> str:
+    """Return a text whose commands begin with `command`, by default with this program's path.
+
+    Commands for this machine also get the data folder that the person has typed.
+    """
     if _NAME not in text:
         return text
-    return "\n".join(_rewritten(line, command or typed_command()) for line in text.split("\n"))
+    start = (command or typed_command()) + ("" if is_for_other_machine else _folder_option())
+    return _IN_A_HINT.sub(lambda _: start, text)
 
 
-def _rewritten(line: str, command: str) -> str:
+def _folder_option() -> str:
     folder = data_dir_in(sys.argv[1:])
     # The next command inherits a folder that the environment names.
-    if folder is not None and folder != data_dir_in(()) and not _NEEDS_NO_FOLDER.search(line):
-        word = as_typed(folder, Path.home(), is_windows=sys.platform == "win32")
-        command += f" --data-dir {word.removeprefix('& ')}"
-    return _IN_A_HINT.sub(lambda _: command, line)
+    if folder is None or folder == data_dir_in(()):
+        return ""
+    word = as_typed(folder, Path.home(), is_windows=sys.platform == "win32")
+    return f" --data-dir {word.removeprefix('& ')}"
 
 
 def as_typed(program: PurePath, home: PurePath, *, is_windows: bool) -> str:

@@ -131,7 +131,7 @@ def invite(*, outside: bool) -> None:
     code = call_for_result(routes.CREATE_CODE, body=wire.CodeWanted(outside=outside))
     print_line(f"The code {code.code} lets one machine in, within {code.valid_s // 60} minutes.")
     print_line("Start flamenco-p2p there, and enter the code on its page, or run:")
-    print_line(f"  flamenco-p2p join {code.code} {code.address}")
+    print_line(f"  flamenco-p2p join {code.code} {code.address}", is_for_other_machine=True)
     if outside:
         print_line(
             f"{code.address} is the address on the farm's network. Replace it with the one that "

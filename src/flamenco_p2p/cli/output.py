@@ -40,8 +40,8 @@ def _escape_character(match: re.Match[str]) -> str:
     return f"\\x{code:02x}" if code < 0x100 else f"\\u{code:04x}"
 
 
-def print_line(text: str) -> None:
-    click.echo(escape_controls(with_command(text)))
+def print_line(text: str, *, is_for_other_machine: bool = False) -> None:
+    click.echo(escape_controls(with_command(text, is_for_other_machine=is_for_other_machine)))
 
 
 def print_lines(*lines: str) -> None:
@@ -50,8 +50,9 @@ def print_lines(*lines: str) -> None:
         print_line(line)
 
 
-def print_note(text: str) -> None:
-    click.echo(escape_controls(with_command(text)), err=True)
+def print_note(text: str, *, is_for_other_machine: bool = False) -> None:
+    text = with_command(text, is_for_other_machine=is_for_other_machine)
+    click.echo(escape_controls(text), err=True)
 
 
 class ProgressNotes:

@@ -77,14 +77,15 @@ class Answer(Struct, frozen=True):
         """Raise `FarmSaid` if the status is none of these."""
         if self.status in statuses:
             return self
-        message = f"The node answered with status {self.status}."
+        said = _Message(f"The node answered with status {self.status}.")
         with suppress(msgspec.DecodeError):
-            message = msgspec.json.decode(self.body, type=_Message).message
-        raise FarmSaid(self.status, message)
+            said = msgspec.json.decode(self.body, type=_Message)
+        raise FarmSaid(self.status, said.message, is_for_other_machine=said.is_for_other_machine)
 
 
 class _Message(msgspec.Struct):
     message: str
+    is_for_other_machine: bool = False
 
 
 class Connection:

@@ -30,8 +30,8 @@ class FarmSaid(FarmError):
     `answered`: the HTTP status. `message`: the node's own sentence for people.
     """
 
-    def __init__(self, answered: int, message: str) -> None:
-        super().__init__(message)
+    def __init__(self, answered: int, message: str, *, is_for_other_machine: bool = False) -> None:
+        super().__init__(message, is_for_other_machine=is_for_other_machine)
         self.answered = answered
         self.message = message
 

@@ -152,10 +152,12 @@ class Manager(Struct, frozen=True):
 class Finding(Struct, frozen=True):
     """The result of one of the doctor's checks, in a sentence, and how to fix a problem.
 
-    A remedy's first line is advice; each further line is a command.
+    A remedy's first line is advice; each further line is a command. `is_for_other_machine` says
+    that the remedy's commands must be run on another machine.
     """
 
     name: str
     verdict: Verdict
     finding: str
     remedy: str = ""
+    is_for_other_machine: bool = False

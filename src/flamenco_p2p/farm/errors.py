@@ -18,14 +18,18 @@ class FarmError(Exception):
     """A problem and its remedy, both in words that an artist understands.
 
     `status`: the HTTP status with which the API answers. `problem` and `remedy` are sentences.
+    `is_for_other_machine` says that the remedy's commands must be run on another machine.
     """
 
     status: int = 500
 
-    def __init__(self, problem: str, remedy: str = "") -> None:
+    def __init__(
+        self, problem: str, remedy: str = "", *, is_for_other_machine: bool = False
+    ) -> None:
         super().__init__(f"{problem} {remedy}".strip())
         self.problem = problem
         self.remedy = remedy
+        self.is_for_other_machine = is_for_other_machine
 
     def __reduce__(self) -> tuple[object, ...]:
         """Let it cross processes without `__init__`, whose arguments differ between subclasses."""

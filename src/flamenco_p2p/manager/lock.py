@@ -274,4 +274,5 @@ class WaitingRoom:
             "This code is wrong, was used already, or is older than ten minutes.",
             remedy="Check it, or get a new one on a machine of the farm: “Make a code”, or "
             "`flamenco-p2p invite`.",
+            is_for_other_machine=True,
         )

@@ -189,6 +189,7 @@ def _check_node(facts: DoctorFacts) -> Iterator[Finding]:
             "If that farm has moved or has a new router, press “Trust This Network” in the "
             "Settings of one of its machines, or run `flamenco-p2p home` there. To merge two farms "
             "that have jobs, press “Accept” there; `flamenco-p2p status` shows the command.",
+            is_for_other_machine=True,
         )  # fmt: skip
 
 

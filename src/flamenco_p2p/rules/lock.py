@@ -265,6 +265,7 @@ def parse_secret(text: str) -> tuple[str, str]:
         raise Refused(
             "A code has eight letters and digits, such as 7KQ2-M9XD.",
             remedy="Get one on a machine of the farm: “Make a code”, or `flamenco-p2p invite`.",
+            is_for_other_machine=True,
         )
     return f"{plain[:4]}-{plain[4:]}", ""
 

@@ -57,7 +57,7 @@ class NoNetworkDrive(StorageUnfit):
     def __init__(self, drive: str) -> None:
         super().__init__(
             f"This machine cannot open “{drive}”: its node was started before a login.",
-            remedy="Log in there and use “Start when I log in” or `flamenco-p2p autostart on`. "
+            remedy="Log in there and use “Start when I log in” or the command `autostart on`. "
             "Or let the farm copy the job's files.",
         )
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated, Literal
 
-from msgspec import Meta, Struct
+from msgspec import UNSET, Meta, Struct, UnsetType
 
 from flamenco_p2p.farm import journal as farm
 from flamenco_p2p.farm.cluster import NodeRole, RefusedMember, Unplugging
@@ -41,10 +41,14 @@ class FarmStatusReport(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Error(Struct, frozen=True, kw_only=True):
-    """An error: what went wrong, and what to do about it. `code` repeats the HTTP status."""
+    """An error: what went wrong, and what to do about it. `code` repeats the HTTP status.
+
+    `is_for_other_machine` is present if the message names commands to run on another machine.
+    """
 
     code: int
     message: str
+    is_for_other_machine: bool | UnsetType = UNSET
 
 
 class ManagerNode(Struct, frozen=True, kw_only=True):

@@ -35,10 +35,7 @@ def test_only_commands_are_rewritten(text: str, expected: str) -> None:
     [
         ("Get them: flamenco-p2p fetch 12", "Get them: ./fp --data-dir '/my farm' fetch 12"),
         ("Start it with `flamenco-p2p`.", "Start it with `./fp --data-dir '/my farm'`."),
-        ("Use `flamenco-p2p` and the same --data-dir.", "Use `./fp` and the same --data-dir."),
-        ("Run `flamenco-p2p leave` there.", "Run `./fp leave` there."),
-        ("`flamenco-p2p status` on bert says why.", "`./fp status` on bert says why."),
-        ("  flamenco-p2p join 7KQ2-M9XD", "  ./fp join 7KQ2-M9XD"),
+        ("Is it there? `flamenco-p2p jobs`", "Is it there? `./fp --data-dir '/my farm' jobs`"),
     ],
 )
 @pytest.mark.posix
@@ -47,6 +44,8 @@ def test_commands_for_this_machine_keep_the_data_folder_that_was_typed(
 ) -> None:
     monkeypatch.setattr(sys, "argv", ["fp", "jobs", "--data-dir", "/my farm"])
     assert with_command(text, "./fp") == expected
+    elsewhere = with_command(text, "./fp", is_for_other_machine=True)
+    assert elsewhere == text.replace("flamenco-p2p", "./fp")
     monkeypatch.setenv("FLAMENCO_P2P_DATA_DIR", "/my farm")
     assert with_command(text, "./fp") == text.replace("flamenco-p2p", "./fp")
 

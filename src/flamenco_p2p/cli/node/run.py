@@ -459,7 +459,8 @@ async def _introduce(config: Config, node: RunningNode) -> None:
     """Print which farm the node belongs to, and with which programs it renders."""
     manager = await node.cluster.wait_for_manager(_FARM_WAIT_S)
     if config.temporary and manager is None:
-        print_line(f"  farm             none yet. {why_alone(node.cluster.view(), config.join)}")
+        why = why_alone(node.cluster.view(), config.join)
+        print_line(f"  farm             none yet. {why}", is_for_other_machine=True)
         await node.cluster.wait_for_manager(None)
     host = "" if config.temporary else config.host  # nobody joins a temporary node
     line = farm_line(node.cluster.view(), node.cluster.other_nodes(), config.join, host)

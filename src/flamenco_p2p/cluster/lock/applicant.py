@@ -39,7 +39,7 @@ SEARCH_S: Final = 8.0
 MAX_TRIED: Final = 4  # each wrong try counts against the farm's codes
 MAX_ANSWER_BYTES: Final = 1 << 20
 _WITH_CODE: Final = (
-    "press “Make a code” there (`flamenco-p2p invite`), and enter it here, under “Access” in the "
+    "press “Make a code” there (the command `invite`), and enter it here, under “Access” in the "
     "settings (`flamenco-p2p join CODE`)"
 )
 
@@ -87,7 +87,7 @@ class Applicant:
         if farm in self._membership.locked_farms:
             raise Conflict(
                 "That farm is locked, so it cannot be accepted.",
-                remedy="Press “Admit” or run `flamenco-p2p admit` on one of its machines, or "
+                remedy="Press “Admit” (the command `admit`) on one of its machines, or "
                 f"{_WITH_CODE}.",
             )
 
@@ -199,6 +199,7 @@ class Applicant:
                         "unlocked on this machine since its removal would be so in the farm.",
                         remedy="Update the farm's machines first, under “Machines” or with "
                         "`flamenco-p2p update` there.",
+                        is_for_other_machine=True,
                     )
                 await self._renew_key()
                 raise TemporarilyUnavailable(
@@ -209,7 +210,7 @@ class Applicant:
             if (tried := tried + 1) == MAX_TRIED:
                 break
         if refusal:
-            raise Refused(refusal)
+            raise Refused(refusal, is_for_other_machine=True)
         if named is not None:
             raise Refused(
                 f"No node of a locked farm answers at {named.host}, port {named.port}.",

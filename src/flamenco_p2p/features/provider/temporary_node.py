@@ -98,7 +98,9 @@ class TemporaryNode:
         manager = await self.cluster.wait_for_manager(patience_s(self._leave_after_s))
         if manager is None:
             why = why_alone(self.cluster.view(), self.config.join)
-            return Refused("This temporary node could not join a farm.", remedy=why)
+            return Refused(
+                "This temporary node could not join a farm.", remedy=why, is_for_other_machine=True
+            )
         if all(node.calls_back for node in self.cluster.nodes() if node.online):
             return None
         try:

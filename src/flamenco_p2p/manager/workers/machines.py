@@ -48,6 +48,7 @@ class Machines(ManagerPart):
                 f"“{view.name}” is on.",
                 remedy="On its own page, press “Remove from this machine”; or run "
                 "`flamenco-p2p leave` there.",
+                is_for_other_machine=True,
             )
         copy = next((one for one in self._copies() if one.copied_from == node), None)
         if not lose_results:
