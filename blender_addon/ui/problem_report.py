@@ -12,6 +12,10 @@ from .session import PACKAGE, session
 from .widgets import click, close_popups, draw_button, letters_in
 
 TESTING = "Testing this machine for a minute or two"
+RECIPIENTS = (
+    "Send its file to whoever looks after your farm, "
+    "or open an issue on the website where you got this program."
+)
 DIALOG_WIDTH = 760  # pixels
 ROWS = 20
 
@@ -100,9 +104,8 @@ class FLAMENCO_P2P_OT_show_report(bpy.types.Operator):
 
     def draw(self, _context):
         layout = self.layout
-        layout.label(
-            text="Nothing was sent. Read the report, then attach its file to your message."
-        )
+        layout.label(text="Nothing was sent. Read the report, as it can name your jobs and files.")
+        layout.label(text=RECIPIENTS)
         layout.template_list(
             "FLAMENCO_P2P_UL_report", "", self, "lines", self, "chosen_line", rows=ROWS
         )

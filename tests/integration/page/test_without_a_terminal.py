@@ -217,6 +217,7 @@ def test_a_report_of_a_problem_is_shown_and_saved(page, tmp_path):
         report = Path(saving.value.path()).read_text("utf-8")
         assert saving.value.suggested_filename.startswith("flamenco-p2p-report-")
         assert page.get_by_label("The report").text_content() == report
+        expect(page.get_by_role("dialog")).to_contain_text("whoever looks after your farm")
         assert serious_violations(page) == []
         page.goto("about:blank")
     assert "- failed: This machine has the programs to render" in report

@@ -39,7 +39,7 @@ class ProblemReport extends Component {
         <p class="dim" role="status">${step}</p>${close}`;
     }
     if (!text) return '';
-    return html`<p role="status">The report is saved with your downloads. Nothing was sent: attach the file to your message, and say what you did.</p>
+    return html`<p role="status">The report is saved with your downloads. Nothing was sent. Send the file to whoever looks after your farm, or open an issue on the website where you got this program. Say what you did.</p>
       <pre tabindex="0" aria-label="The report">${text}</pre>
       <p class="actions"><button type="button" @click=${() => save(this.#report)}>Save again</button>
         <button type="button" @click=${() => copyText(text, 'The report is copied.')}>Copy</button> ${close}</p>`;
