@@ -13,7 +13,10 @@ from flamenco_p2p.wire.submissions import DESCRIPTION, FOLDER, BlenderProfile
 
 
 def profile_of_checkout(checkout: str) -> tuple[Sequence[str], Mapping[str, str]]:
-    """Return the arguments and environment variables with which Blender uses them. Blocks."""
+    """Return the arguments and environment that give Blender a job's add-ons and colours.
+
+    Blocks.
+    """
     description = Path(checkout, FOLDER, DESCRIPTION)
     if (profile := read_json(description, BlenderProfile)) is None:
         return (), {}

@@ -16,7 +16,7 @@ from flamenco_p2p.rules.files.blend_header import HEADER_BYTES, Compression
 from flamenco_p2p.system.errors import file_error_text
 
 _HEAD_BYTES: Final = 4096
-_POINTER_BYTES: Final = 1024  # pointers are smaller
+_POINTER_BYTES: Final = 1024  # The pointer files of Git LFS and git-annex are smaller than this.
 _POINTERS: Final = {
     b"version https://git-lfs.github.com/spec/": "Git LFS has not fetched it; `git lfs pull` does",
     b"/annex/objects/": "git-annex has not fetched it; `git annex get` does",
@@ -28,7 +28,10 @@ _PLACEHOLDERS: Final = (".{}.icloud", "{}.nextcloud", "{}.owncloud", "{}.dvc")
 
 
 def read_blender_version(path: Path) -> tuple[int, int] | None:
-    """Return (major, minor) from the header; None for other files. Blocks. Raises `OSError`."""
+    """Return the Blender version (major, minor) that saved a file, or None if it is no .blend.
+
+    Blocks. Raises `OSError`.
+    """
     import zstandard
 
     try:
@@ -59,7 +62,9 @@ def check_blend_file(blendfile: Path) -> tuple[Path, tuple[int, int]]:
     """Return the file's absolute path and the Blender that saved it. Raises `Refused`. Blocks."""
     path = Path(os.path.abspath(blendfile))  # noqa: PTH100 - symlinks stay as the artist knows them
     require_utf8_path(path)
-    if os.name == "nt" and '"' in str(path):  # from a folder's name as PowerShell completes it
+    # PowerShell completes a folder as "name\", and the backslash then keeps the closing quote in
+    # the path.
+    if os.name == "nt" and '"' in str(path):
         remedy = "In a terminal, leave out the backslash at the end of a folder in quotes."
         raise Refused(f"“{blendfile}” contains a quotation mark.", remedy=remedy)
     try:
@@ -76,7 +81,10 @@ def check_blend_file(blendfile: Path) -> tuple[Path, tuple[int, int]]:
 
 
 def as_on_disk(path: Path) -> Path:
-    """Return an absolute path in the case of its names on the disk, which Linux needs. Blocks."""
+    """Return an absolute path with the upper and lower case that its names have on the disk.
+
+    Windows ignores case, but workers on Linux need the exact names. Blocks.
+    """
     if os.name != "nt" or not path.name:
         return path
     folder = as_on_disk(path.parent)
@@ -98,10 +106,11 @@ def require_utf8_path(path: Path) -> None:
 
 
 def missing_content(path: str, status: os.stat_result) -> str:
-    """Return why a file has no content, as the end of a sentence; "" if it has. Blocks.
+    """Return why a file has no content, as the end of a sentence, or "" if it has content. Blocks.
 
     Git LFS, git-annex and cloud storage leave a small or sparse file in place of one that they have
-    not fetched yet. Blender reads it and shows nothing, or pink.
+    not fetched yet. Blender reads such a file without an error, and shows nothing or a pink
+    texture.
     """
     if not status.st_size:
         return "it is empty"
@@ -115,14 +124,14 @@ def missing_content(path: str, status: os.stat_result) -> str:
         with Path(path).open("rb") as file:
             head = file.read(_HEAD_BYTES)
     except OSError:
-        return ""  # reported by those who need it
+        return ""  # The code that needs the file reports this error.
     if is_hollow and not head.strip(b"\0"):
         return "it contains only zeros, as if its content were only in the cloud"
     return next((why for start, why in _POINTERS.items() if head.startswith(start)), "")
 
 
 def placeholder_of(path: str) -> str:
-    """Return the file that a program for cloud storage keeps in place of a missing one, or ""."""
+    """Return the path of the placeholder that cloud storage keeps for a missing file, or ""."""
     folder, name = os.path.split(path)
     places = (os.path.join(folder, pattern.format(name)) for pattern in _PLACEHOLDERS)  # noqa: PTH118
     return next((place for place in places if os.path.lexists(place)), "")

@@ -1,7 +1,7 @@
-"""Decide where a shared folder has the earlier pictures with which a job checks its kept frames.
+"""Names the copies of earlier pictures against which a job in a shared folder checks kept frames.
 
-Each job has a hidden folder beside its .blend. Machines mount the shared folder at different
-paths, so a copy is named after the end of the path of the new picture.
+Each job has a hidden folder for them beside its .blend. Machines mount the shared folder at
+different paths, so a copy is named after only the end of the new picture's path.
 """
 
 from __future__ import annotations
@@ -17,7 +17,11 @@ def copies_folder(blendfile: str, job_id: str) -> Path:
 
 
 def places_of_copies(pictures: Collection[Path]) -> dict[Path, str]:
-    """Name copies after as few folders as tell them apart: passes may have equal names."""
+    """Return where the copy for each picture goes, below the job's hidden folder.
+
+    Render passes may have equal file names, so each place includes as many parent folders as are
+    needed to tell all pictures apart.
+    """
     places: dict[Path, str] = {}
     for depth in range(1, max((len(one.parts) for one in pictures), default=0) + 1):
         places = {one: _place(one, depth) for one in pictures}

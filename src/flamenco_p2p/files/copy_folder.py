@@ -1,6 +1,7 @@
-"""The folder with the Blenders and FFmpegs that this machine has from others. All methods block.
+"""The folder with the copies of Blender and FFmpeg that this machine has got from others.
 
-A copy counts once it has its description, which is written last and deleted first.
+A copy counts as complete once it has its description file, which is written last and deleted first.
+All methods block.
 """
 
 from __future__ import annotations
@@ -41,7 +42,9 @@ _NOT_OF_PROGRAMS: Final = ("__pycache__", ".git")
 class CopyFolder:
     def __init__(self, data_dir: Path) -> None:
         self._root = data_dir / "programs"
-        self._checked: dict[str, int] = {}  # the time of each file whose content was right
+        # This has the modification time at which each file's digest was last found to be right, by
+        # path.
+        self._checked: dict[str, int] = {}
 
     def place_of(self, program: PortableProgram) -> LocalProgram:
         folder = self._root / f"{program.title.lower().replace(' ', '-')}-{program.id}" / "files"
@@ -64,7 +67,7 @@ class CopyFolder:
         disk.write_atomically(copy.folder.parent / _LISTING, records.encode_listing(listing))
 
     def is_whole(self, copy: LocalProgram) -> bool:
-        """Return whether a copy still has the files with which it has arrived."""
+        """Return whether a copied program still has all its files, with their original content."""
         with suppress(OSError, Refused):
             listing = records.decode_listing((copy.folder.parent / _LISTING).read_bytes())
             has_links = all((copy.folder / one).is_symlink() for one in listing.links)
@@ -109,10 +112,13 @@ def _delete(folder: Path) -> None:
 class LocalProgram(NamedTuple):
     program: PortableProgram
     folder: Path
-    path: str  # of its executable
+    path: str  # This is the path of the program's executable.
 
     def files(self) -> FoundFolder:
-        """Return its files, without people's preferences. Blocks; raises `OSError`, `TooLarge`."""
+        """Return the program's files, without people's preferences and scenes.
+
+        Blocks. Raises `OSError` and `TooLarge`.
+        """
         if self.program.kind == "ffmpeg":
             return FoundFolder([find_file(Path(self.path), self.program.start)], {}, [])
         series = "{}.{}".format(*self.program.version)
@@ -129,23 +135,23 @@ def this_system() -> str:
 
 
 class FoundFile(NamedTuple):
-    path: str  # in its folder, with slashes
-    place: str  # on this machine
+    path: str  # This path is relative to the program's folder, and has slashes.
+    place: str  # This is the file's full path on this machine.
     size: int
     is_executable: bool
 
 
 class FoundFolder(NamedTuple):
     files: list[FoundFile]
-    links: dict[str, str]  # the relative target of each symbolic link
-    folders: list[str]  # only empty ones
+    links: dict[str, str]  # This has the relative target of each symbolic link, by the link's path.
+    folders: list[str]  # Only empty folders are listed.
 
 
 def find_files(folder: Path, leave_out: Collection[str] = ()) -> FoundFolder:
-    """Return what is in a folder, except below the paths `leave_out`.
+    """Return the files, links and empty folders below a folder, except the paths in `leave_out`.
 
-    A link to a file or folder elsewhere counts as that, unless it leads in a circle or to the whole
-    home folder. Raises `OSError`, `TooLarge`.
+    A link that leads out of the folder is treated as the file or folder to which it leads. It is
+    skipped if it leads in a circle or to the whole home folder. Raises `OSError` and `TooLarge`.
     """
     found, size, count = FoundFolder([], {}, []), 0, 0
     folder, home = disk.real_path(folder), disk.real_path(Path.home())
@@ -183,9 +189,10 @@ def find_file(place: Path, path: str) -> FoundFile:
 
 
 def lay_out(blobs: BlobStore, listing: FolderListing, folder: Path, *, as_links: bool) -> None:
-    """Make a folder anew from stored blobs, durably. Raises `OSError`.
+    """Replace a folder with the files of a listing, taken from stored blobs, and flush them.
 
-    `as_links`: the files take no further space, but their times change with those of the blobs.
+    With `as_links`, the files are hard links where possible. They then take no further space, but
+    their times change with those of the blobs. Raises `OSError`.
     """
     delete_tree(folder, ignore_errors=True)
     folder.mkdir(parents=True)

@@ -1,7 +1,8 @@
-"""Look at the files that have the names of a new job's results, and release these names.
+"""Finds the existing files that a new job's results would replace, and releases their names.
 
-A release only lets results take the names. The writer decides later whether a file is replaced or
-set aside, so nothing changes in the folder before its result arrives. Everything here blocks.
+Releasing a name only allows a result to take it. The writer decides later whether the file is
+replaced or set aside, so nothing changes in the folder before the result arrives. Everything here
+blocks.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ class FolderRecords(Protocol):
         """Return the delivered files by their paths below a folder."""
 
     def release(self, folder: Path, files: Mapping[str, Blob], of_jobs: Collection[str]) -> None:
-        """Let any job take the names of these files, and those of jobs' results in `of_jobs`."""
+        """Allow any job to replace `files`, and the delivered results at the paths `of_jobs`."""
 
 
 def existing_output(
@@ -39,11 +40,15 @@ def existing_output(
     writes_there: bool,
     by_node: bool = False,
 ) -> ExistingOutput:
-    """Return which files exist. If only the farm's do, or as agreed, release their names.
+    """Return which of a new job's output files exist already, and which of them are people's.
 
-    `writes_there`: machines write into the folder themselves. Raises `InvalidPath` for names that
-    lead out of the folder. `by_node`: a node delivers the results. With *Overwrite*, it replaces
-    those of earlier jobs, but not of later ones, so it has to know whose they are.
+    If all of them are the farm's, or the person has agreed to replace them, their names are
+    released for the new results.
+
+    `writes_there` is true if workers write into the folder themselves. `by_node` is true if a node
+    delivers the results. With *Overwrite*, a node replaces the results of earlier jobs but not
+    those of later ones, so it must keep knowing whose they are. Raises `InvalidPath` for names that
+    lead out of the folder.
     """
     folder = Path(wanted.folder)
     skips = writes_there and not wanted.overwrites
@@ -54,7 +59,8 @@ def existing_output(
         writer = Writer.for_shared(folder, drives.progress)
     else:
         writer = Writer(records.contents, drives.progress)
-    if skips:  # the job's type cannot overwrite, so these would stay in place of its frames
+    # The job's type cannot overwrite, so existing files would stay in place of its frames.
+    if skips:
         for name in names if wanted.replace else ():
             writer.set_aside(folder / name)
         return ExistingOutput(existing=names, others=names, keeps_others=True)
@@ -74,7 +80,7 @@ def _unrecorded(
     delivered: Mapping[str, frozenset[Blob]],
     records: ContentRecords,
 ) -> dict[str, Blob]:
-    """Return the contents of the files and links that this node has not delivered as they are."""
+    """Return the contents of the named files and links that are not as this node delivered them."""
     found = {
         name: content_of(folder, name, records)
         for name in drives.each(names)
@@ -88,7 +94,10 @@ def _has_content(path: Path) -> bool:
 
 
 def _to_release(wanted: ExistingOutputWanted, delivered: Iterable[str]) -> list[str]:
-    """Return what a job without *Overwrite* replaces: not the frames, which it skips."""
+    """Return the paths of earlier results that a job without *Overwrite* may replace.
+
+    Existing frames are included only if the person has agreed, since such a job skips them.
+    """
     if wanted.overwrites:
         return []
     folder = Path(wanted.folder)

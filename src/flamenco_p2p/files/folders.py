@@ -28,14 +28,19 @@ RAW_PASSES: Final = "raw-passes"
 _PUBLIC_FILES: Final = (ADDRESS_FILE,)
 _LASTING_FOLDERS: Final = ("hooks", "job-files", "logs", RAW_PASSES, "work", "worker")
 _PRIVATE_FOLDERS: Final = (*_LASTING_FOLDERS, "attic", "incoming", "snapshots", "submitting")
-"""Other folders hold programs or the shared storage, or people have made them, as for frames."""
+"""The subfolders of the data folder that other users must not read.
+
+The remaining ones hold programs or the shared storage, or people have made them, such as for
+frames.
+"""
 
 
 @asynccontextmanager
 async def temporary_folder(parent: Path | None = None) -> AsyncIterator[Path]:
     """Yield a new, empty folder, and delete it at the end, without blocking the event loop.
 
-    `parent`: a folder of the node. A mark there lets it delete the folder after a kill.
+    `parent` is a folder of the node in which to create it. The new folder is then marked as the
+    program's, so that the node can delete it even after this process was killed.
     """
 
     def create() -> Path:
@@ -43,14 +48,14 @@ async def temporary_folder(parent: Path | None = None) -> AsyncIterator[Path]:
             parent.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True, exist_ok=True)
         folder = Path(mkdtemp(prefix="flamenco-p2p-", dir=parent))
         if parent is not None:
-            with suppress(OSError):  # then only this process knows the folder
+            with suppress(OSError):  # Without the mark, the folder is still deleted at the end.
                 mark_folder(folder, beside=True)
         return folder
 
     creating = asyncio.get_running_loop().run_in_executor(None, create)
     try:
         yield await asyncio.shield(creating)
-    finally:  # also if the caller was cancelled before the folder existed
+    finally:  # The folder must also go if the caller was cancelled while it was being created.
         folder = await creating
         await asyncio.to_thread(delete_tree, folder, ignore_errors=True, has_other_record=True)
 
@@ -77,9 +82,10 @@ def open_folder(folder: Path) -> None:
 def make_private(folder: Path) -> None:
     """Keep other users from reading a data folder; warn if its disk refuses that. Blocks.
 
-    They must still reach a shared storage in it. On Windows they can pass through a closed folder;
-    elsewhere it stays open, and its entries are closed. A umask would also close delivered frames.
-    Raises `Refused` if this user is locked out.
+    Other users must still reach a shared storage inside the folder. On Windows they can pass
+    through a closed folder. On other systems the folder stays open, and its entries are closed. A
+    umask is not used, because it would also close delivered frames. Raises `Refused` if this user
+    is locked out.
     """
     if locked := [name for name in _PRIVATE_FOLDERS if not _regain_access(folder / name)]:
         raise Refused(
@@ -114,31 +120,42 @@ if sys.platform == "win32":
     from ctypes import byref, c_int, c_ulong, c_void_p, c_wchar_p
 
     _SECURITY: Final = ctypes.WinDLL("advapi32", use_last_error=True)
-    _FILE: Final = 1  # SE_FILE_OBJECT
-    _ACL: Final = 4  # DACL_SECURITY_INFORMATION
-    _PROTECTED_ACL: Final = c_ulong(0x80000000 | _ACL)  # it inherits nothing
+    _FILE: Final = 1  # Windows calls this SE_FILE_OBJECT.
+    _ACL: Final = 4  # Windows calls this DACL_SECURITY_INFORMATION.
+    # A protected access list inherits nothing from the parent folder.
+    _PROTECTED_ACL: Final = c_ulong(0x80000000 | _ACL)
     _INHERITING_ACL: Final = c_ulong(0x20000000 | _ACL)
     _OWNER_ONLY: Final = ";OW)"
-    _QUERY: Final = 8  # TOKEN_QUERY
+    _QUERY: Final = 8  # Windows calls this TOKEN_QUERY.
     _TOKEN_USER: Final = 1
     _ALL_USERS: Final = r";(WD|BU|AU|IU|DU)\)"
 
     def _restrict_access(folder: Path) -> None:
-        """Leave the folder to this user, the system and administrators; its entries inherit it."""
+        """Allow only this user, the system and administrators into a folder and its entries.
+
+        Public entries, such as the shared storage, keep their present rights.
+        """
         acl = read_acl(folder)
         if acl.startswith("D:P") and not re.search(_ALL_USERS, acl):
-            return  # Windows would visit each file again
+            return  # The folder is already private, and Windows would rewrite each file's rights.
         (folder / OWN_STORAGE).mkdir(exist_ok=True)
         for entry in filter(_is_public, folder.iterdir()):
-            with _warn_on_error(entry):  # what it has inherited becomes its own
+            # Turn the entry's inherited rights into its own, so that it stays public.
+            with _warn_on_error(entry):
                 _write_acl(entry, re.sub(r"(\(\w+;\w*)ID", r"\1", read_acl(entry)))
         entries = (f"(A;OICI;FA;;;{who})" for who in (_own_user(), "SY", "BA"))
         _write_acl(folder, "D:P" + "".join(entries))
 
     def _regain_access(folder: Path) -> bool:
-        """Let a folder inherit its rights again (see `PRIVATE_FOLDER_MODE`); false if denied."""
+        """Repair a folder that only its owner may use, by letting it inherit its rights again.
+
+        Returns False if this user is denied that. `PRIVATE_FOLDER_MODE` explains how such folders
+        arise.
+        """
         try:
-            if _OWNER_ONLY in read_acl(folder):  # it is changed last: what is in it may be denied
+            # The folder itself is changed last. If one of its entries is denied, the next start
+            # then tries again.
+            if _OWNER_ONLY in read_acl(folder):
                 acls = {path: read_acl(path) for path in (*folder.rglob("*"), folder)}
                 for path in (path for path, acl in acls.items() if acl.startswith("D:P")):
                     _write_acl(path, "D:", _INHERITING_ACL)
@@ -147,7 +164,7 @@ if sys.platform == "win32":
         return True
 
     def read_acl(path: Path) -> str:
-        """Return who may use a file, in SDDL. Raises `OSError`."""
+        """Return a file's access control list in Windows' text form, SDDL. Raises `OSError`."""
         descriptor, text = c_void_p(), c_wchar_p()
         get = _SECURITY.GetNamedSecurityInfoW
         if code := get(str(path), _FILE, _ACL, None, None, None, None, byref(descriptor)):
@@ -169,7 +186,8 @@ if sys.platform == "win32":
 
     def _own_user() -> str:
         token, user, text = c_void_p(), (c_void_p * 32)(), c_wchar_p()
-        _check(_SECURITY.OpenProcessToken(c_void_p(-1), _QUERY, byref(token)))  # -1: this one
+        # The handle -1 stands for the current process.
+        _check(_SECURITY.OpenProcessToken(c_void_p(-1), _QUERY, byref(token)))
         try:
             size = c_ulong(ctypes.sizeof(user))
             _check(_SECURITY.GetTokenInformation(token, _TOKEN_USER, user, size, byref(size)))

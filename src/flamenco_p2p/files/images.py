@@ -32,15 +32,19 @@ from flamenco_p2p.system import disk
 
 log = logging.getLogger(__name__)
 
-TRIES: Final = 3  # NFS may forget which file it was about to read
+TRIES: Final = 3  # A read on NFS can fail with a stale file handle, and succeed the next time.
 
 IMAGE_FORMATS: Final = (
     *("PNG", "JPEG", "TIFF", "WEBP", "BMP", "TGA", "JPEG2000", "SGI", "GIF"),
-    *(("AVIF",) if find_spec("PIL.AvifImagePlugin") else ()),  # since Pillow 11.3
+    # Pillow reads AVIF since version 11.3.
+    *(("AVIF",) if find_spec("PIL.AvifImagePlugin") else ()),
 )
-"""Formats of rendered frames. For others Pillow may start programs, such as Ghostscript for EPS."""
+"""The only formats that Pillow may open: those of rendered frames.
 
-# DPX and Cineon contain their file size: by magic number, its offset and byte order.
+For other formats it may start programs, such as Ghostscript for EPS.
+"""
+
+# DPX and Cineon files state their own size. This has its offset and byte order by magic number.
 _SIZES: Final = {
     b"SDPX": (16, ">I"),
     b"XPDS": (16, "<I"),
@@ -48,9 +52,10 @@ _SIZES: Final = {
     b"\xd7\x5f\x2a\x80": (20, "<I"),
 }
 _HDR_SIZE: Final = re.compile(rb"\n\n-Y ([0-9]+) \+X ([0-9]+)\n")
-_HDR_CODED: Final = range(8, 32768)  # widths with run-length encoding
+_HDR_CODED: Final = range(8, 32768)  # Radiance pictures of these widths are run-length encoded.
 _PNG_MAGIC: Final = b"\x89PNG\r\n\x1a\n"
-_EXR_ROWS: Final = (1, 1, 1, 16, 32, 16, 32, 32, 32, 256)  # per chunk, by compression method
+# This is the number of rows in a chunk of an OpenEXR file, by compression method.
+_EXR_ROWS: Final = (1, 1, 1, 16, 32, 16, 32, 32, 32, 256)
 _EXR_TILED, _EXR_DEEP = 0x200, 0x800
 
 _LABEL: Final = b"File "
@@ -59,12 +64,15 @@ _LABEL: Final = b"File "
 class ImageState(Enum):
     ABSENT = "absent"
     WHOLE = "whole"
-    BROKEN = "broken"  # empty, cut off, or damaged
-    UNKNOWN = "unknown"  # not empty, but of a kind that cannot be checked here
+    BROKEN = "broken"  # The file is empty, cut off or damaged.
+    UNKNOWN = "unknown"  # The file has a format that cannot be checked, or is unreadable for now.
 
 
 def check_image(path: Path) -> ImageState:
-    """Never raises. A file that a network disk cannot show at the moment is not `BROKEN`."""
+    """Return whether an image file is complete, broken or missing. This never raises.
+
+    A file that a network disk cannot read at the moment is `UNKNOWN`, and not `BROKEN`.
+    """
     for _ in range(TRIES):
         try:
             return _check(path)
@@ -90,7 +98,8 @@ def _check(path: Path) -> ImageState:
             return _check_hdr(head + file.read())
         if head == _PNG_MAGIC[:4]:
             return _check_png(file)
-        if is_video(path.name):  # Pillow would load all its formats, which take 3 MiB for good
+        # For a video, Pillow would load all its format plugins, which take 3 MiB for good.
+        if is_video(path.name):
             return ImageState.UNKNOWN
         file.seek(0)
         return _check_by_decoding(file)
@@ -112,7 +121,7 @@ def _check_by_decoding(file: BinaryIO) -> ImageState:
 
 
 def _check_png(file: BinaryIO) -> ImageState:
-    """Compare the checksums of all chunks, which takes a fiftieth of the time of decoding."""
+    """Check a PNG by its chunks' checksums, which takes a fiftieth of the time of decoding."""
     file.seek(0)
     if file.read(len(_PNG_MAGIC)) != _PNG_MAGIC:
         return ImageState.BROKEN
@@ -138,7 +147,7 @@ def _check_size(file: BinaryIO, offset: int, format: str) -> ImageState:
 
 
 def _check_hdr(data: bytes) -> ImageState:
-    """Follow the run-length encoding of a Radiance picture to its last row."""
+    """Check that a Radiance picture is complete, by following its encoding to the last row."""
     if (size := _HDR_SIZE.search(data)) is None:
         return ImageState.BROKEN
     rows, width, at = int(size[1]), int(size[2]), size.end()
@@ -146,7 +155,8 @@ def _check_hdr(data: bytes) -> ImageState:
         return ImageState.WHOLE if at + 4 * rows * width <= len(data) else ImageState.BROKEN
     try:
         for _ in range(rows):
-            at, left = at + 4, 4 * width  # after the row's header: red, green, blue and exponent
+            # Each row has a header of four bytes, and four channels: red, green, blue and exponent.
+            at, left = at + 4, 4 * width
             while left > 0:
                 count = data[at]
                 is_run = count > 128
@@ -158,12 +168,15 @@ def _check_hdr(data: bytes) -> ImageState:
 
 
 def _check_exr(file: BinaryIO, size: int) -> ImageState:
-    """Check the chunk table, which OpenEXR writes last: until then it is full of zeros."""
+    """Check that an OpenEXR file is complete, by its table of chunks.
+
+    OpenEXR writes this table last, and until then it is full of zeros.
+    """
     try:
         flags = _number(file)
         chunks = 0
         while (header := exr_header(file)) or not chunks:
-            if file.tell() >= size:  # cut off within the headers
+            if file.tell() >= size:  # The file is cut off within its headers.
                 return ImageState.BROKEN
             count = _exr_chunks(header, tiled=bool(flags & _EXR_TILED))
             if count is None:
@@ -176,14 +189,14 @@ def _check_exr(file: BinaryIO, size: int) -> ImageState:
             return ImageState.BROKEN
         if flags & (EXR_MULTIPART | _EXR_TILED | _EXR_DEEP):
             return ImageState.WHOLE
-        file.seek(max(table) + 4)  # after the row number of the last chunk
+        file.seek(max(table) + 4)  # The last chunk begins with its row number; its size follows.
         return ImageState.WHOLE if file.tell() + 4 + _number(file) <= size else ImageState.BROKEN
     except (struct.error, KeyError, IndexError):
         return ImageState.BROKEN
 
 
 def _exr_chunks(header: dict[bytes, bytes], *, tiled: bool) -> int | None:
-    """Return how many chunks a part has; None where that is too complicated to compute."""
+    """Return the number of chunks in a part of an OpenEXR file; None if it is hard to compute."""
     if b"chunkCount" in header:
         return int.from_bytes(header[b"chunkCount"], "little")
     if tiled:
@@ -202,22 +215,25 @@ def _number(file: BinaryIO) -> int:
 def name_artists_file(
     saved: Iterable[str], *, outputs: str, opened: str, shown: str, flushes: bool
 ) -> None:
-    """Name the artist's .blend in the metadata of the saved files in `outputs`, if possible.
+    """Put the path of the artist's .blend into the metadata of saved pictures, where possible.
 
-    Blender writes `opened`, the path on this machine. `shown`: the command's `shownFile`.
+    Blender has written `opened` there, which is the path on this machine. It is replaced by
+    `shown`, the command's `shownFile`. Only files below the folder `outputs` are changed.
     """
     change = partial(_changed, Path(opened), shown.encode(errors="replace").removeprefix(_LABEL))
     folder = disk.real_path(outputs)
     for path in {*map(disk.real_path, saved)}:
         if not (path.is_relative_to(folder) and path.is_file()):
             continue
-        part = folder.with_name(f"{uuid4()}.part")  # inside, it would count as a result
+        # The temporary file is beside the folder, because inside it would count as a result.
+        part = folder.with_name(f"{uuid4()}.part")
         try:
             if _copy(path, part, change):
                 if flushes:
                     disk.flush(part)
                 disk.replace(part, path)
-        except (OSError, ValueError, struct.error):  # the picture matters more
+        # Wrong metadata is no reason to lose a picture.
+        except (OSError, ValueError, struct.error):
             part.unlink(missing_ok=True)
 
 
@@ -225,13 +241,14 @@ def _changed(opened: Path, artists: bytes, key: bytes, text: bytes) -> list[tupl
     if key == b"File" and Path(text.decode(errors="replace")) == opened:
         return [(key, artists)]
     first, _, note = text.partition(b"\n")
-    if key == b"Note" and first.removeprefix(_LABEL) == artists:  # see `scene_settings`
+    # `scene_settings` has put the artist's path into the stamp's note. Move it to its usual key.
+    if key == b"Note" and first.removeprefix(_LABEL) == artists:
         return [(b"File", artists), *([(key, note)] if note else [])]
     return [(key, text)]
 
 
 def _copy(path: Path, part: Path, change: Change) -> bool:
-    """Copy a picture with other metadata; return False if it has none to change."""
+    """Copy a picture to `part` with changed metadata; return False if nothing would change."""
     with path.open("rb") as file:
         header, size = edited_header(file, change), file.tell()
         file.seek(0)
@@ -244,7 +261,7 @@ def _copy(path: Path, part: Path, change: Change) -> bool:
 
 
 def are_equal_pictures(one: Path, other: Path) -> bool:
-    """Return whether two files are complete PNGs that differ only in what Blender stamps."""
+    """Return whether two files are complete PNGs that differ at most in their text metadata."""
     with one.open("rb") as first, other.open("rb") as second:
         if not first.read(8) == second.read(8) == _PNG_MAGIC:
             return False

@@ -1,11 +1,12 @@
 """Deliver results into an artist's output folder, one file at a time.
 
-Each file is written under a temporary name, checked and flushed; then the writer puts it in place.
-This module only chooses its name. A result takes its own name from files of the same job, from
-those that a submission has released, and from retouches of both; otherwise it is put beside the
-other file. Nothing is written outside the folder, nor under the mount point of a disk that is gone.
+Each file is written under a temporary name, checked and flushed. Then the writer
+(`in_blender/results`) puts it in place, so this module only chooses its name. A result may take its
+name from a file of the same job, from a file that a submission has released, or from a retouch of
+either. Otherwise it gets another name beside the existing file. Nothing is written outside the
+folder, nor below the mount point of a disk that is gone.
 
-Everything here blocks, and belongs in `drives.run`.
+Everything here blocks, so call it through `drives.run`.
 """
 
 from __future__ import annotations
@@ -51,8 +52,9 @@ from flamenco_p2p.system.errors import (
 )
 
 MAX_ALTERNATIVE_NAMES: Final = 100
-FLUSH_EVERY: Final = 8  # pieces; one long flush at the end would look like a hang
-_PART_LENGTH: Final = 22  # more than `partial_name` needs
+# A copy is flushed after so many pieces, because one long flush at the end would look like a hang.
+FLUSH_EVERY: Final = 8
+_PART_LENGTH: Final = 22  # This leaves room in a path for the temporary name from `partial_name`.
 _NO_SUCH_NAME: Final = frozenset({errno.EINVAL, errno.ENOENT, errno.EILSEQ, errno.ENAMETOOLONG})
 _NO_FOLDER: Final = frozenset({errno.EEXIST, errno.ENOTDIR})
 _NO_PERMISSION: Final = frozenset({errno.EACCES, errno.EPERM})
@@ -109,7 +111,7 @@ class DiskNotMounted(TemporarilyUnavailable):
 
 
 def require_mounted(folder: Path, disk: Path | None) -> None:
-    """Raise `DiskNotMounted` if a folder's disk is gone. `disk`: its mount point, if known."""
+    """Raise `DiskNotMounted` if a folder's disk is gone. `disk` is its mount point, or None."""
     if disk is not None and not is_mounted(disk):
         raise DiskNotMounted(folder, disk)
 
@@ -118,9 +120,10 @@ class ContentRecords(Ledger, Protocol):
     """What this node knows of the contents of files."""
 
     def picture_under(self, digest: str) -> str | None:
-        """Return the picture under a retouch that a job has kept as its result; "" if unknown.
+        """Return which of the farm's pictures the retouch with this digest has replaced.
 
-        None: the file is no retouch.
+        Only retouches that a job has kept as its results are recorded. Returns "" if the picture is
+        unknown, and None if the file is no such retouch.
         """
 
     def content_at(self, folder: Path, path: str, version: Version) -> Blob | None:
@@ -130,7 +133,8 @@ class ContentRecords(Ledger, Protocol):
 class DeliveryRecords(Protocol):
     """What this node has delivered into folders for one job.
 
-    During a delivery, a path may have several blobs. `owner`: a text that only this job has.
+    While a file is being replaced, its path has both the old and the new blob. `owner` is a text
+    that identifies the job.
     """
 
     @property
@@ -140,10 +144,10 @@ class DeliveryRecords(Protocol):
     def contents(self) -> ContentRecords: ...
 
     def is_used(self, folder: Path, start: str) -> bool:
-        """Return whether this node has delivered a file whose path in a folder starts like this."""
+        """Return whether a path that this job has delivered to a folder begins with `start`."""
 
     def delivered(self, folder: Path, path: str) -> Collection[Blob]:
-        """Return the blobs that this node may have delivered to a path only for this job."""
+        """Return the blobs that this node may have left at a path for this job and for no other."""
 
     def is_of_others(self, folder: Path, path: str) -> bool:
         """Return whether this node has delivered something to a path for other jobs."""
@@ -152,13 +156,17 @@ class DeliveryRecords(Protocol):
         """Record that a blob is about to be delivered."""
 
     def end_delivery(self, folder: Path, path: str, blob: Blob, version: Version | None) -> None:
-        """Record that a blob is delivered. `version`: of its file, if that was written just now."""
+        """Record that a blob is delivered.
+
+        `version` is the state of its file if that was written just now, and otherwise None.
+        """
 
 
 class DeliveredFile(NamedTuple):
-    """The path of a delivered result. `is_renamed`: another file has the intended name.
+    """Where a result was delivered.
 
-    `backup`: the new name of a person's file that has made room.
+    `is_renamed` is true if it got another name because its own was taken. If a person's file was
+    set aside to make room, `backup` is the new path of that file.
     """
 
     path: Path
@@ -167,7 +175,10 @@ class DeliveredFile(NamedTuple):
 
 
 class _Rights(NamedTuple):
-    """The unrecorded files whose name a result may take; see `deliver_file`."""
+    """Describes the files that a result may replace although the records do not list them.
+
+    The fields are the parameters `earlier` and `overwrites_until_ms` of `deliver_file`.
+    """
 
     earlier: Collection[Blob]
     until_ms: int
@@ -176,7 +187,7 @@ class _Rights(NamedTuple):
 class _Existing(Enum):
     NOTHING = auto()
     THIS = auto()
-    OURS = auto()  # delivered earlier, with other content
+    OURS = auto()  # The file was delivered earlier, and has other content.
     THEIRS = auto()
 
 
@@ -194,9 +205,10 @@ def deliver_file(
 ) -> DeliveredFile:
     """Deliver a blob, stored in the file `source`, to a path below a folder, unless it is there.
 
-    `disk`: the mount point that the folder needs, if known. `earlier`: what the job has ever made
-    with this path, as far as the farm knows; None: replace nothing. `overwrites_until_ms`: older
-    files give up the name, unless they are another job's; a submission cannot foresee all names.
+    `disk` is the mount point that the folder needs, if known. `earlier` has all blobs that the job
+    has ever made for this path, which may be replaced; with None, nothing is replaced. Files older
+    than `overwrites_until_ms` give up their name, too, unless they are another job's. This is
+    needed because a submission cannot foresee the names of all results.
 
     Raises `Undeliverable`, `InvalidPath`, `Unwritable` and `DiskNotMounted`. The call can be
     repeated after these errors and after a crash. The file's name is durable after `flush_folders`.
@@ -223,7 +235,11 @@ def flush_folders(folder: Path, files: Iterable[DeliveredFile]) -> None:
 
 
 def name_candidates(folder: Path, path: str, platform: str) -> list[str]:
-    """Return the file's name for this platform, for disks with Windows' rules, and a short one."""
+    """Return the paths to try for a result, in order.
+
+    The first suits this platform, and the second a disk with Windows' rules for names. A shortened
+    path follows if that one is too long for Windows.
+    """
     names = [delivered_path(validate_file_path(path), each) for each in (platform, "windows")]
     if len(f"{folder}/{names[-1]}") + _PART_LENGTH > MAX_PATH:
         names.append(file_names.short_result_path(path))
@@ -260,16 +276,18 @@ def _deliver_as(
             records.begin_delivery(folder, place, blob)
             part = partial_name(f"{records.owner} {blob.sha} {target.name}")
             with _copy_beside(target, part, source, blob) as copy:
-                if _version(target) != version:  # hours may have passed if the drive hung
+                # The target may have changed during the copy, which can take hours if the drive
+                # hangs.
+                if _version(target) != version:
                     return _deliver_as(folder, path, blob, source, records, disk, rights)
                 backup, written = _put_in_place(copy, target, blob, records.contents)
         try:
             require_mounted(folder, disk)
         except DiskNotMounted:
             if existing is not _Existing.THIS:
-                target.unlink()  # it is below the mount point, where nobody looks for it
+                target.unlink()  # The file lies below the empty mount point, where nobody looks.
             raise
-        target.lstat()  # fails if the disk was gone for a moment
+        target.lstat()  # This raises if the disk was gone for a moment, and the file with it.
         records.end_delivery(folder, place, blob, written)
         return DeliveredFile(target, is_renamed=number > 0, backup=backup)
     raise Undeliverable(
@@ -282,8 +300,8 @@ def _deliver_as(
 def _on_disk(disk: Path | None, folder: Path, path: str) -> Iterator[None]:
     """Raise `DiskNotMounted` if a delivery fails because the disk is gone.
 
-    Then delete the folders that were created for it: if one has the name of the mount point, the
-    system would mount the disk elsewhere when it comes back.
+    The folders that were created for the delivery are then deleted. If one of them had the name of
+    the mount point, the system would mount the disk elsewhere when it comes back.
     """
     require_mounted(folder, disk)
     missing = [one for one in (folder / path).parents if not os.path.lexists(one)]
@@ -301,25 +319,26 @@ def _on_disk(disk: Path | None, folder: Path, path: str) -> Iterator[None]:
 def find_lost_folder(
     folder: Path, path: str, records: DeliveryRecords, platform: str
 ) -> Path | None:
-    """Return the folder for a file if it is gone, with what this node has delivered there.
+    """Return the folder on the way to `path` that has vanished with delivered results, if any.
 
-    That is the output folder, or one below it. Raises `InvalidPath`.
+    That is the output folder itself, or one of its subfolders. Raises `InvalidPath`.
     """
     for name in name_candidates(folder, path, platform):
         for parent in reversed(PurePosixPath(name).parents):
             if _is_missing(folder / parent):
                 start = "" if parent == PurePosixPath() else f"{parent}/"
-                # Look again: another delivery may have created it, and used it, in between.
+                # Check the folder again: another delivery may have created and used it meanwhile.
                 if records.is_used(folder, start) and _is_missing(folder / parent):
                     return folder / parent
-                break  # nothing can be below it
+                break  # A missing folder has no subfolders to check.
     return None
 
 
 def _is_missing(folder: Path) -> bool:
     try:
         folder.lstat()
-    except OSError as error:  # after other errors, it may be there
+    # After any other error, such as a denied access, the folder may still exist.
+    except OSError as error:
         return isinstance(error, FileNotFoundError)
     return False
 
@@ -339,7 +358,7 @@ def find_delivered(folder: Path, path: str, blob: Blob, platform: str) -> Path |
 
 
 def find_equal_picture(folder: Path, path: str, source: str, platform: str) -> Path | None:
-    """Return the file in a result's place if it shows the same as the file `source`."""
+    """Return the file at a result's path if it shows the same picture as the file `source`."""
     targets = (folder / name for name in name_candidates(folder, path, platform))
     return next((one for one in targets if _shows_the_same(one, source)), None)
 
@@ -361,7 +380,7 @@ def _make_subfolder(folder: Path, path: str) -> Path:
 
 
 def _alternative_name(name: str, number: int) -> str:
-    """Return a name for a file whose own is taken: `0001 (farm).png`, `0001 (farm 2).png`."""
+    """Return an alternative for a name that is taken: `0001 (farm).png`, `0001 (farm 2).png`."""
     if not number:
         return name
     stem, dot, ending = name.rpartition(".")
@@ -375,9 +394,10 @@ def content_of(folder: Path, path: str, records: ContentRecords) -> Blob:
 
 
 def known_content(folder: Path, path: str, records: ContentRecords) -> Blob | None:
-    """Return the content of a file without reading it, if it is as this node has written it.
+    """Return the recorded content of a file that is unchanged since this node wrote it, or None.
 
-    Without the mark, a disk's times may be too coarse to show a change.
+    The file is not read. It must have the farm's mark in its modification time, because a disk that
+    loses the mark may have times that are too coarse to show a change.
     """
     version = _version(folder / path)
     is_marked = version is not None and has_output_mark(str(folder / path))
@@ -385,7 +405,10 @@ def known_content(folder: Path, path: str, records: ContentRecords) -> Blob | No
 
 
 def _read_content(path: Path) -> Blob:
-    """A link is known by where it points, so that a person can agree to its replacement."""
+    """Return the digest and size of a file or symbolic link.
+
+    A link's digest is that of its target's path, so that a person can agree to replace the link.
+    """
     if not path.is_symlink():
         return blob_of(path)
     text = b"link to " + os.fsencode(os.readlink(path))
@@ -395,7 +418,10 @@ def _read_content(path: Path) -> Blob:
 def _existing_at(
     target: Path, blob: Blob, ours: Collection[Blob], known: Blob | None = None
 ) -> _Existing:
-    """`known`: the content of the file, if that needs no reading."""
+    """Return whether `target` is missing, has `blob`, has one of `ours`, or is somebody else's.
+
+    `known` is the file's content if the caller knows it, which saves reading the file.
+    """
     drives.progress()
     try:
         status = target.lstat()
@@ -433,7 +459,7 @@ def _is_result(target: Path, source: str, blob: Blob, earlier: Collection[Blob])
 def _shows_the_same(target: Path, source: str) -> bool:
     try:
         return stat.S_ISREG(target.lstat().st_mode) and are_equal_pictures(Path(source), target)
-    except OSError:  # only others may read it
+    except OSError:  # A file that this user may not read counts as different.
         return False
 
 
@@ -449,7 +475,9 @@ def _copy_beside(target: Path, part: str, source: str, blob: Blob) -> Iterator[P
     copy = target.with_name(part)
     delete_hidden(copy)
     try:
-        with suppress(FileNotFoundError):  # after a crash, it may be a link to a delivered file
+        # After a crash, the leftover may be a hard link to a delivered file, which writing to it
+        # would change.
+        with suppress(FileNotFoundError):
             delete_file(copy)
         with open(source, "rb") as read, open(copy, "wb") as write:
             if not clone(read.fileno(), write.fileno()):
@@ -464,7 +492,11 @@ def _copy_beside(target: Path, part: str, source: str, blob: Blob) -> Iterator[P
 def _put_in_place(
     copy: Path, target: Path, blob: Blob, records: ContentRecords
 ) -> tuple[Path | None, Version | None]:
-    """Return the backup of a file that has made room, and the state of the new one, if there."""
+    """Move a finished copy to `target`.
+
+    Returns the backup of the file that was set aside for it, if any, and the state of the new file.
+    That state is None if the copy is not at `target` afterwards.
+    """
     inode = copy.lstat().st_ino
     backup = Writer(records, drives.progress).put_in_place(
         copy, target, digest=blob.sha, retouch_of=records.picture_under(blob.sha)
@@ -490,9 +522,10 @@ def _copy(source: int, target: int, path: str, blob: Blob) -> None:
 
 
 def folder_of_frames(results: Iterable[str], output: str, expected: str, platform: str) -> str:
-    """Return the folder that has a job's frames: scripts may choose another than `expected`.
+    """Return the folder that really has a job's frames, since scripts may not use `expected`.
 
-    `results`: their paths below `output`. Scripts do not move preview videos and small test frames.
+    `results` are the paths of the job's files below `output`. Preview videos and small test frames
+    are ignored, because scripts do not move them.
     """
     names = {one.rpartition("/")[0]: one for one in results if not one.endswith(".mp4")}
     folders = {Path(output, delivered_path(one, platform)).parent for one in names.values()}
@@ -503,13 +536,16 @@ def folder_of_frames(results: Iterable[str], output: str, expected: str, platfor
 
 
 def has_video_frames(path: Path) -> bool:
-    """Return whether frames wait for this file; without *File Extensions*, nothing else tells."""
+    """Return whether a path is a video that has a folder of frames beside it.
+
+    If Blender's *File Extensions* option is off, the name alone does not show that it is a video.
+    """
     return os.path.isdir(path.with_name(path.stem + VIDEO_FRAMES))
 
 
 def delete_if_unchanged(folder: Path, path: str, records: DeliveryRecords) -> None:
-    """Delete a file that was delivered only for this job."""
-    with suppress(OSError):  # it is gone, or a viewer shows it
+    """Delete a file that was delivered only for this job, unless somebody has changed it."""
+    with suppress(OSError):  # The file may be gone, or be open in a viewer.
         own, version = records.delivered(folder, path), version_of(folder / path)
         is_own = bool(own) and content_of(folder, path, records.contents) in own
         if is_own and Writer(records.contents, drives.progress).is_farms(folder / path):
@@ -519,13 +555,14 @@ def delete_if_unchanged(folder: Path, path: str, records: DeliveryRecords) -> No
 
 
 def delete_video_frames(folder: Path, beside: Path, records: DeliveryRecords) -> None:
-    """Delete the unchanged frames of a scene's own video in `beside`, as Blender leaves none.
+    """Delete the unchanged frames from which a scene's video in the folder `beside` was made.
 
-    Until the video is there they are delivered like others, so that a failure loses none.
+    Blender itself would leave only the video. Until the video exists, its frames are delivered like
+    any others, so that a failure loses none of them.
     """
-    with suppress(OSError):  # then they stay
+    with suppress(OSError):  # Frames that cannot be deleted do no harm.
         for frames in beside.glob(f"*{VIDEO_FRAMES}"):
             for path in drives.each(frames.iterdir()):
                 delete_if_unchanged(folder, path.relative_to(folder).as_posix(), records)
-            with suppress(OSError):  # it has other files
+            with suppress(OSError):  # A folder that still has other files stays.
                 frames.rmdir()

@@ -18,17 +18,26 @@ SUFFIX: Final = ".part"
 
 
 def partial_name(purpose: str) -> str:
-    """Return the same name after a crash, so that no file stays behind."""
+    """Return the temporary name for a file that is being written.
+
+    The name depends only on `purpose`, so a retry after a crash reuses the file that was left.
+    """
     return hashlib.sha256(os.fsencode(purpose)).hexdigest()[:16] + SUFFIX
 
 
 def delete_hidden(path: Path) -> None:
-    """Delete the leftover of version 0.3.0 or older, which has this name after a dot. Blocks."""
+    """Delete the temporary file that version 0.3.0 or older may have left for `path`. Blocks.
+
+    These versions used the same name with a leading dot.
+    """
     with suppress(OSError):
         delete_file(path.with_name(f".{path.name}"))
 
 
 def partial_path(target: Path) -> Path:
-    """Return where to write a file that has only one writer, without older leftovers. Blocks."""
+    """Return the temporary path at which to write `target`, which must have only one writer.
+
+    A leftover of an older version is deleted. Blocks.
+    """
     delete_hidden(target.with_name(target.name + SUFFIX))
     return target.with_name(partial_name(target.name))

@@ -1,4 +1,7 @@
-"""Copy people's files before an older program overwrites them, on drives that may hang."""
+"""Backs up people's files before a worker of an older version overwrites them.
+
+The work goes through `system/drives`, because the drives with these files may hang.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.errors import file_error_text
 
 States = Mapping[Path, Version | None]
-"""The states of files at one time; None for those that were missing."""
+"""The state of each file at one moment, or None for a file that was missing."""
 
 
 class NotProtected(Refused):
@@ -27,7 +30,10 @@ class NotProtected(Refused):
 
 
 async def protect(paths: Sequence[str | Path]) -> list[Path]:
-    """Return the backups of people's files. Raises `NotProtected` and `NotAnswering`."""
+    """Back up the files among `paths` that people have made, and return the backups' paths.
+
+    Raises `NotProtected` and `NotAnswering`.
+    """
     if not paths:
         return []
     try:
@@ -37,7 +43,10 @@ async def protect(paths: Sequence[str | Path]) -> list[Path]:
 
 
 async def states_of(paths: Sequence[str]) -> States:
-    """Leave out the files at which this machine may not look. Raises `NotAnswering`."""
+    """Return the present state of each file, so that later changes can be found.
+
+    Files that this machine cannot look at are left out. Raises `NotAnswering`.
+    """
 
     def look() -> States:
         states = {}
@@ -50,7 +59,10 @@ async def states_of(paths: Sequence[str]) -> States:
 
 
 async def claim_changed(before: States) -> None:
-    """Record files that have changed as the farm's. Raises `OSError` and `NotAnswering`."""
+    """Record each file that has changed since the states `before` as a result of the farm.
+
+    Raises `OSError` and `NotAnswering`.
+    """
 
     def claim() -> None:
         for path, old in drives.each(before.items()):
@@ -58,7 +70,9 @@ async def claim_changed(before: States) -> None:
                 continue
             if not (writer := Writer.for_shared(path.parent, drives.progress)).is_farms(path):
                 digest = digest_of(path, drives.progress)
-                if version_of(path) == new:  # else a person has saved it meanwhile
+                # If the file has changed while it was hashed, a person has saved it, and it is not
+                # the farm's.
+                if version_of(path) == new:
                     writer.claim(path, digest=digest)
 
     if before:

@@ -1,6 +1,7 @@
 """The folder in which this machine's Blenders keep raw passes. Everything here blocks.
 
-Its files may vanish at any moment: a frame without them is rendered.
+The folder is only a cache, so its files may vanish at any moment. A frame without its passes is
+rendered as usual.
 """
 
 from __future__ import annotations
@@ -26,7 +27,8 @@ class RawPassFolder:
     def __init__(self, path: Path) -> None:
         self.path = path
         self._lock = threading.Lock()
-        self._sizes: dict[str, int] = {}  # a name always has the same content
+        # Sizes can be cached by file name, because a name always stands for the same content.
+        self._sizes: dict[str, int] = {}
 
     def size_bytes(self) -> int:
         """Return the size of all passes. Only new files are looked at."""
@@ -55,12 +57,17 @@ class RawPassFolder:
         for used_s, file_bytes, path in sorted(files):
             if size <= 0 or used_s >= unused_since_s:
                 break
-            with suppress(OSError):  # on Windows, a Blender may be reading it
+            # On Windows, a file cannot be deleted while a Blender reads it.
+            with suppress(OSError):
                 delete_file(path)
                 size -= file_bytes
 
     def delete_leftovers(self, before_s: float) -> None:
-        """Delete what ended Blenders have left. An empty folder may wait for a long frame."""
+        """Delete the unfinished passes that Blenders have left before `before_s`, in Unix time.
+
+        An empty folder is kept a week longer, since its Blender may still be rendering a long
+        frame.
+        """
         for folder in (self.path / INCOMING_FOLDER).glob("*"):
             with suppress(OSError):
                 idle_s = 0 if any(folder.iterdir()) else _LONGEST_FRAME_S

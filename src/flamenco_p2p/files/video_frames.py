@@ -11,12 +11,15 @@ from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
 
 _HEADER_BYTES: Final = 26
 _DEPTH_AT, _COLOUR_TYPE_AT = 24, 25
-_MODES: Final = {0: "BW", 2: "RGB", 6: "RGBA"}  # by PNG's colour type
+_MODES: Final = {0: "BW", 2: "RGB", 6: "RGBA"}  # The keys are the colour types of a PNG header.
 _OPAQUE: Final = 255
 
 
 def pixel_format(path: Path) -> PixelFormat:
-    """Raises `ValueError` if it is no PNG file, and `OSError`. Blocks."""
+    """Return the colour mode and bit depth of a PNG file. Blocks.
+
+    Raises `ValueError` for other files, and `OSError`.
+    """
     with path.open("rb") as file:
         header = file.read(_HEADER_BYTES)
     if len(header) < _HEADER_BYTES or not header.startswith(b"\x89PNG"):
@@ -25,9 +28,11 @@ def pixel_format(path: Path) -> PixelFormat:
 
 
 def suits_video(path: Path, needed: PixelFormat) -> bool:
-    """Return whether it has as many bits, and the same channels or a needless alpha. Blocks.
+    """Return whether a PNG file can serve as a frame of a video that needs this format. Blocks.
 
-    Where a picture is transparent, its colours are not those that Blender saves without alpha.
+    It must have at least the needed bit depth, and the same channels. An extra alpha channel is
+    allowed only if it is opaque: where a picture is transparent, its colours are not those that
+    Blender saves without alpha.
     """
     try:
         found = pixel_format(path)

@@ -26,20 +26,22 @@ log = logging.getLogger(__name__)
 HERE = Path(__file__).parent
 LOCAL_KINDS: Final = ("digests", "homes", "log", "outbox")
 KEPT_WAL_BYTES: Final = 64 * 1024 * 1024
-"""To this size SQLite cuts the WAL file after a large change."""
+"""After a large change, SQLite truncates its write-ahead log to this size."""
 
 _NO_SPACE: Final = ("SQLITE_FULL", "SQLITE_IOERR_WRITE", "SQLITE_IOERR_SHMSIZE")
-_INVALID_UTF8: Final = "Could not decode to UTF-8"  # Python raises it, without SQLite's error name
+# Python raises this error itself, so it has no SQLite error name and is known by its text.
+_INVALID_UTF8: Final = "Could not decode to UTF-8"
 
 
 class _Connection(sqlite3.Connection):
-    """Unlike its base class, it allows weak references."""
+    """A connection that allows weak references, which `sqlite3.Connection` does not."""
 
 
 def open_database(path: Path, kind: str, *, durable: bool) -> sqlite3.Connection:
-    """Open one of the `LOCAL_KINDS`, and create or migrate its tables; see `connect`.
+    """Open a database of one of the `LOCAL_KINDS`, and create or migrate its tables.
 
-    Raises `sqlite3.DatabaseError` if it is damaged, `ProgramTooOld` if a newer version wrote it.
+    With `durable`, each commit waits for the disk. Raises `sqlite3.DatabaseError` if the file is
+    damaged, and `ProgramTooOld` if a newer version wrote it.
     """
     db, scripts = connect(path, durable=durable), queries(kind, "migration")
     with closed_on_error(db):
@@ -52,9 +54,12 @@ def open_database(path: Path, kind: str, *, durable: bool) -> sqlite3.Connection
 
 
 def connect(path: Path, *, durable: bool) -> sqlite3.Connection:
-    """Open a database for its only writing thread. `durable`: each commit waits for the disk."""
+    """Open a database for its only writing thread.
+
+    With `durable`, each commit waits for the disk.
+    """
     path.parent.mkdir(parents=True, exist_ok=True)
-    create_private(path)  # SQLite gives its other files the same permissions
+    create_private(path)  # SQLite gives its side files the same permissions as the database.
     db = _connect(path)
     with closed_on_error(db):
         db.execute("PRAGMA journal_mode = WAL")
@@ -63,14 +68,14 @@ def connect(path: Path, *, durable: bool) -> sqlite3.Connection:
         db.execute("PRAGMA checkpoint_fullfsync = 1")
         db.execute("PRAGMA wal_autocheckpoint = 0")
         db.execute(f"PRAGMA journal_size_limit = {KEPT_WAL_BYTES}")
-        # A log needs little cache.
+        # The durable databases, such as the replicated log, need little cache.
         db.execute(f"PRAGMA cache_size = {-2048 if durable else -16384}")
     return db
 
 
 @contextmanager
 def closed_on_error(db: sqlite3.Connection) -> Iterator[None]:
-    """Close a new connection if preparing it fails: an open file may not be movable."""
+    """Close a new connection if preparing it fails, so that a damaged file can be moved away."""
     try:
         yield
     except BaseException:
@@ -86,7 +91,10 @@ def local_formats() -> str:
 
 
 def migrate(db: sqlite3.Connection, script: str, version: int) -> None:
-    """Run a script whose statements each end a line; `executescript` would commit first."""
+    """Run a migration script within the open transaction, and set the database's version.
+
+    Each statement must end a line. `executescript` is not used because it would commit first.
+    """
     statement = ""
     for line in script.splitlines(keepends=True):
         statement += line
@@ -97,7 +105,7 @@ def migrate(db: sqlite3.Connection, script: str, version: int) -> None:
 
 
 def open_reader(path: Path) -> sqlite3.Connection:
-    """Open an existing database for any one thread; it never writes or checkpoints."""
+    """Open an existing database read-only, for use by one thread at a time."""
     return _connect(f"{path.absolute().as_uri()}?mode=ro", uri=True)
 
 
@@ -106,7 +114,7 @@ def _connect(where: Path | str, *, uri: bool = False) -> sqlite3.Connection:
         where, uri=uri, isolation_level=None, check_same_thread=False, timeout=20,
         factory=_Connection,
     )  # fmt: skip
-    # JSON columns have ids in Base64.
+    # JSON columns hold ids in Base64, so queries need this function to compare them with other ids.
     db.create_function("base64", 1, lambda id_: id_ and b64encode(id_).decode(), deterministic=True)
     task_roles.add_functions(db)
     return db
@@ -134,7 +142,7 @@ def is_disk_full(error: sqlite3.Error | OSError) -> bool:
 
 
 def is_damage(error: Exception) -> bool:
-    """Return whether the file is damaged; other errors come from the disk or from a program."""
+    """Return whether an error means that the database file is corrupt."""
     if not isinstance(error, sqlite3.Error):
         return False
     name = getattr(error, "sqlite_errorname", "")
@@ -149,10 +157,10 @@ def require_damage(error: sqlite3.Error) -> str:
 
 
 def is_invalid_row(error: Exception) -> bool:
-    """Return whether a row is invalid: damaged within an intact page, or written by mistake.
+    """Return whether an error from reading or converting a row means that the row is invalid.
 
-    `error`: what reading or converting the row has raised. Query parameters that SQLite cannot
-    encode do not count.
+    Such a row was damaged within an intact page, or written by mistake. An error about a query
+    parameter that SQLite cannot encode does not count.
     """
     if isinstance(error, sqlite3.Error):
         return _INVALID_UTF8 in str(error)
@@ -161,7 +169,10 @@ def is_invalid_row(error: Exception) -> bool:
 
 
 def damage_in_pages(path: Path) -> str | None:
-    """Check all pages of a database; return the damage. A missing file has none."""
+    """Check all pages of a database, and return SQLite's message if one is damaged.
+
+    Returns None if the file is intact or missing.
+    """
     if not path.exists():
         return None
     try:
@@ -173,7 +184,10 @@ def damage_in_pages(path: Path) -> str | None:
 
 
 def damage_in_text(path: Path) -> str | None:
-    """Read all rows of a database with intact pages; return the damage in their texts."""
+    """Read all rows of a database, and return the error message if a text is damaged.
+
+    This finds invalid UTF-8 within intact pages, which `damage_in_pages` misses.
+    """
     try:
         with closing(sqlite3.connect(path)) as db:
             for name in table_names(db):
@@ -186,10 +200,12 @@ def damage_in_text(path: Path) -> str | None:
 
 @cache
 def queries(noun: str, section: str = "name") -> Mapping[str, str]:
-    """Return the named queries of `sql/<noun>.sql`: each follows a line `-- name: some_name`.
+    """Return the queries of `sql/<noun>.sql` by their names.
 
-    What several queries share follows `-- part: some_part`, there or in `shared.sql`, and stands
-    for `@some_part`. The scripts that create the tables follow `-- migration: 1`, and so on.
+    Each query follows a line `-- name: some_name`. SQL that several queries share follows a line
+    `-- part: some_part`, in the same file or in `shared.sql`, and is inserted for `@some_part`. The
+    scripts that create the tables follow `-- migration: 1` and so on; `section="migration"` returns
+    these instead.
     """
     text = "".join((HERE / "sql" / f"{one}.sql").read_text("utf-8") for one in ("shared", noun))
     _, *pieces = re.split(r"^-- (name|part|migration): (\w+)\n", text, flags=re.MULTILINE)

@@ -1,7 +1,8 @@
 """Applies committed decisions to the farm's tables, with the same result on every node.
 
-So nothing here reads a clock or random numbers: the time of a decision is in its envelope. A
-request id takes effect only once. A refused decision is a result, too, and advances the index.
+For that reason, nothing here reads a clock or random numbers: the time of a decision is in its
+envelope. A request that is sent twice takes effect only once. A refused decision still counts as
+applied, and advances the log index.
 """
 
 from __future__ import annotations
@@ -119,7 +120,7 @@ class FarmState:
     def __init__(self, path: Path) -> None:
         self.db = open_tables(path)
         with closed_on_error(self.db):
-            self.base = load_metadata(self.db)  # the history of the rows, durable with them
+            self.base = load_metadata(self.db)  # This says up to which log entry the rows go.
             self.last_hlc: int = meta_value(self.db, "last_hlc") or 0
         self._work = UnitOfWork(self.db)
         self.hash_requested = False
@@ -136,9 +137,9 @@ class FarmState:
         It stops after an entry that requests the hash of the rows: check `hash_requested` after
         each call, and call it again with the remaining entries.
 
-        Returns the results of each entry's decisions, by its index, and the events to publish. If
-        it raises, for instance because the disk is full, nothing was applied. Raises
-        `ProgramTooOld` for entries that this program does not know.
+        Returns the results of each entry's decisions by the entry's index, and the events to
+        publish. After an error, such as a full disk, nothing was applied. Raises `ProgramTooOld`
+        for entries that this program does not know.
         """
         self.db.execute("BEGIN IMMEDIATE")
         try:
@@ -155,7 +156,10 @@ class FarmState:
 
     @contextmanager
     def with_uncommitted(self, entries: Sequence[Entry]) -> Iterator[sqlite3.Connection]:
-        """Show the rows with these entries applied, then undo them. Apply nothing meanwhile."""
+        """Yield the database with these log entries applied, and roll them back afterwards.
+
+        Do not call `apply` meanwhile.
+        """
         self.db.execute("BEGIN IMMEDIATE")
         try:
             self._apply_entries(entries, to_check=False)
@@ -164,7 +168,7 @@ class FarmState:
             self._roll_back()
 
     def _roll_back(self) -> None:
-        self._work = UnitOfWork(self.db)  # forgets the cached rows
+        self._work = UnitOfWork(self.db)  # The cached rows may have changes that are now undone.
         if self.db.in_transaction:
             self.db.execute("ROLLBACK")
 
@@ -175,7 +179,7 @@ class FarmState:
         base, hlc = self.base, self.last_hlc
         for entry in entries:
             if entry.index <= base.index:
-                continue  # replayed after a restart
+                continue  # The entry was already applied before a restart.
             if entry.index != base.index + 1:
                 order = f"entry {entry.index} came after entry {base.index}"
                 remedy = f"Restart the node. {how_to_report()}"
@@ -209,7 +213,8 @@ class FarmState:
         if envelope.request is not None:
             answer = {}
             if refusal is not None:
-                # These sentences become rows: a new wording makes members of two versions differ.
+                # These sentences are stored in replicated rows. Rewording one would make the rows
+                # of members with different versions differ.
                 kind = type(refusal).__name__
                 answer = {"refusal": kind, "problem": refusal.problem, "remedy": refusal.remedy}
             work.insert(schema.Requests, request_id=envelope.request, hlc=work.hlc, **answer)
@@ -223,7 +228,8 @@ class FarmState:
         name, submitter = self.db.execute(FARM["name_of"], (action.about,)).fetchone() or ("", "")
         id_ = work.stamp
         if action.deed == "to-look-at" and work.level >= ONE_TEST_ENTRY:
-            # Each branch derives the same stamp for this pause.
+            # All parts of a split farm derive the same stamp for the pause after test frames, so a
+            # merge leaves only one journal entry about it.
             id_ = action.about + work.job(JobId(action.about)).stamp_of("desired")
         work.insert(
             schema.JournalEntries, "IGNORE", id=id_, hlc=work.time, place=asker.place,
@@ -237,7 +243,8 @@ class FarmState:
         if refusal:
             return DecisionResult(entry.index, refusal=_stored_refusal(refusal, problem, remedy))
         if isinstance(decision, jd.AssignTask):
-            # Whatever was chosen this time, the worker gets the same answer as the first time.
+            # A repeated request gets the task that the worker was given the first time, even if the
+            # manager has chosen another task now.
             return DecisionResult(entry.index, tasks.newest_assignment(self._work, decision.worker))
         return DecisionResult(entry.index)
 
@@ -246,9 +253,10 @@ class FarmState:
         return self.db.execute(FARM["farms"]).fetchall(), self.db.execute(FARM["nodes"]).fetchall()
 
     def checkpoint(self) -> int:
-        """Write what was applied into the main file; return the index that is durable from now on.
+        """Move applied changes into the main file, and return the log index that is now durable.
 
-        Returns 0 if a reader or an open `with_uncommitted` prevented it; a later call will do it.
+        Returns 0 if a reader or an open `with_uncommitted` has prevented the checkpoint. A later
+        call catches up.
         """
         if self.db.in_transaction:
             return 0
@@ -280,7 +288,10 @@ def _stored_refusal(name: str, problem: str, remedy: str) -> Refused:
 
 
 def load_metadata(db: sqlite3.Connection) -> SnapshotMetadata:
-    """Return the history. Raises `msgspec.ValidationError` if it is missing."""
+    """Return which log entries a database includes, and of which generations they are.
+
+    Raises `msgspec.ValidationError` if this record is missing.
+    """
     index = meta_value(db, "applied_index") or 0
     history = meta_value(db, "history")
     if history is None:
@@ -291,9 +302,10 @@ def load_metadata(db: sqlite3.Connection) -> SnapshotMetadata:
 
 
 def save_metadata(db: sqlite3.Connection, base: SnapshotMetadata, known: SnapshotMetadata) -> None:
-    """Save the history in the transaction of its rows. `known`: what is already stored.
+    """Record which log entries the database includes, in the transaction that applies them.
 
-    `applied_index` changes with every transaction; the rest is only written when it changes.
+    `known` is the metadata that is already stored. The index is written in every transaction, and
+    the rest only when it has changed.
     """
     if not known.index or _with_index(base, 0) != _with_index(known, 0):
         db.execute(FARM["set_meta"], ("history", msgspec.msgpack.encode(_with_index(base, 0))))
@@ -301,7 +313,7 @@ def save_metadata(db: sqlite3.Connection, base: SnapshotMetadata, known: Snapsho
 
 
 def _with_index(base: SnapshotMetadata, index: int) -> SnapshotMetadata:
-    """Return the same history with another index for its last segment."""
+    """Return a copy of the metadata that ends at another log index."""
     if not base.segments:
         return replace(base, index=index)
     newest = replace(base.segments[-1], last=index)
@@ -316,7 +328,8 @@ def meta_value(db: sqlite3.Connection, key: str) -> Any:
 def open_pinned(path: Path) -> tuple[int, sqlite3.Connection]:
     """Return the log index of a database, and a connection that keeps seeing this state.
 
-    This is quick, so the thread that applies entries can pin the state for another one to hash.
+    This call is quick, so the thread that applies entries can make it, and leave the slow hashing
+    of the rows to another thread.
     """
     db = open_reader(path)
     with closed_on_error(db):

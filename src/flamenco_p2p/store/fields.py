@@ -1,4 +1,4 @@
-"""The means to declare a stored field (see `schema`), and what follows from a declaration."""
+"""Declares stored fields, and derives their columns, SQL and merge rules. `schema` uses it."""
 
 from __future__ import annotations
 
@@ -15,10 +15,11 @@ from flamenco_p2p.farm.levels import FIRST_LEVEL
 from flamenco_p2p.rules.cluster.row_merge import MergeRule, Row, greatest
 
 EARLY_LEVEL: Final = 9
-"""Columns up to this level exist in all tables, as released versions add them when they start.
+"""The columns up to this level always exist, because released versions add them at their start.
 
-Until their level they are neither sent nor hashed. Later columns are added when the level rises, so
-that an older version can still take over the file: after a rollback, or as a snapshot.
+Until the farm reaches the level of such a column, it is neither sent nor hashed. Later columns are
+added only when the level rises, so that an older version can still open the file after a rollback,
+or as a snapshot.
 """
 
 T = TypeVar("T")
@@ -27,17 +28,25 @@ EnumT = TypeVar("EnumT", bound=StrEnum)
 
 
 class Clock(Enum):
-    """How a column holds the time of a change. A merge limits times that lie in the future."""
+    """The form in which a column holds a time.
+
+    A merge needs to know it in order to limit times that lie in the future.
+    """
 
     STAMP = auto()
     HLC = auto()
     MS = auto()
-    ROUND = auto()  # milliseconds; of these columns in a row, only the latest counts
+    # The column holds milliseconds, and only the latest of a row's columns of this kind takes
+    # effect. So limiting these times must keep their order.
+    ROUND = auto()
 
 
 @dataclass(frozen=True)
 class Kind(Generic[T]):
-    """How values of a type are stored. `default`: as stored; only None allows NULL."""
+    """How values of one Python type are stored in a column.
+
+    `default` is given in the stored form. The column allows NULL only if its default is None.
+    """
 
     sql: str
     default: int | str | bytes | None
@@ -78,7 +87,7 @@ def json_blob(type_: type[T]) -> Kind[T]:
 
 
 def json_text(type_: Any, empty: T) -> Kind[T]:
-    """Return the kind that stores `empty` as "", and all other values as JSON."""
+    """Return a kind of column that stores the value `empty` as "", and all others as JSON."""
     decode = json.Decoder(type_).decode
     return Kind(
         "TEXT",
@@ -91,14 +100,18 @@ def json_text(type_: Any, empty: T) -> Kind[T]:
 class Role(Enum):
     KEY = auto()
     MERGED = auto()
-    REGISTER = auto()  # merged together with a stamp of its own, the field "…_stamp"
-    UNMERGED = auto()  # the same on all members, but each branch of history has its own
-    DERIVED = auto()  # follows from other columns or rows; not hashed
+    REGISTER = auto()  # The value is merged together with its own stamp, the field "<name>_stamp".
+    UNMERGED = auto()  # The value is the same on all members, but a merge does not send it.
+    DERIVED = auto()  # The value follows from other columns or rows, and is not hashed.
 
 
 @dataclass(frozen=True)
 class Field:
-    """`name`: in Python. `column`: in SQL and in a `Row`. `level`: from which it is used."""
+    """The declaration of one stored field.
+
+    `name` is its attribute in Python, and `column` its name in SQL and in a `Row`. The field is
+    used once the farm's tables have reached `level`.
+    """
 
     kind: Kind[Any]
     role: Role
@@ -120,12 +133,13 @@ class Field:
         return "NULL" if default is None else repr(default)
 
 
-# Like `dataclasses.field`, these return a `Field`, while type checkers see the type of its values.
+# Like `dataclasses.field`, the functions below return a `Field`, while type checkers see the type
+# of the field's values.
 
 
 @dataclass(frozen=True, eq=False)
 class Group:
-    """Fields that change together. A merge keeps those of the row that `rule` chooses."""
+    """Fields that are merged together: a merge takes all of them from the row that `rule` picks."""
 
     rule: MergeRule
 
@@ -138,12 +152,12 @@ def key(kind: Kind[T], *, column: str = "") -> T:
 
 
 def merged(kind: Kind[T], rule: MergeRule, *, level: int = FIRST_LEVEL) -> T:
-    """Declare a field that is merged by itself."""
+    """Declare a field that `rule` merges independently of the row's other fields."""
     return Group(rule).field(kind, level=level)
 
 
 def joined(kind: Kind[T], join: Callable[[T, T], T], *, level: int) -> T:
-    """Declare a field of which a merge keeps what `join` makes of both values."""
+    """Declare a field whose two values a merge combines with the function `join`."""
 
     def rule(a: Row, b: Row) -> Row:
         return {name: kind.stored(join(kind.read(a[name]), kind.read(b[name]))) for name in a}
@@ -167,16 +181,17 @@ def derived(kind: Kind[T], *, level: int = FIRST_LEVEL) -> T:
 
 
 TABLES: Final[dict[str, type[Table]]] = {}
-"""All that `schema` declares, in its order."""
+"""The tables that `schema` declares, by name and in the order of their declaration."""
 
 
 class Table:
-    """The base of the declaration of a replicated table."""
+    """The base class for declarations of replicated tables."""
 
     TABLE: ClassVar[str]
     FIELDS: ClassVar[dict[str, Field]]
 
-    mod: int  # the log index of the row's last change, so that changes since a fork can be found
+    # This is the log index of the row's last change. A merge finds the changed rows by it.
+    mod: int
 
     def __init_subclass__(cls, table: str = "") -> None:
         if not table:
@@ -191,18 +206,20 @@ class Table:
                 stamp = replace(declared, kind=STAMP, role=Role.MERGED)
                 fields.append(replace(stamp, name=f"{name}_stamp", column=f"{column}_stamp"))
             fields.append(replace(declared, name=name, column=column))
-        after_key = sum(one.role is Role.KEY for one in fields)  # scans reach early columns sooner
+        # `mod` comes directly after the key, because a scan reads early columns faster.
+        after_key = sum(one.role is Role.KEY for one in fields)
         fields.insert(after_key, Field(INTEGER, Role.UNMERGED, column="mod", name="mod"))
         cls.TABLE, cls.FIELDS = table, {field.name: field for field in fields}
         TABLES[table] = cls
 
 
 class Layout:
-    """A table at one level.
+    """The columns that a table has at one level, and the SQL to read them.
 
-    `stored`: the columns that exist. `sent`: those of a row in a merge, in their order. `hashed`:
-    those that members compare. `level`: the last one that has added columns to this table.
-    `defaults`: of the columns that are not sent yet; `blank`: of all fields, by name.
+    `stored` has the columns that exist, `sent` those that a merge sends, in their order, and
+    `hashed` those that members compare. `level` is the last level that has added columns to this
+    table. `defaults` has the default values of the columns of later levels, and `blank` those of
+    all fields, by the fields' names.
     """
 
     def __init__(self, table: type[Table], level: int) -> None:
@@ -227,7 +244,11 @@ class Layout:
                 self._groups.setdefault(one.group, []).append(one.column)
 
     def merge(self, a: Row, b: Row, rules: Mapping[str, MergeRule] = {}) -> Row:
-        """Merge two rows with the same key. `rules`: others for the groups of these columns."""
+        """Merge two rows with the same key.
+
+        `rules` replaces the declared rule of some groups of fields. Its keys are the first columns
+        of these groups.
+        """
         if a == b:
             return a
         row = dict(a)
@@ -243,7 +264,11 @@ layout: Final = cast("Callable[[type[Table], int], Layout]", cache(Layout))
 
 
 class Statement(NamedTuple):
-    """SQL, how to pick its parameters from values by field name, and which ones to encode."""
+    """An SQL statement that writes a row, with the means to prepare its parameters.
+
+    `pick` takes the parameters from a mapping of field names to values. `encoders` has the position
+    of each parameter that must be converted for storage, and the function for that.
+    """
 
     sql: str
     pick: Pick
@@ -251,9 +276,10 @@ class Statement(NamedTuple):
 
 
 def insert_sql(shape: Layout, columns: Iterable[str], on_conflict: str = "ABORT") -> str:
-    """Return SQL whose parameters are these columns.
+    """Return an INSERT statement with one parameter for each of these columns.
 
-    It names the defaults of the others: tables that released versions have created lack most.
+    The statement spells out the defaults of all other columns, because the tables that released
+    versions have created lack most defaults.
     """
     values = dict.fromkeys(columns, "?")
     values |= {name: one.default_sql for name, one in shape.stored.items() if name not in values}
@@ -262,14 +288,17 @@ def insert_sql(shape: Layout, columns: Iterable[str], on_conflict: str = "ABORT"
 
 
 def update_sql(shape: Layout, columns: Iterable[str]) -> str:
-    """Return SQL whose parameters are these columns, and then the key."""
+    """Return an UPDATE statement whose parameters are these columns, followed by the row's key."""
     changes = ", ".join(f"{column} = ?" for column in columns)
     return f"UPDATE {shape.table} SET {changes} WHERE {shape.by_key}"
 
 
 @cache
 def statement(table: str, level: int, names: tuple[str, ...], on_conflict: str = "") -> Statement:
-    """Return how to write those of these fields that exist: an INSERT if `on_conflict` is given."""
+    """Return a statement that writes the named fields, except those that this level lacks.
+
+    It is an INSERT if `on_conflict` is given, and otherwise an UPDATE.
+    """
     declared, shape = TABLES[table].FIELDS, layout(TABLES[table], level)
     fields = [declared[name] for name in names if declared[name].column in shape.stored]
     if on_conflict:

@@ -1,7 +1,7 @@
 """Reads and writes the SQLite file of Flamenco's manager. Everything here blocks.
 
-Rows are dictionaries, as the columns differ between Flamenco's versions; a missing one is None.
-`features/migration/rules` knows what they mean.
+Rows are dictionaries, because the columns differ between Flamenco's versions. A missing column
+reads as None. `features/migration/rules` interprets the rows.
 """
 
 from __future__ import annotations
@@ -21,17 +21,21 @@ from flamenco_p2p.store.database import queries
 SQL = queries("flamenco")
 
 OLD_TAGS: Final = "worker_clusters"
-"""Tags were called clusters at first."""
+"""The table of worker tags in early versions of Flamenco, which called them clusters."""
 
 _SIDE_FILES: Final = ("", "-wal", "-journal")
 _COPY_TRIES: Final = 3
-_MAX_PROBED_ROWS: Final = 100_000  # beyond the last readable row of a damaged table
+# If the last row number of a damaged table is unreadable, so many rows are tried one by one.
+_MAX_PROBED_ROWS: Final = 100_000
 
 Row = dict[str, Any]
 
 
 class FlamencoDatabase:
-    """An open database. `damage`: sentences about what could not be read."""
+    """An open database of Flamenco's manager.
+
+    `damage` collects a sentence for people about each table that could not be read completely.
+    """
 
     def __init__(self, db: sqlite3.Connection) -> None:
         self._db = db
@@ -40,7 +44,7 @@ class FlamencoDatabase:
         self.damage: list[str] = []
 
     def has(self, table: str) -> bool:
-        """Return whether a table exists; older versions have fewer."""
+        """Return whether a table exists. Older versions of Flamenco lack some tables."""
         return table in self._tables
 
     def rows(self, table: str) -> list[Row]:
@@ -81,7 +85,8 @@ class FlamencoDatabase:
             raise ValueError(f"its tasks cannot be read ({error})") from None
 
     def tasks_without_job(self) -> list[int]:
-        with suppress(sqlite3.DatabaseError):  # named with the jobs
+        # Damaged tasks are already reported when their job is read.
+        with suppress(sqlite3.DatabaseError):
             return [number for (number,) in self._db.execute(SQL["tasks_without_job"])]
         return []
 
@@ -105,7 +110,11 @@ class FlamencoDatabase:
 
 @contextmanager
 def opened_copy(path: Path | None) -> Iterator[FlamencoDatabase]:
-    """Yield a copy, or an empty database: even reading changes a folder. Raises `Refused`."""
+    """Yield a temporary copy of Flamenco's database, or an empty database if `path` is None.
+
+    The original is not opened, because SQLite changes its folder even when it only reads. Raises
+    `Refused`.
+    """
     if path is None:
         with closing(sqlite3.connect(":memory:", check_same_thread=False)) as db:
             yield FlamencoDatabase(db)
@@ -116,7 +125,8 @@ def opened_copy(path: Path | None) -> Iterator[FlamencoDatabase]:
         with closing(sqlite3.connect(copy, check_same_thread=False)) as db:
             db.text_factory = lambda raw: raw.decode("utf-8", "replace")
             try:
-                db.execute("PRAGMA writable_schema = ON")  # reads on in a file that is cut off
+                # With this setting, SQLite still reads a file whose end is cut off.
+                db.execute("PRAGMA writable_schema = ON")
                 database = FlamencoDatabase(db)
             except (sqlite3.DatabaseError, UnicodeDecodeError) as error:
                 raise Refused(
@@ -127,7 +137,7 @@ def opened_copy(path: Path | None) -> Iterator[FlamencoDatabase]:
                     f"{path} is not the database of a Flamenco 3 manager.",
                     remedy="Check `database` in flamenco-manager.yaml.",
                 )
-            with suppress(sqlite3.DatabaseError):  # only for speed
+            with suppress(sqlite3.DatabaseError):  # The index only speeds up reading.
                 db.execute(SQL["index_tasks"])
             yield database
 

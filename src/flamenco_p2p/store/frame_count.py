@@ -1,6 +1,6 @@
-"""Counts a job's frames when it has got tasks. From then on `rows` keeps the count, as the tally.
+"""Counts a job's frames whenever tasks were added to it; `rows` then keeps the count current.
 
-Below the level `ROLES` nothing of it is stored, so it is made for each record of the job.
+Below the level `ROLES` the count is not stored, so it is computed for each record of the job.
 """
 
 from __future__ import annotations
@@ -21,7 +21,11 @@ from flamenco_p2p.store.database import queries
 TASKS = queries("tasks")
 
 _known: Final = WeakKeyDictionary[sqlite3.Connection, dict[JobId, tuple[int, FrameShares]]]()
-"""With the number of the job's tasks, which only grows while a connection is open."""
+"""The cached frame counts of each connection, by job.
+
+Each is stored with the job's number of tasks at that time. That number only grows while a
+connection is open, so it shows whether the count is outdated.
+"""
 
 
 def count_frames(db: sqlite3.Connection, job: schema.Jobs, level: int) -> None:

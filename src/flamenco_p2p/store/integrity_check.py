@@ -1,7 +1,8 @@
 """Checks from time to time whether this node's copy of the farm's data is intact on its disk.
 
-A damaged page shows only when it is read, which may be after this node has become the manager. The
-check reads table by table, so that nobody has to wait for it.
+Without this check, a damaged page would show only when it is read, which may be after this node has
+become the manager. The check reads one table at a time, so that other queries need not wait for all
+of it.
 """
 
 from __future__ import annotations
@@ -24,10 +25,11 @@ POLL_S = 10.0
 
 @dataclass(eq=False)
 class IntegrityCheck:
-    """Checks soon after the start, then every `period_ms()`; 0 stops the regular checks.
+    """Checks the farm's database for damage soon after the start, and then regularly.
 
-    `on_damage` is awaited with SQLite's message, unless a read has reported the damage before; it
-    returns whether the database was repaired.
+    `period_ms` returns the time between checks; 0 turns off all but the first. `on_damage` is
+    awaited with SQLite's message, unless a query has already reported the damage. It returns
+    whether the database was repaired.
     """
 
     reads: FarmReads
@@ -36,14 +38,14 @@ class IntegrityCheck:
     _last_check_s: float | None = None
 
     async def run(self) -> None:
-        """Check when it is time, until there is damage that stays or this is cancelled."""
+        """Check the database regularly, until damage is found that cannot be repaired."""
         while True:
             await clock.aligned_sleep(POLL_S)
             if await self.check_if_due(clock.steady_s()):
                 return
 
     async def check_if_due(self, now_s: float) -> bool:
-        """Check if it is time; return whether there is damage that stays."""
+        """Check the database if a check is due; return whether it has damage that stays."""
         if self._last_check_s is not None:
             period_s = self.period_ms() / 1000
             if not period_s or now_s - self._last_check_s < period_s:
@@ -55,7 +57,7 @@ class IntegrityCheck:
             log.warning("the database could not be checked: %s", error)
             return False
         except NodeRestarting:
-            return True  # a read has reported the damage
+            return True  # A query has already reported the damage, and the node restarts.
         if damage is None:
             log.debug("the database is intact")
             return False
@@ -64,7 +66,10 @@ class IntegrityCheck:
 
 
 async def find_damage(reads: FarmReads) -> str | None:
-    """Return the damage in the database's pages, or None. Raises `sqlite3.Error`."""
+    """Return SQLite's message about a damaged page, or None if the database is intact.
+
+    Raises `sqlite3.Error` for errors other than damage.
+    """
     try:
         for table in await reads.ask(table_names):
             verdict = await reads.ask(partial(_check_table, table))

@@ -1,7 +1,8 @@
 """Recovers log entries from a damaged file.
 
-It reads each page on its own, so that damage elsewhere does not matter, and returns only entries
-with a valid checksum. For the numbers see https://www.sqlite.org/fileformat2.html.
+The file is parsed without SQLite, one page at a time, so that damage on other pages does not
+matter. Only entries with a valid checksum are returned. The constants are from
+https://www.sqlite.org/fileformat2.html.
 """
 
 from __future__ import annotations
@@ -14,8 +15,8 @@ from typing import BinaryIO, Final, NamedTuple
 from flamenco_p2p.raft.types import Entry, EntryKind, GenerationId
 from flamenco_p2p.store.raft_log import checksum
 
-PAGE_BYTES: Final = 4096  # of all databases that this program makes
-_FILE_HEADER, _WAL_HEADER, _FRAME_HEADER = 100, 32, 24  # bytes
+PAGE_BYTES: Final = 4096  # All databases of this program have this page size.
+_FILE_HEADER, _WAL_HEADER, _FRAME_HEADER = 100, 32, 24  # These sizes are in bytes.
 _LEAF_OF_TABLE: Final = 0x0D
 _MAX_IN_CELL: Final = PAGE_BYTES - 35
 _MIN_IN_CELL: Final = (PAGE_BYTES - 12) * 32 // 255 - 23
@@ -28,7 +29,7 @@ Read = Callable[[int], bytes]
 
 
 class _InvalidRow(Exception):
-    """These bytes are no row."""
+    """The bytes being parsed are not a valid row of a table."""
 
 
 class _PageReader(NamedTuple):
@@ -39,10 +40,10 @@ class _PageReader(NamedTuple):
 
 
 def recover_entries(path: Path, after: int, known: Iterable[GenerationId] = ()) -> Iterator[Entry]:
-    """Yield the entries that follow `after`, up to the first that is lost. Blocks.
+    """Yield the log entries after the index `after`, until one cannot be recovered. Blocks.
 
-    An index with two different entries in the file counts as lost. `known`: generations that may
-    occur even if the file no longer names them.
+    An entry counts as lost if the file has two different ones for its index. `known` lists
+    generations to which entries may belong, even if the file no longer names them.
     """
     gids = set(known)
     rows: dict[int, set[Row]] = {}
@@ -102,7 +103,7 @@ def _read_at(file: BinaryIO, at: int, size: int) -> bytes:
 
 
 def _rows(reader: _PageReader) -> Iterator[tuple[int, Row]]:
-    """Yield what may be rows, with their numbers, from every readable page."""
+    """Yield everything that parses as a row, with its rowid, from each readable page."""
     for number in range(1, reader.pages + 1):
         page = reader.read(number)
         head = _FILE_HEADER if number == 1 else 0
@@ -140,7 +141,10 @@ def _row(reader: _PageReader, page: bytes, at: int) -> tuple[int, Row]:
 
 
 def _record_values(record: bytes) -> Row:
-    """Return a record's values: integers, bytes and NULL; a log has no others."""
+    """Decode a record of SQLite.
+
+    Only integers, blobs and NULL are valid, as a log has no others.
+    """
     end, at = _varint(record, 0)
     values: list[Value] = []
     value_at = end

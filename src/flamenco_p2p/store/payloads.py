@@ -1,14 +1,14 @@
-"""Packs changed rows of one branch of history, to merge them into another.
+"""Packs the changed rows of one part of a split farm, so that another part can merge them.
 
-A payload is a version byte and msgpack: a list of [table, version of its columns, rows]. Payloads
-must be applied in the order in which `collect_changes` yields them; an interrupted transfer starts
-over.
+A payload is a version byte, followed by a list of [table, version of its columns, rows] in msgpack.
+Payloads must be applied in the order in which `collect_changes` yields them. An interrupted
+transfer starts over.
 
-Only complete jobs are sent: an incomplete one was acknowledged to nobody, and will be submitted
-again. A job that was completed after the last entry that both branches know is sent as a whole,
-since the other branch may have dropped an unfinished copy of it. Its row comes before its tasks,
-still incomplete, and after all rows a last payload names the complete jobs. So no job is ever
-visible without its tasks, wherever the transfer is interrupted.
+Only jobs whose tasks are all stored ("complete") are sent. Nobody was told that an incomplete job
+was accepted, so it will be submitted again. A job that became complete after the last log entry
+that both parts know is sent as a whole, since the other part may have dropped its incomplete copy.
+The job's row comes before its tasks and is marked as incomplete, and a later payload names the
+complete jobs. So no job is ever visible without its tasks, wherever the transfer is interrupted.
 """
 
 from __future__ import annotations
@@ -41,14 +41,15 @@ VERSION: Final = 1
 MAX_BYTES: Final = 200 * 1024
 COMPLETED_JOBS: Final = "whole_jobs"
 _COMPLETED_COLUMNS: Final = ("job_id", "n_total")
-_VERSION_TO_LEVEL: Final = FIRST_LEVEL - 1  # the columns of the first level have version 1
+# A table's version in a payload is its level minus this number, so the first level is version 1.
+_VERSION_TO_LEVEL: Final = FIRST_LEVEL - 1
 
 _Values = tuple[Any, ...]
-_SentRow = tuple[str, int, _Values]  # with its table and version
+_SentRow = tuple[str, int, _Values]  # The items are the table's name, its version and the values.
 
 
 class Section(NamedTuple):
-    """Rows of one table as they are sent."""
+    """The rows of one table in a merge payload."""
 
     table: str
     version: int
@@ -65,7 +66,7 @@ class Section(NamedTuple):
         return tuple(layout(TABLES[self.table], self.level).sent)
 
     def rows(self, level: int) -> list[Row]:
-        """Return the rows with the columns of a level that is not lower than their own."""
+        """Return the rows as dictionaries, converted to `level`, which must not be below theirs."""
         columns = self.columns
         rows = [dict(zip(columns, values, strict=True)) for values in self.values]
         if self.version == _version(self.table, level):
@@ -73,7 +74,7 @@ class Section(NamedTuple):
         return [convert_row(self.table, row, self.level, level) for row in rows]
 
     def clocks(self) -> list[tuple[int, Clock]]:
-        """Return which of a row's values are times, and of which kind."""
+        """Return the position and the form of each value in a row that is a time."""
         if self.table == COMPLETED_JOBS:
             return []
         fields = layout(TABLES[self.table], self.level).sent.values()
@@ -93,7 +94,10 @@ def pack(sections: Iterable[tuple[str, int, list[Any]]]) -> bytes:
 
 
 def unpack(payload: bytes) -> list[Section]:
-    """Raises `ProgramTooOld` if a newer version wrote it, `InternalError` if it is damaged."""
+    """Decode a merge payload into its sections of rows.
+
+    Raises `ProgramTooOld` if a newer version wrote it, and `InternalError` if it is damaged.
+    """
     if payload[:1] == bytes([VERSION]):
         try:
             sections = _decoder.decode(payload[1:])
@@ -126,14 +130,15 @@ def collect_changes(
 ) -> Iterator[bytes]:
     """Yield payloads with everything that has changed after the log index `known`.
 
-    `db` must show the same state throughout: in a read transaction, or sealed. A payload is larger
-    than `most_bytes` only if a single row is.
+    The database must not change meanwhile, so `db` must be in a read transaction, or its log must
+    be sealed. A payload is larger than `most_bytes` only if a single row is.
     """
     changed = (row for table in TABLES if table != "requests" for row in _rows(db, table, known))
     yield from _payloads(changed, most_bytes)
     whole = db.execute("SELECT job_id, n_total FROM jobs WHERE arrived > ?", (known,))
     yield from _payloads(((COMPLETED_JOBS, 1, row) for row in whole), most_bytes)
-    # Answers come after what they acknowledge: an interrupted transfer must not bring only these.
+    # The stored answers to requests come last. Otherwise an interrupted transfer could bring an
+    # answer without the change that it confirms.
     yield from _payloads(_rows(db, "requests", known), most_bytes)
 
 
@@ -155,15 +160,16 @@ def _rows(db: sqlite3.Connection, table: str, known: int) -> Iterator[_SentRow]:
 
 
 def _oldest_form(shape: Layout, values: _Values) -> _SentRow:
-    """Return a row at the lowest level that loses nothing, but not below `EARLY_LEVEL`.
+    """Convert a row to the lowest level that loses none of its values, but not below `EARLY_LEVEL`.
 
-    So the other branch keeps its level and its older members, unless the row has something new.
+    So the receiving part of the farm need not raise its level, which would shut out its older
+    members, unless the row uses a newer field.
     """
     table = shape.table
     for level in range(EARLY_LEVEL, shape.level):
         row = dict(zip(shape.sent, values, strict=True))
         older = convert_row(table, row, shape.level, level)
-        with suppress(ValueError):  # the older form cannot hold every text
+        with suppress(ValueError):  # If the older form cannot hold a text, try the next level.
             if convert_row(table, older, level, shape.level) == row:
                 return table, _version(table, level), tuple(older.values())
     return table, shape.level - _VERSION_TO_LEVEL, values
@@ -187,10 +193,10 @@ def _payloads(rows: Iterable[_SentRow], most_bytes: int) -> Iterator[bytes]:
 
 
 def clamp_timestamps(payload: bytes, latest_hlc: int) -> bytes:
-    """Return the payload with each time after `latest_hlc` set to it, or to just before it.
+    """Return the payload with each time after `latest_hlc` moved back to it, or just before it.
 
-    The receiving leader does this before it proposes; its limit is five minutes after its own
-    clock. So a machine whose clock is years ahead cannot win every merge forever.
+    The receiving leader calls this before it proposes the merge, with a limit of five minutes after
+    its own clock. So a machine whose clock is years ahead cannot win every merge forever.
     """
     sections = unpack(payload)
     for section in sections:
@@ -215,7 +221,7 @@ def _clamped(sent: _Values, clocks: list[tuple[int, Clock]], latest: int) -> _Va
 
 
 def latest_hlc(payload: bytes) -> int:
-    """Return the latest time in a payload: its decision must not be stamped earlier."""
+    """Return the latest time in a payload. The decision that merges it must not be any earlier."""
     return latest_hlc_in(unpack(payload))
 
 
@@ -234,9 +240,10 @@ def record_in(db: sqlite3.Connection, node: NodeId) -> tuple[str, ...]:
 
 
 def own_jobs_only(db: sqlite3.Connection, payload: bytes, node: NodeId) -> bytes:
-    """Return what a locked farm merges of a newcomer's payload; earlier ones must be applied.
+    """Reduce a payload to the rows that a locked farm accepts from a newly admitted node.
 
-    The leader does this before it proposes, so members of all versions get the same rows.
+    The earlier payloads of the transfer must have been applied to `db`. The leader calls this
+    before it proposes the merge, so members of all versions get the same rows.
     """
 
     def exists(table: str, key: bytes) -> bool:

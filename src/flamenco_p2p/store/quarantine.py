@@ -37,8 +37,9 @@ def unused_name(path: Path) -> str:
 def move_to_quarantine(path: Path, name: str = "") -> Path | None:
     """Move a database, with its side files, to the quarantine; return its new path.
 
-    Nobody may have it open. After an interruption, call it again with the same `name`. The side
-    files go first: left behind, they would be taken for those of the next database.
+    Nobody may have the database open. After an interruption, call this again with the same `name`.
+    The side files are moved first, because SQLite would otherwise take them for those of the next
+    database at this path.
     """
     if not path.exists():
         return None
@@ -47,15 +48,16 @@ def move_to_quarantine(path: Path, name: str = "") -> Path | None:
     for side in sqlite_side_files(path):
         rename_durably(side, target.with_name(target.name + side.name[len(path.name) :]))
     rename_durably(path, target)
-    target.touch()  # records when it was moved
+    target.touch()  # `prune` counts the file's age from this moment.
     return target
 
 
 def prune(folder: Path, now_s: float, free_bytes: int | None = None) -> list[Path]:
     """Delete databases older than 14 days, then the oldest until the rest fits the budget.
 
-    The budget is 2 GiB, or a tenth of what would be free without the quarantine if that is less;
-    the newest database is only deleted for its age. `now_s`: since 1970. Returns the deleted files.
+    The budget is 2 GiB, or a tenth of the space that would be free without the quarantine if that
+    is less. The newest database is only deleted for its age. `now_s` is Unix time. Returns the
+    deleted files.
     """
     kept = _stored_databases(folder / QUARANTINE_FOLDER)
     deleted: list[_StoredDatabase] = []
@@ -74,7 +76,7 @@ def prune(folder: Path, now_s: float, free_bytes: int | None = None) -> list[Pat
 
 
 def _stored_databases(quarantine: Path) -> list[_StoredDatabase]:
-    """Return each database there with its side files, oldest first."""
+    """Return each database in the quarantine with its side files, oldest first."""
     databases = []
     for path in files_in(quarantine, QUARANTINE_FOLDER):
         if not path.name.endswith(SQLITE_SUFFIXES):

@@ -1,7 +1,8 @@
 """The durable log of one member, with its hard state (term and vote).
 
-One fsync makes both durable. A wrong checksum always raises `DamagedLog`; damaged entries are never
-skipped or cut off. The log also records a swap of the farm's database until it is finished.
+One fsync makes entries and hard state durable together. A wrong checksum always raises
+`DamagedLog`; damaged entries are never skipped or cut off. While the farm's database is being
+replaced by a snapshot, the log also records that swap.
 
 After a write error other than a full disk, do not use the log again in this process: nobody knows
 what the disk holds.
@@ -27,7 +28,7 @@ from flamenco_p2p.store.database import closed_on_error, open_database, queries,
 
 SQL = queries("log")
 
-ROW_BYTES = 50  # about what an entry takes besides its payload
+ROW_BYTES = 50  # An entry takes about so many bytes on the disk besides its payload.
 
 _checksum_fields = struct.Struct(">qqqI")
 
@@ -37,14 +38,22 @@ class DamagedLog(Exception):
 
 
 class DatabaseSwap(msgspec.Struct, frozen=True, array_like=True):
-    """A swap that has begun. `keep_as`: the old database's name in the quarantine; "": delete."""
+    """The record of an unfinished replacement of the farm's database by a snapshot.
+
+    `index` is the snapshot's last log entry. `keep_as` is the name that the old database gets in
+    the quarantine, or "" if it is to be deleted.
+    """
 
     index: int
     keep_as: str
 
 
 class LoadedLog(Struct, frozen=True):
-    """What a node starts with. `last`: the newest index; `first` - 1 if the log is empty."""
+    """The stored state of the log with which a node starts.
+
+    `first` and `last` are the indexes of the oldest and the newest entry. If the log is empty,
+    `last` is `first` - 1.
+    """
 
     hard: HardState | None
     first: int
@@ -53,7 +62,7 @@ class LoadedLog(Struct, frozen=True):
 
 
 class _LogHeader(msgspec.Struct, frozen=True, array_like=True):
-    """The only row beside the entries. `floor`: the log holds what follows this index."""
+    """All that the log stores besides its entries. The entries begin after the index `floor`."""
 
     hard: HardState | None = None
     floor: int = 0
@@ -75,7 +84,7 @@ def _reporting_damage() -> Iterator[None]:
 class RaftLog:
     """The log of one node; used by one thread. All methods block.
 
-    `last`: index of the newest entry. Opening raises `DamagedLog`, or another `sqlite3.Error` if
+    `last` is the index of the newest entry. Opening raises `DamagedLog`, or an `sqlite3.Error` if
     the disk fails.
     """
 
@@ -110,7 +119,7 @@ class RaftLog:
 
     @property
     def first(self) -> int:
-        """Index of the oldest entry; if there is none, of the next one."""
+        """The index of the oldest entry, or of the next entry if the log is empty."""
         return self._header.floor + 1
 
     @property
@@ -131,10 +140,11 @@ class RaftLog:
         return self.last - self._header.floor
 
     def load(self, after: int) -> LoadedLog:
-        """Return the hard state and the entries after `after`, the newest in the farm's database.
+        """Return the hard state, and the entries that the farm's database has yet to apply.
 
-        A log without hard state begins there. Raises `DamagedLog`, also if the entry after `after`
-        is missing, or if the log ends before `after` and so has lost entries.
+        `after` is the index of the last entry in that database. A new log, which has no hard state,
+        begins after it. Raises `DamagedLog`, also if the next entry is missing, or if the log ends
+        before `after` and so has lost entries.
         """
         if self._header.hard is None:
             self._header = replace(self._header, floor=after)
@@ -147,9 +157,9 @@ class RaftLog:
         return LoadedLog(self._header.hard, self.first, self.last, entries)
 
     def read(self, first: int, most_bytes: int) -> tuple[Entry, ...]:
-        """Return entries from `first` on: at least one, and otherwise no more than so many bytes.
+        """Return the entries from the index `first` on that fit `most_bytes`, but at least one.
 
-        Empty if `first` was deleted or does not exist yet. Raises `DamagedLog`.
+        The result is empty if `first` was deleted or does not exist yet. Raises `DamagedLog`.
         """
         if not self._header.floor < first <= self.last:
             return ()
@@ -160,7 +170,7 @@ class RaftLog:
                 break
             entries.append(entry)
             if most_bytes <= 0:
-                break  # the next entry was not requested, and may be damaged
+                break  # Do not read the next entry: it is not needed, and may be damaged.
         return tuple(entries)
 
     def _entries_from(self, index: int) -> Iterator[Entry]:
@@ -177,7 +187,7 @@ class RaftLog:
                 yield Entry(idx, gid, term, known, payload)
 
     def save(self, persists: Sequence[Persist]) -> None:
-        """Make all of it durable, in order, by one fsync."""
+        """Write these changes of entries and hard state in their order, with a single fsync."""
         header, last, size, gids = self._header, self.last, self._payload_bytes, dict(self._gids)
         for persist in persists:
             if persist.hard_state is not None:
@@ -198,8 +208,8 @@ class RaftLog:
     def compact(self, before: int) -> int:
         """Delete entries below `before`, which the farm's database holds durably.
 
-        The newest entry stays. Returns the index at which the log begins now. Also keeps the WAL
-        file small, so call it even if there is nothing to delete.
+        The newest entry always stays. Returns the index at which the log begins now. This also
+        keeps SQLite's write-ahead log small, so call it even if there is nothing to delete.
         """
         floor = min(before, self.last) - 1
         if floor > self._header.floor:
@@ -210,9 +220,10 @@ class RaftLog:
         return self.first
 
     def begin_swap(self, hard: HardState, index: int, *, keep_tail: bool, keep_as: str) -> None:
-        """Record durably that another database, which goes up to `index`, replaces the old one.
+        """Record durably that a snapshot up to the log entry `index` replaces the farm's database.
 
-        It is valid from now on. The log keeps the entries after `index` if `keep_tail`, else none.
+        From now on the snapshot counts as the database, even after a crash. With `keep_tail`, the
+        log keeps its entries after `index`. All other entries are deleted.
         """
         last = max(self.last, index) if keep_tail else index
         with self._transaction(_LogHeader(hard, index, DatabaseSwap(index, keep_as))):
@@ -226,13 +237,13 @@ class RaftLog:
             pass
 
     def close(self) -> None:
-        with suppress(sqlite3.Error):  # the next start does it again
+        with suppress(sqlite3.Error):  # A failed checkpoint is made up for after the next start.
             self.db.execute("PRAGMA wal_checkpoint(TRUNCATE)")
         self.db.close()
 
     @contextmanager
     def _transaction(self, header: _LogHeader) -> Iterator[None]:
-        """Make the body's changes durable, together with this header."""
+        """Commit the changes of the `with` block durably, together with this header."""
         self.db.execute("BEGIN IMMEDIATE")
         try:
             yield

@@ -1,4 +1,4 @@
-"""The forms in which older versions store what has fields of its own by now.
+"""Reads and writes the forms in which older versions store values that now have their own fields.
 
     field                       below level 10
     a worker's `is_temporary`   the end of its `software`
@@ -12,8 +12,8 @@
     a job's `notices`           its `warnings`
     an attempt's `cause`        its `message`
 
-While a farm has such members, its rows and its log keep these forms. No other module reads them.
-`rules/released_sentences` has the sentences themselves.
+While a farm has members with such a version, its rows and its log keep these forms. No other module
+reads them. `rules/released_sentences` has the sentences themselves.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ _CONDITIONS: Final = {
     "repeats_test": f"(activity = '{_TEST_REPEATED}')",
     "is_temporary": f"(software LIKE '%{TEMPORARY_MARK}')",
 }
-# The words for the fields of a `DeviceNeed`, in their order.
+# These words stand for the fields of a `DeviceNeed` in the column `blender`, in this order.
 _FLAGS: Final = {"gpu": "gpu", "cpu_allowed": "cpu", "eevee": "eevee"}
 _VALUES: Final = {"larger_than_mib": ">", "memory_over_mib": "memory>", "platform": "on:"}
 _LISTS: Final = {"features": "uses:", "secondary": "also:", "unfit": "not:"}
@@ -70,11 +70,14 @@ SELECT tasks.job_id, tasks.task_no, tasks.epoch, tasks.away, results.path, resul
           AND attempts.outcome = 'completed' AND attempts.epoch = tasks.epoch
         ORDER BY ended_ms, attempt_id LIMIT 1);
 """
-"""Older versions need these in the file until the level 15 drops them. This one reads none."""
+"""The views that older versions need in the file.
+
+This version never reads them, and level 15 drops them.
+"""
 
 
 def cause_of(activity: str) -> Cause:
-    """Return the cause that level 10 stores for an older activity."""
+    """Return the code that level 10 stores for an activity, which older rows have as a sentence."""
     return stored_cause(sentences.read_cause(activity), TYPED_FIELDS)
 
 
@@ -98,18 +101,18 @@ DECISION_FIELDS: Final[Mapping[type, tuple[str, Callable[[Any], object]]]] = {
         ("cause", lambda one: cause_of(one.activity)),
     ),
 }
-"""The field that a decision has got with level 10, and how its older form tells the value."""
+"""For each type of decision, the field that level 10 added, and how to derive it if it is unset."""
 
 _TEXTS: Final[Mapping[type, str]] = {
     jd.UseSecondAttempt: "why",
     **dict.fromkeys((jd.FailTask, jd.HandBackTasks, SetWorkerStatus), "activity"),
     **dict.fromkeys((jd.SetDesiredState, jd.FailJob, jd.RequeueTasks, jd.ExtendJob), "activity"),
 }
-"""The decisions with a `notice` or a `cause`, and their field with its sentence."""
+"""For each type of decision with a `notice` or a `cause`, the field that says it as a sentence."""
 
 
 def write_decision(decision: AnyDecision, level: int) -> AnyDecision:
-    """Return a decision as the log has it at this level."""
+    """Convert a decision to the form that all members of a farm at this level can read."""
     if (text := _TEXTS.get(type(decision))) is not None:
         notice, cause = getattr(decision, "notice", UNSET), getattr(decision, "cause", UNSET)
         changes: dict[str, object] = {"cause": stored_cause(cause, level)} if cause else {}
@@ -133,9 +136,10 @@ def write_decision(decision: AnyDecision, level: int) -> AnyDecision:
 
 
 def read_decision(decision: AnyDecision, level: int) -> AnyDecision:
-    """Return one of the `DECISION_FIELDS` with its field.
+    """Fill in the field that level 10 added to a decision, for the types in `DECISION_FIELDS`.
 
-    The older form also occurs at newer levels: in imports, and in what was proposed during a raise.
+    Decisions without that field also occur at newer levels: in imports, and if they were proposed
+    while the level was being raised.
     """
     name, read = DECISION_FIELDS[type(decision)]
     if level >= TYPED_FIELDS and getattr(decision, name) is not UNSET:
@@ -146,7 +150,8 @@ def read_decision(decision: AnyDecision, level: int) -> AnyDecision:
 def read_row(table: str, row: Row) -> Row:
     """Return the columns that level 10 adds to an older row, or changes in it.
 
-    Their fields have the same names, so this also serves rows that are being loaded.
+    These columns have the same names as their fields, so the function serves both merged rows and
+    rows that are being loaded.
     """
     if table == "tasks":
         return {"repeats_test": int(row["activity"] == _TEST_REPEATED)}
@@ -164,7 +169,7 @@ def read_row(table: str, row: Row) -> Row:
 
 
 def convert_row(table: str, row: Row, level: int, to_level: int) -> Row:
-    """Return a sent row in the form of another level. A lower one may lose values."""
+    """Convert a row of a merge payload to another level. A lower level may lose values."""
     row = layout(TABLES[table], level).defaults | row
     if level < TYPED_FIELDS <= to_level:
         row |= read_row(table, row)
@@ -179,7 +184,8 @@ def convert_row(table: str, row: Row, level: int, to_level: int) -> Row:
 def migrate(db: sqlite3.Connection) -> None:
     """Fill the columns that level 10 has just added.
 
-    `mod` stays: the rows say the same as before, so another branch of history needs none of them.
+    The rows do not count as changed (`mod`). They mean the same as before, so a merge need not send
+    them.
     """
     db.execute(f"UPDATE tasks SET repeats_test = 1 WHERE {_CONDITIONS['repeats_test']}")
     for table, columns in (("jobs", ("blender", "activity")), ("workers", ("software",))):
@@ -191,16 +197,17 @@ def migrate(db: sqlite3.Connection) -> None:
 
 
 def query_at(level: int, sql: str) -> str:
-    """Return a query for the tables of a level.
+    """Rewrite a query for tables at this level, which may lack some of the columns that it names.
 
-    It may name `repeats_test`, `is_temporary`, `tasks.role`, `tasks.frames`, `attempts.cause`,
-    and the part `frame_state`.
+    The query may name `repeats_test`, `is_temporary`, `tasks.role`, `tasks.frames` and
+    `attempts.cause`, and use the part `frame_state` of `sql/shared`.
     """
     if level < CAUSES:
         sql = sql.replace("attempts.cause", "''")
     if level < ROLES:
         sql = sql.replace("tasks.role", task_roles.ROLE).replace("tasks.frames", task_roles.FRAMES)
-    if level < OUTDATED_RESULTS:  # there, a request that changes no override counts as a change
+    # Below this level, a request that left the overrides as they were also counts as a change.
+    if level < OUTDATED_RESULTS:
         sql = sql.replace("attempts.overridden_ms <> jobs.overridden_ms", "done < overrides_stamp")
     if level < TYPED_FIELDS:
         for column, condition in _CONDITIONS.items():
@@ -209,12 +216,15 @@ def query_at(level: int, sql: str) -> str:
 
 
 def restart_at(level: int, sql: str) -> str:
-    """Return the query for the tasks of `RestartFrames`; older members choose them by name."""
+    """Adapt the query for the tasks of `RestartFrames` to a level.
+
+    Older members find these tasks by their names, and not by their role.
+    """
     return sql if level >= ROLES else sql.replace("role = 'frame'", "name GLOB 'render-[0-9]*'")
 
 
 def merge_rules(table: str, level: int) -> Mapping[str, MergeRule]:
-    """Return the rules by which older members merge other than `schema` says."""
+    """Return the merge rules that replace those of `schema` for a table at an older level."""
     if table == "jobs" and level < TYPED_FIELDS:
         return {"blender": lambda a, b: {"blender": join_needs(a["blender"], b["blender"])}}
     if table == "jobs" and OUTDATED_RESULTS <= level < LATEST_REQUESTS:
@@ -241,7 +251,7 @@ def format_needs(series: str, device: DeviceNeed, chosen: ChosenBlender | None) 
     return " ".join(words)
 
 
-@lru_cache(256)  # most jobs have the same few needs
+@lru_cache(256)  # Most jobs have the same few needs.
 def parse_needs(text: str) -> tuple[str, DeviceNeed, ChosenBlender | None]:
     series, *words = text.split(" ")
 

@@ -63,7 +63,7 @@ TASK_DEFINITION: Final = (
     "role",
     "frames",
 )
-"""Only a merge changes these."""
+"""The fields that define a task. Only a merge changes them, so `TaskRow.save` skips them."""
 _SET_BY_SQL: Final = ("away", "counted")
 _TASK_CHANGES: Final = tuple(sorted(schema.Tasks.FIELDS.keys() - {*TASK_DEFINITION, *_SET_BY_SQL}))
 
@@ -75,13 +75,16 @@ def level_of(db: sqlite3.Connection) -> int:
 
 
 class LoadedRow(Table):
-    """A row with all declared fields as attributes, whatever the `level` of its table."""
+    """A row in memory that has all declared fields as attributes.
+
+    The fields that its table lacks at its `level` have their defaults.
+    """
 
     level: int
 
     def __init__(self, level: int, stored: Sequence[Any]) -> None:
         shape = layout(type(self), level)
-        values = shape.blank.copy()  # quicker than a dict that grows
+        values = shape.blank.copy()  # Copying a full dict is faster than growing an empty one.
         values.update(zip(shape.names, stored, strict=True))
         if level < TYPED_FIELDS:
             values |= released.read_row(self.TABLE, values)
@@ -108,7 +111,7 @@ class LoadedRow(Table):
         return stamp
 
     def set(self, stamp: bytes, **registers: object) -> bool:
-        """Set registers; return whether one of them has another value now."""
+        """Set fields together with their stamps; return whether any value has changed."""
         is_change = any(getattr(self, name) != value for name, value in registers.items())
         for name, value in registers.items():
             vars(self).update({name: value, self.FIELDS[f"{name}_stamp"].name: stamp})
@@ -146,7 +149,7 @@ class JobRow(schema.Jobs, LoadedRow):
 
     @cached_property
     def spec(self) -> JobSpec:
-        """As the row was last saved."""
+        """The job's specification, which is cached and does not show unsaved changes."""
         if self.blender is None or self.chosen_blender is None:
             return self._record(JobSpec)
         need = structs.replace(self.blender, chosen=self.chosen_blender)
@@ -177,7 +180,7 @@ class JobRow(schema.Jobs, LoadedRow):
         )  # fmt: skip
 
     def count(self, tally_key: str, steps: int, frames: int, change: int) -> None:
-        """Add a task to a tally (`change`: 1), or take it out (-1)."""
+        """Add a task to the job's counts if `change` is 1, or subtract it if `change` is -1."""
         if tally_key:
             vars(self)[f"n_{tally_key}"] += change
         if tally_key == "done":
@@ -190,7 +193,8 @@ class JobRow(schema.Jobs, LoadedRow):
         self, activity: str, cause: Cause | UnsetType = Cause.OTHER, error: Notice | None = None
     ) -> None:
         if self.level < TYPED_FIELDS:
-            cause = released.cause_of(activity)  # as it will be when the row is loaded again
+            # The cause is not stored at this level, so derive it as loading the row will.
+            cause = released.cause_of(activity)
         self.activity, self.error = activity, error if self.level >= CAUSES else None
         self.cause = released.stored_cause(cause or Cause.OTHER, self.level)
 
@@ -205,7 +209,7 @@ class JobRow(schema.Jobs, LoadedRow):
         )
 
     def save(self, db: sqlite3.Connection) -> None:
-        """Write the fields that have changed; most decisions change a few of sixty."""
+        """Write only the fields that have changed, since most decisions change few of them."""
         if self.counted_tasks != self.n_total and self.complete and self.level >= ROLES:
             count_frames(db, self, self.level)
         before, self._saved = self._saved, _job_values(vars(self))
@@ -217,23 +221,29 @@ class JobRow(schema.Jobs, LoadedRow):
             released.save_needs(db, self.id, self.spec)
 
     def ended_ms(self, db: sqlite3.Connection) -> int | None:
-        """Return when the job ended, if it has; its last change if nothing else tells the time."""
+        """Return when the job ended, or None if it has not ended.
+
+        If nothing records that time, the time of the job's last change stands in for it.
+        """
         if (action := JOB_END_ACTIONS.get(self.status)) is not None:
             id_ = job_end_id(self.id, self.since, action)
             if (entry := db.execute(FARM["place_of"], (id_,)).fetchone()) is not None:
                 return int(entry[0]) >> 16
-            # Another branch may have completed it without knowing that people had resumed it.
+            # Another part of a split farm may have completed the job without knowing that it was
+            # resumed. Its journal entry then has another id.
             if self.status is JobStatus.COMPLETED and self.since > 1:
                 (completed_ms,) = db.execute(JOBS["completed_ms"], (self.id,)).fetchone()
                 return completed_ms or self.updated_ms
         elif self.status is JobStatus.CANCELED and self.desired is DesiredState.CANCELED:
-            requested_ms = stamps.time_of(self.stamp_of("desired"))  # of its set, perhaps before it
+            # The request may have been for the job's whole set, and so be older than the job.
+            requested_ms = stamps.time_of(self.stamp_of("desired"))
             return min(max(requested_ms, self.created_ms), self.updated_ms)
         return self.updated_ms if self.status in ENDED_STATUSES else None
 
     def record(self, db: sqlite3.Connection) -> Job:
         cause, error = released.job_cause(self.cause, self.activity), None
-        # A merge may bring a pause from a part where the job had not failed.
+        # After a merge, the activity of a failed job may describe a pause from a part of the farm
+        # in which it had not failed. That text is no error.
         is_pause = cause in (Cause.PAUSED, Cause.AWAITED_JOB_DELETED)
         if self.status is JobStatus.FAILED and self.activity and not is_pause:
             error = self.error or released_sentences.read_error(self.activity)
@@ -267,7 +277,7 @@ class JobRow(schema.Jobs, LoadedRow):
 
 
 class TaskRow(schema.Tasks, LoadedRow):
-    """Loaded by `JobRow.task`, as saving it updates the tally of that row."""
+    """The row of a task. Load it with `JobRow.task`, since saving it updates the job's counts."""
 
     def __init__(self, job: JobRow, stored: Sequence[Any]) -> None:
         super().__init__(job.level, stored)
@@ -293,7 +303,10 @@ class TaskRow(schema.Tasks, LoadedRow):
         return bool(db.execute(TASKS["has_failed"], (*self.key, worker, self.epoch)).fetchone())
 
     def tally_key(self) -> str:
-        """Return the tally in which the task counts; "" if it waits for others."""
+        """Return the name of the job's count that includes this task.
+
+        Returns "" if the task waits for other tasks.
+        """
         if self.state is not TaskState.WAITING:
             return self.state.name.lower()
         if self.attempt is not None:
@@ -336,7 +349,7 @@ class TaskRow(schema.Tasks, LoadedRow):
 class WorkerRow(schema.Workers, LoadedRow):
     @property
     def request(self) -> StatusRequest | None:
-        """What people last requested, also if the worker has that status by now."""
+        """The status that people last requested, even if the worker has reached it by now."""
         status = self.requested_status
         return StatusRequest(status=status, is_lazy=self.lazy) if status else None
 
@@ -346,10 +359,10 @@ class WorkerRow(schema.Workers, LoadedRow):
         self.requested_stamp = stamp
 
     def open_request(self) -> StatusRequest | None:
-        """Return the requested status; None if the worker has it.
+        """Return the requested status, or None if the worker has already reached it.
 
-        The request stays stored, since the worker may have another status in another branch of
-        history. Below `LAST_WRITE_WINS`, a stored request is always open.
+        A fulfilled request stays stored, since the worker may have another status in another part
+        of a split farm. Below the level `LAST_WRITE_WINS`, a stored request is always open.
         """
         if (request := self.request) is None or self.level < LAST_WRITE_WINS:
             return request

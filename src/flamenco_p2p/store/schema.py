@@ -1,11 +1,12 @@
 """The farm's replicated tables. Each field is declared here, and only here.
 
-From a declaration follow its column, how it is loaded, saved, sent and merged, and whether it is
-hashed. A new field names a new level; its column appears when the farm reaches that level.
+A field's declaration determines its column, how it is loaded, saved, sent and merged, and whether
+it is hashed. A new field needs a new level, and its column appears when the farm reaches that
+level.
 
-Keys come from decisions, never from the database. The order of the tables is that in which a merge
-applies them. The order of a table's fields is the format of its rows in a merge, and the first
-field of a group that differs decides. So fields are only added, never moved.
+Keys come from decisions, never from the database. A merge applies the tables in the order of their
+declaration, and sends the values of a row in the order of its fields. Within a group, the first
+field that differs decides which row wins. So fields are only added, never moved.
 """
 
 from __future__ import annotations
@@ -67,7 +68,8 @@ NODE = Kind[NodeId]("BLOB", b"")
 TAG = Kind[TagId]("BLOB", b"")
 EPOCH = replace(INTEGER, default=1)
 TASK_STATE = Kind[TaskState]("INTEGER", 0, {int(one): one for one in TaskState}.__getitem__, int)
-SERIES = Kind[BlenderNeed | None]("TEXT", "", _parse_series, _format_series)  # "4.2+": or newer
+# A Blender series is stored as "4.2", or as "4.2+" if newer ones are allowed, too.
+SERIES = Kind[BlenderNeed | None]("TEXT", "", _parse_series, _format_series)
 ROLE = Kind[TaskRole]("TEXT", "", lambda text: TaskRole(text or "other"), str)
 SHOT = Kind[str | UnsetType]("TEXT", "", lambda text: text or UNSET, lambda shot: shot or "")
 DEVICE = f.json_text(DeviceNeed, NO_DEVICE_NEED)
@@ -109,7 +111,10 @@ class Nodes(Table, table="nodes"):
 
 
 class TrustedNetworks(Table, table="homes"):
-    """Where the farm accepts newcomers: where it was founded, and what people have added."""
+    """The networks on which the farm accepts new machines.
+
+    They are the network on which it was founded, and those that people have added.
+    """
 
     fingerprint = f.key(TEXT)
 
@@ -118,7 +123,7 @@ class Settings(Table, table="settings"):
     key = f.key(TEXT)
     _setting = Group(greatest)
     stamp = _setting.field(STAMP)
-    value = _setting.field(f.optional(TEXT))  # JSON; None: the default
+    value = _setting.field(f.optional(TEXT))  # The value is JSON; None means the default.
 
 
 class Tags(Table, table="worker_tags"):
@@ -153,7 +158,8 @@ class Workers(Table, table="workers"):
 
     _request = Group(greatest)
     requested_stamp = _request.field(STAMP)
-    requested_status = _request.field(f.choice(WorkerStatus), column="requested")  # "": none
+    # The empty status means that no change is requested.
+    requested_status = _request.field(f.choice(WorkerStatus), column="requested")
     lazy = _request.field(FLAG)
 
     tags = f.register(TAGS)
@@ -163,11 +169,12 @@ class Workers(Table, table="workers"):
 
 
 class RemovedJobs(Table, table="removed_jobs"):
-    """Tombstones: rows of these jobs are dropped wherever they turn up."""
+    """The tombstones of removed jobs. A merge drops all rows that belong to these jobs."""
 
     job_id = f.key(JOB)
     hlc = f.merged(f.HLC, smallest)
-    _number = Group(greatest)  # that the job had, so that no other job gets it
+    # The removed job's version number is kept, so that no other job of its shot gets it.
+    _number = Group(greatest)
     version = _number.field(INTEGER, level=17)
     shot = _number.field(TEXT, level=17)
     project = _number.field(TEXT, level=17)
@@ -189,20 +196,22 @@ class Jobs(Table, table="jobs"):
     time_zone = _submission.field(TEXT)
     shaman_checkout_id = _submission.field(TEXT)
 
-    blender = f.merged(SERIES, smallest)  # that saved its file
+    blender = f.merged(SERIES, smallest)  # This series has saved the job's .blend file.
     device = f.joined(DEVICE, join_device_needs, level=10)
     chosen_blender = f.joined(CHOSEN, later_choice, level=10)
     checkout: Checkout | None = f.merged(f.json_text(Checkout, None), smallest)
 
     desired = f.register(f.choice(DesiredState))
-    # Its `desired` when a person last asked for frames, and the last request to its set.
+    # `confirmed` is the value that `desired` had when a person last asked for frames. `of_set` is
+    # the last status that was requested for the job's whole set.
     confirmed: DesiredState | None = f.register(f.json_text(DesiredState, None), level=15)
     _of_set = Group(greatest)
     of_set: JobStatus | None = f.register(f.json_text(JobStatus, None), level=15, group=_of_set)
-    reached = _of_set.field(INTEGER, level=15)  # how many of the set's jobs its branch knew
+    # This counts the set's jobs that were known where the request to the set was made.
+    reached = _of_set.field(INTEGER, level=15)
     priority = f.register(INTEGER)
     worker_tag = f.register(f.optional(TAG))
-    deleted = f.register(FLAG, column="binned")  # its stamp says since when
+    deleted = f.register(FLAG, column="binned")  # The register's stamp says when it was deleted.
     _overrides = Group(greatest)
     overrides: Overrides = f.register(f.json_text(Overrides, {}), level=8, group=_overrides)
     after = f.register(AWAITED_JOBS, level=9, column="after_jobs")
@@ -216,8 +225,10 @@ class Jobs(Table, table="jobs"):
     holds: bool | UnsetType = f.merged(f.json_text(bool, UNSET), greatest, level=12)
     hold_finding = f.merged(Kind("INTEGER", 0, HoldFinding, int), greatest, level=12)
     held_frames = f.merged(INTEGER, greatest, level=12)
-    overridden_ms = _overrides.field(TIME, level=13)  # when its overrides got their values
-    undivided = f.merged(FLAG, greatest, level=14)  # the slices of its images have made nothing
+    # This is when the job's overrides got their present values.
+    overridden_ms = _overrides.field(TIME, level=13)
+    # True if the job's image could not be divided, so that its slices have made nothing.
+    undivided = f.merged(FLAG, greatest, level=14)
 
     warnings: tuple[str, ...] = f.merged(f.json_text(tuple[str, ...], ()), greatest, level=8)
     notices: tuple[Notice, ...] | UnsetType = f.merged(NOTICES, greatest, level=15)
@@ -230,18 +241,24 @@ class Jobs(Table, table="jobs"):
     )
     check_plan: CheckPlan | UnsetType = f.merged(f.json_text(CheckPlan, UNSET), greatest, level=17)
     shot = f.merged(SHOT, greatest, level=17)
-    version = f.merged(f.optional(INTEGER), smallest, level=17)  # see `apply/versions`
-    complete = f.merged(FLAG, greatest)  # all its tasks are stored
+    # `apply/versions` assigns this number.
+    version = f.merged(f.optional(INTEGER), smallest, level=17)
+    complete = f.merged(FLAG, greatest)  # True once all tasks of the job are stored.
     delete_requested_ms = f.merged(f.optional(TIME), smallest)
-    epoch = f.merged(EPOCH, greatest)  # the greatest one that is used in this job
-    requeued = f.merged(EPOCH, greatest)  # the epoch in which the whole job was last requeued
-    restarted = f.merged(INTEGER, greatest, level=15)  # and in which its frames got fewer samples
-    rerun_ms = f.merged(TIME, greatest, level=15)  # when all its tasks last began anew
-    started = f.merged(INTEGER, greatest)  # the epoch in which work began; counts from `requeued`
-    # When it failed, and when people last asked it to run. Epochs before level 8.
+    epoch = f.merged(EPOCH, greatest)  # This is the highest epoch in use in the job.
+    requeued = f.merged(EPOCH, greatest)  # In this epoch the whole job was last requeued.
+    # In this epoch the job's frames were last restarted with fewer samples.
+    restarted = f.merged(INTEGER, greatest, level=15)
+    # This is when all tasks of the job were last requeued at once.
+    rerun_ms = f.merged(TIME, greatest, level=15)
+    # Work began in this epoch. The job counts as started unless `requeued` is later.
+    started = f.merged(INTEGER, greatest)
+    # `given_up` is when the job failed, and `since` when people last asked it to run. Below level
+    # 8, both hold epochs instead of times.
     given_up = f.merged(f.ROUND, greatest)
     since = f.merged(replace(f.ROUND, default=1), greatest)
-    dismissed = f.merged(INTEGER, greatest, level=9)  # the epoch whose failure needs no attention
+    # The job's failure in this epoch needs no more attention.
+    dismissed = f.merged(INTEGER, greatest, level=9)
 
     _last_change = Group(greatest)
     updated_ms = _last_change.field(TIME)
@@ -249,8 +266,9 @@ class Jobs(Table, table="jobs"):
     cause = _last_change.field(f.choice(Cause), level=10)
     error = _last_change.field(NOTICE, level=15)
 
-    slices = f.derived(INTEGER)  # how many pages of tasks have arrived, or `MERGE_IN_PROGRESS`
-    arrived = f.derived(INTEGER)  # the log index at which it became complete here
+    # This counts the pages of tasks that have arrived, or is `MERGE_IN_PROGRESS`.
+    slices = f.derived(INTEGER)
+    arrived = f.derived(INTEGER)  # At this log index, all tasks of the job had arrived.
     status = f.derived(replace(f.choice(JobStatus), default="under-construction"))
     n_total = f.derived(INTEGER)
     n_ready = f.derived(INTEGER)
@@ -260,16 +278,22 @@ class Jobs(Table, table="jobs"):
     n_canceled = f.derived(INTEGER)
     steps_total = f.derived(INTEGER)
     steps_done = f.derived(INTEGER)
-    counted_tasks = f.derived(INTEGER, level=15)  # its `n_total` when the following were counted
+    # This is the value that `n_total` had when the job's frames were last counted.
+    counted_tasks = f.derived(INTEGER, level=15)
     n_frames = f.derived(INTEGER, level=15)
     frames_done = f.derived(INTEGER, level=15)
     frames_failed = f.derived(INTEGER, level=15)
     noun = f.derived(replace(TEXT, default="frame"), level=15)
-    approval = f.derived(INTEGER, level=15)  # the task that waits for its test frames
+    # This is the number of the task that waits for the approval of the test frames, or 0.
+    approval = f.derived(INTEGER, level=15)
 
 
 class TaskCommands(Table, table="task_commands"):
-    """Large and constant, so they are apart: updating a task rewrites only 150 bytes."""
+    """The commands of each task.
+
+    They are large and never change. In a table of their own, they are not rewritten with each
+    update of a task, which then takes only 150 bytes.
+    """
 
     job_id = f.key(JOB)
     task_no = f.key(INTEGER)
@@ -289,14 +313,18 @@ class Tasks(Table, table="tasks"):
     frames = _definition.field(TEXT, level=15)
 
     _progress = Group(row_merge.merge_progress)
-    # When a person last requeued it, which voids earlier results; an epoch before level 8. A retry
-    # after a failure begins an epoch, too, but is no reason to lose a finished frame.
+    # `since` is when a person last requeued the task, which voids its earlier results. The epoch
+    # cannot say this: a retry after a failure begins an epoch, too, but is no reason to lose a
+    # finished frame. Below level 8, `since` holds an epoch.
     since = _progress.field(replace(f.ROUND, default=1))
     state = _progress.field(TASK_STATE)
     epoch = _progress.field(EPOCH)
-    done = _progress.field(f.optional(STAMP))  # when, and by which worker
-    lost = _progress.field(INTEGER)  # the epoch whose results were lost, if it runs again for that
-    stopped = _progress.field(f.ROUND, level=8)  # when a person last canceled or failed it
+    # This says when the task was completed, and by which worker.
+    done = _progress.field(f.optional(STAMP))
+    # If the task runs again because its results were lost, this is their epoch.
+    lost = _progress.field(INTEGER)
+    # This is when a person last canceled the task, or marked it as failed.
+    stopped = _progress.field(f.ROUND, level=8)
     stopped_as = _progress.field(TASK_STATE, level=8)
 
     _last_change = Group(greatest)
@@ -304,20 +332,23 @@ class Tasks(Table, table="tasks"):
     activity = _last_change.field(TEXT)
     repeats_test = _last_change.field(FLAG, level=10)
 
-    revision = f.merged(INTEGER, greatest, level=13)  # grows when tasks that used it must run again
-    verdicts = f.joined(VERDICTS, join_verdicts, level=15)  # about all its pictures so far
+    # The revision grows when tasks that have used this task's results must run again.
+    revision = f.merged(INTEGER, greatest, level=13)
+    # These are the findings of second attempts about all pictures that the task has made.
+    verdicts = f.joined(VERDICTS, join_verdicts, level=15)
 
-    # Its lease; after a merge, these follow from its attempts.
+    # These fields say who runs the task. After a merge, they are derived from its open attempts.
     worker = f.unmerged(f.optional(WORKER), column="worker_id")
     attempt = f.unmerged(f.optional(ATTEMPT), column="attempt_id")
     touched_ms = f.unmerged(f.optional(TIME))
 
-    before = f.derived(INTEGER)  # how many tasks it depends on
-    unmet = f.derived(INTEGER)  # how many of these are not done
-    failed_at = f.derived(INTEGER)  # how many workers have failed it in this epoch
+    before = f.derived(INTEGER)  # The task depends on so many other tasks.
+    unmet = f.derived(INTEGER)  # So many of the task's dependencies are not done.
+    failed_at = f.derived(INTEGER)  # So many workers have failed the task in its present epoch.
     ready = f.derived(INTEGER)
-    away = f.derived(INTEGER)  # it is done, and has results that are not delivered
-    counted = f.derived(replace(INTEGER, default=1), level=15)  # how many frames it stands for
+    away = f.derived(INTEGER)  # 1 if the task is done and has results that are not delivered yet.
+    # The task stands for so many frames in the job's progress.
+    counted = f.derived(replace(INTEGER, default=1), level=15)
 
 
 class Dependencies(Table, table="dependencies"):
@@ -335,9 +366,12 @@ class Attempts(Table, table="attempts"):
     epoch = _start.field(INTEGER)
     worker_id = _start.field(WORKER)
     started_ms = _start.field(TIME)
-    overridden_ms = _start.field(TIME, level=13)  # the job's, at the start
-    input_revisions = _start.field(INTEGER, level=13)  # the sum for the tasks that it depends on
-    input_pictures = _start.field(BLOB, level=15)  # of a video: a digest of the results it shows
+    # This is the job's `overridden_ms` when the attempt began.
+    overridden_ms = _start.field(TIME, level=13)
+    # This is the sum of the revisions of the task's dependencies when the attempt began.
+    input_revisions = _start.field(INTEGER, level=13)
+    # For a video, this is a digest of the pictures from which it is made.
+    input_pictures = _start.field(BLOB, level=15)
 
     _end = Group(row_merge.merge_attempt_end)
     ended_ms = _end.field(f.optional(TIME))
@@ -348,7 +382,7 @@ class Attempts(Table, table="attempts"):
 
 
 class Failures(Table, table="failures"):
-    """Which worker failed which task; a row counts while its epoch is the task's."""
+    """Records which worker has failed which task. A row counts while its epoch is the task's."""
 
     job_id = f.key(JOB)
     task_no = f.key(INTEGER)
@@ -359,7 +393,10 @@ class Failures(Table, table="failures"):
 
 
 class Blocks(Table, table="blocks"):
-    """The blocklist; a row counts while its epoch is not older than the job's `requeued`."""
+    """The workers that get no more tasks of a type in a job.
+
+    A row counts until the whole job is requeued in a later epoch.
+    """
 
     job_id = f.key(JOB)
     worker_id = f.key(WORKER)
@@ -382,7 +419,11 @@ class Outputs(Table, table="outputs"):
 
 
 class Results(Table, table="results"):
-    """Files that the farm copies. `made` in `sql/shared` has those that count for their task."""
+    """The result files that the farm copies between machines.
+
+    All attempts have their rows here. `made` in `sql/shared` selects those of the attempt that
+    counts for each task.
+    """
 
     job_id = f.key(JOB)
     task_no = f.key(INTEGER)
@@ -394,7 +435,10 @@ class Results(Table, table="results"):
 
 
 class FileLocations(Table, table="holdings"):
-    """Which node has the results of a task in an epoch; task 0, epoch 0: the job's inputs."""
+    """Records which nodes have the results of a task in an epoch.
+
+    Task 0 with epoch 0 stands for the job's input files.
+    """
 
     job_id = f.key(JOB)
     task_no = f.key(INTEGER)
@@ -402,23 +446,23 @@ class FileLocations(Table, table="holdings"):
     _location = Group(greatest)
     epoch = _location.field(INTEGER)
     stamp = _location.field(STAMP)
-    how = _location.field(INTEGER)  # a `ReplicaState`
+    how = _location.field(INTEGER)  # The value is a `ReplicaState`.
 
 
 class JournalEntries(Table, table="journal"):
-    id = f.key(BLOB)  # the decision's stamp, or a `job_end_id`
+    id = f.key(BLOB)  # The id is the decision's stamp, or a `job_end_id`.
     _entry = Group(smallest)
     hlc = _entry.field(f.HLC)
     who = _entry.field(TEXT)
     place = _entry.field(TEXT)
     deed = _entry.field(TEXT)
-    about = _entry.field(BLOB)  # the id of a job, worker or tag
-    name = _entry.field(TEXT)  # what that was called at the time
+    about = _entry.field(BLOB)  # This is the id of a job, a worker or a tag.
+    name = _entry.field(TEXT)  # The job, worker or tag had this name at that time.
     detail = _entry.field(TEXT)
 
 
 class Requests(Table, table="requests"):
-    """The answers that were given, so that a repeated request changes nothing twice."""
+    """The answers to earlier requests, so that a repeated request does not take effect twice."""
 
     request_id = f.key(BLOB)
     _answer = Group(smallest)
@@ -435,7 +479,7 @@ JOB_TABLES: Final = frozenset(
 """The tables whose rows are deleted with their job."""
 
 MERGE_IN_PROGRESS: Final = -1
-"""In `Jobs.slices`: the job is arriving from another branch of history."""
+"""The value of `Jobs.slices` while a job is arriving from another part of a split farm."""
 
 SCRIPTS: Final = {
     7: """
@@ -482,4 +526,7 @@ UPDATE jobs SET version = counted.number
  WHERE jobs.job_id = counted.job_id AND versions > 1;
 """,
 }
-"""What a level adds besides columns. A level that only allows new decisions has an empty script."""
+"""The SQL that each level runs besides adding its columns.
+
+A level without new columns needs an entry, even an empty one, so that `newest_level` finds it.
+"""

@@ -37,7 +37,10 @@ class DamagedDatabase(Exception):
 
 
 class Snapshot(Struct, frozen=True):
-    """A complete database at `base.index`. `sha256`: in hexadecimal."""
+    """A complete copy of the farm's database at the log index `base.index`.
+
+    `sha256` is the file's digest in hexadecimal.
+    """
 
     path: Path
     base: SnapshotMetadata
@@ -48,8 +51,8 @@ class Snapshot(Struct, frozen=True):
 def make_snapshot(farm_db: Path, folder: Path) -> Snapshot:
     """Copy the farm's database into the folder, also while it is in use; keep one older snapshot.
 
-    Blocks for about as long as the disk takes; the writer goes on meanwhile. Raises
-    `DamagedDatabase`, or another `sqlite3.Error` or `OSError` if the disk is full.
+    This blocks until the copy is written, but the database can be changed meanwhile. Raises
+    `DamagedDatabase`, and `sqlite3.Error` or `OSError` if the disk is full.
     """
     folder.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True, exist_ok=True)
     part = folder / "unfinished"
@@ -83,7 +86,7 @@ def stored_snapshots(folder: Path) -> list[Snapshot]:
 
 
 def adopt_snapshot(received: Path, folder: Path) -> Path:
-    """Move a checked snapshot of another node, a file on the same disk, into the folder."""
+    """Move a checked snapshot from another node into the folder, which must be on the same disk."""
     folder.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True, exist_ok=True)
     with closing(open_reader(received)) as db:
         index = load_metadata(db).index
@@ -93,7 +96,7 @@ def adopt_snapshot(received: Path, folder: Path) -> Path:
 
 
 def is_in_lineage(base: SnapshotMetadata, lineage: Lineage) -> bool:
-    """Return whether a database with this history is an earlier state of one in that lineage."""
+    """Return whether a snapshot is an earlier state of the history that `lineage` describes."""
     depth = len(base.lineage)
     return base.lineage == lineage[:depth] and (
         depth == len(lineage) or base.index <= lineage[depth].fork_index
@@ -133,15 +136,18 @@ def install_snapshot(
 ) -> None:
     """Replace `farm.db` in the folder by a checked snapshot, a file on the same disk.
 
-    Nobody may have `farm.db` open, not even readers: they would delete the new one's side files.
-    After a crash, the old database is still in place with the old hard state, or, once the log has
-    recorded the swap, `finish_pending_swap` puts the new ones in place. `keep`: the old database
-    goes to the quarantine. Can be repeated if the disk was full. Tests stop in `on_step`.
+    Nobody may have `farm.db` open, not even a reader, which would delete the side files of the new
+    database when it closes. A crash before the log has recorded the swap leaves the old database
+    and the old hard state. After a later crash, `finish_pending_swap` completes the swap.
+
+    With `keep`, the old database goes to the quarantine. The call can be repeated if the disk was
+    full. Tests simulate crashes in `on_step`.
     """
     if raft_log.pending_swap is None:
         if incoming.exists() or not (folder / INCOMING).exists():
-            with suppress(OSError):  # a disk without permissions
-                incoming.chmod(0o600)  # it leaves a private folder
+            with suppress(OSError):  # Some disks do not support permissions.
+                # The file is about to leave the private folder that protects it.
+                incoming.chmod(0o600)
             flush(incoming)
             rename_durably(incoming, folder / INCOMING)
         on_step("the new one is here")
@@ -169,7 +175,7 @@ def finish_pending_swap(
             move_to_quarantine(current, swap.keep_as)
             log.info("the previous database is kept in the attic as %s", swap.keep_as)
         for side in sqlite_side_files(current):
-            side.unlink()  # else they would be taken for the new one's
+            side.unlink()  # SQLite would take old side files for those of the new database.
         flush(folder)
         on_step("the old one is out of the way")
         rename_durably(incoming, current)
@@ -184,10 +190,11 @@ def _copy(source_path: Path, target_path: Path) -> SnapshotMetadata:
         closing(open_reader(source_path)) as source,
         closing(sqlite3.connect(target_path, isolation_level=None)) as target,
     ):
-        target.execute("PRAGMA synchronous = OFF")  # flushed at the end, as a file
+        target.execute("PRAGMA synchronous = OFF")  # The finished file is flushed as a whole later.
         try:
             source.backup(target)
-            target.execute("PRAGMA journal_mode = DELETE")  # one file, readable as it stands
+            # Without a write-ahead log, the snapshot is a single file that can be read as it is.
+            target.execute("PRAGMA journal_mode = DELETE")
             _check_pages(target)
         except sqlite3.DatabaseError as error:
             raise DamagedDatabase(f"{source_path.name}: {require_damage(error)}") from error
@@ -206,7 +213,8 @@ def _digest(path: Path) -> str:
 
 
 def _files(folder: Path) -> list[Path]:
-    # By time and not by index: an earlier generation may have gone further.
+    # Snapshots are sorted by time, because one of an earlier generation may have a higher log
+    # index.
     found = (path for path in files_in(folder, "snapshots") if path.suffix == ".db")
     return sorted(found, key=lambda path: path.stat().st_mtime_ns, reverse=True)
 

@@ -41,7 +41,8 @@ def open_tables(path: Path) -> sqlite3.Connection:
         db.execute("BEGIN")
         level = database.check_version(db, "farm", newest_level())
         _add_columns(db, max(level, FIRST_LEVEL))
-        if level < FIRST_LEVEL:  # new, or a released version was stopped while it created them
+        # The database is new, or a released version was stopped while it created the tables.
+        if level < FIRST_LEVEL:
             script = SCRIPTS[FIRST_LEVEL] + released.VIEWS
             database.migrate(db, re.sub(r"CREATE \w+", r"\g<0> IF NOT EXISTS", script), FIRST_LEVEL)
         db.execute("COMMIT")
@@ -49,7 +50,7 @@ def open_tables(path: Path) -> sqlite3.Connection:
 
 
 def raise_level(db: sqlite3.Connection, to_level: int) -> None:
-    """Raise the tables to a level unless they have it, within the open transaction."""
+    """Migrate the farm's tables up to `to_level`, within the open transaction."""
     for level in range(level_of(db) + 1, to_level + 1):
         _add_columns(db, level)
         if level == TYPED_FIELDS:
@@ -59,7 +60,7 @@ def raise_level(db: sqlite3.Connection, to_level: int) -> None:
             db.execute(task_roles.FILL)
             for job in JobRow.load_all(db, "SELECT * FROM jobs"):
                 job.status = job.derive_status()
-                job.save(db)  # which counts its frames
+                job.save(db)  # Saving a job at this level counts its frames.
         log.info("farm database: now at version %d", level)
 
 
@@ -82,7 +83,7 @@ def _columns(db: sqlite3.Connection, table: str) -> set[str]:
 def state_hash(db: sqlite3.Connection, pause: Callable[[], None] = lambda: None) -> bytes:
     """Return the hash by which members compare their rows: 4 bytes for the columns, 16 for rows.
 
-    `pause` is called after every few rows; what it raises ends the work.
+    `pause` is called after every few rows. An exception from it aborts the hashing.
     """
     tables = []
     for name in sorted(TABLES):
@@ -96,12 +97,15 @@ def state_hash(db: sqlite3.Connection, pause: Callable[[], None] = lambda: None)
         of_rows.update(encode(table))
         rows = db.execute(f"SELECT {', '.join(columns)} FROM {table} ORDER BY {key}")
         while page := rows.fetchmany(ROWS_AT_ONCE):
-            # Row by row, so that `ROWS_AT_ONCE` makes no difference.
+            # Each row is encoded by itself, so that the hash does not depend on `ROWS_AT_ONCE`.
             of_rows.update(b"".join(map(encode, page)))
             pause()
     return of_schema.digest() + of_rows.digest()
 
 
 def hashes_conflict(one: bytes, other: bytes) -> bool:
-    """Return whether two hashes of one index prove that the rows differ; other columns do not."""
+    """Return whether two members' hashes at the same log index prove that their rows differ.
+
+    Hashes of different sets of columns prove nothing.
+    """
     return one != other and one[:SCHEMA_HASH_BYTES] == other[:SCHEMA_HASH_BYTES]

@@ -1,7 +1,8 @@
 """Gives tasks their `role` and `frames` where these are not stored, declared or sent.
 
-Below the level `ROLES` the tables have no such columns, and the log has pages of tasks without
-them. A merge leaves them out if they can be derived, so that it raises no level.
+Below the level `ROLES`, neither the tables nor the tasks in the log have these fields. A merge
+leaves the values out if they can be derived, so that the receiving part of the farm need not raise
+its level.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ SENT: Final = f"iif({_IS_DERIVED}, '', role), iif({_IS_DERIVED}, '', frames)"
 unpack_tasks: Final = msgpack.Decoder(
     tuple[list[PackedTask], list[tuple[int, list[tuple[int, int]]]]]
 ).decode
-"""Decodes a page: its tasks, and the ranges of tasks that each of them depends on."""
+"""Decodes a page of tasks into the tasks, and the ranges of task numbers on which each depends."""
 
 
 def add_functions(db: sqlite3.Connection) -> None:
@@ -36,7 +37,7 @@ def add_functions(db: sqlite3.Connection) -> None:
 
 
 def page_at(level: int, payload: bytes) -> bytes:
-    """Return a page of tasks as the log has it at this level."""
+    """Return a packed page of tasks without roles and frames if this level does not know them."""
     if level >= ROLES:
         return payload
     tasks, dependencies = unpack_tasks(payload)

@@ -1,7 +1,8 @@
 """Previews, which show what a job rendered last in three sizes, and a thumbnail of each frame.
 
-The rendered frames belong to the artist and are never touched here. Our workers make thumbnails of
-`THUMBNAIL_SIZE` themselves; `make_thumbnail` serves Flamenco's workers, and ranges of images.
+The rendered frames belong to the artist and are never touched here. This program's workers make
+thumbnails of `THUMBNAIL_SIZE` themselves. `make_thumbnail` serves Flamenco's workers, and images
+that several machines render in parts ("ranges").
 """
 
 from __future__ import annotations
@@ -40,24 +41,28 @@ QUALITY = 85
 MAX_WAITING = 3
 MAX_BYTES = 25 * 1024 * 1024
 
-GROWING_PICTURE_QUALITY: Final = 92  # it is encoded again with each range
+# The picture of a divided image is encoded again with each new part, so it needs a high quality.
+GROWING_PICTURE_QUALITY: Final = 92
 
 BUDGET_BYTES: Final = 1 << 30
 _TIDY_EVERY_BYTES: Final = BUDGET_BYTES // 64
-_MAX_INDEXES: Final = 64  # jobs whose indexes stay in memory
-_THUMBNAIL_HEAD: Final = struct.Struct(">IIQI")  # frame, task, milliseconds since 1970, size
-_THUMBNAIL_TAIL: Final = struct.Struct(">16s7s")  # worker, mark; older versions ignore it
+_MAX_INDEXES: Final = 64  # The thumbnail indexes of so many jobs stay in memory.
+# A stored thumbnail begins with its frame, task number, Unix time in milliseconds and size.
+_THUMBNAIL_HEAD: Final = struct.Struct(">IIQI")
+# A stored thumbnail may end with its worker's id and `_TAIL_MARK`, which older versions ignore.
+_THUMBNAIL_TAIL: Final = struct.Struct(">16s7s")
 _TAIL_MARK: Final = b"worker1"
 
-_RANGE_MARK: Final = b'{"image":'  # how the comment of a `ShownRange` begins
-_RANGE_MARK_WITHIN: Final = 64  # bytes of a JPEG
+_RANGE_MARK: Final = b'{"image":'  # The JPEG comment with a `ShownRange` begins like this.
+_RANGE_MARK_WITHIN: Final = 64  # `_RANGE_MARK` is searched in so many bytes at the start of a JPEG.
 
-_LOOK_HEAD: Final = struct.Struct(">5sIIf")  # mark, width, height, share of invalid pixels
+# A stored `FrameLook` begins with `_LOOK_MARK`, width, height and the share of invalid pixels.
+_LOOK_HEAD: Final = struct.Struct(">5sIIf")
 _LOOK_MARK: Final = b"look1"
 _LOOK_CELLS: Final = WIDTH * HEIGHT * 3
 _JPEG_COMMENT: Final = 0xFE
 _JPEG_STREAM_BEGINS: Final = 0xDA
-READ_BYTES: Final = 4096  # the comment lies within these first bytes of a thumbnail
+READ_BYTES: Final = 4096  # A thumbnail's JPEG comment lies within so many bytes of its start.
 
 
 def to_ppm(path: Path) -> bytes:
@@ -76,7 +81,7 @@ class Previews(PartWriter):
     def __init__(self, files: ArtifactFolder, bus: EventBus) -> None:
         super().__init__("previews", files, bus)
         self._waiting = 0
-        # Stamps of the newest finished picture, and of the newest one in the queue.
+        # These are the times of the newest finished preview, and of the newest one in the queue.
         self._last = self._last_assigned = 0
         self.last_job: JobId | None = None
 
@@ -88,7 +93,7 @@ class Previews(PartWriter):
                 self._note_newest(job, stamp)
 
     def _migrate_names(self, job: JobId) -> None:
-        """Rename the previews of versions up to 0.1."""
+        """Give a job's previews from version 0.1 or older their present names."""
         for name in PREVIEWS:
             path = self._files.folder(job) / name
             with suppress(OSError):
@@ -139,25 +144,28 @@ class Previews(PartWriter):
         return newest[preview][1] if preview in newest else None
 
     async def newest_as_bytes(self, job: JobId) -> bytes:
-        """Return a job's newest picture in a middle size as JPEG; b"" if there is none here."""
+        """Return a job's newest preview of the middle size as JPEG; b"" if this node has none."""
         path = await self.find(job, PREVIEWS[1])
         try:
             return b"" if path is None else await self._thread.run(path.read_bytes)
         except OSError:
-            return b""  # a newer one has replaced it
+            return b""  # A newer preview has replaced the file meanwhile.
 
     def _make(self, job: JobId, picture: bytes, stamp: int) -> list[ArtifactPart]:
         try:
             resized = _resized(self._with_earlier_ranges(job, picture))
             parts = [self._save(job, name, stamp, data) for name, data in resized]
-        except Exception as error:  # a broken picture can raise anything
+        except Exception as error:  # Pillow can raise any exception for a broken picture.
             log.warning("cannot make a preview: %s", error)
             return []
         self._drop_older(job)
         return parts
 
     def _with_earlier_ranges(self, job: JobId, picture: bytes) -> bytes:
-        """Return the job's last picture with this one, if both are ranges of an image."""
+        """Combine a picture with the job's last preview if both are parts of the same image.
+
+        Any other picture is returned as it is.
+        """
         with _open(picture) as new:
             shown = read_range(new)
             last = None if shown is None else self._files.newest_pictures(job).get(PREVIEWS[0])
@@ -182,7 +190,8 @@ class Previews(PartWriter):
         for part, _ in self._files.picture_parts(job):
             picture = artifacts.parse_preview_name(part)
             if picture is not None and picture.stamp < newest.get(picture.preview, 0):
-                with suppress(OSError):  # Windows cannot delete open files; the next call does it
+                # Windows cannot delete a file that is open. The next call tries again.
+                with suppress(OSError):
                     self._files.part(part).unlink(missing_ok=True)
         return newest
 
@@ -195,7 +204,7 @@ def make_thumbnail(picture: bytes) -> bytes | None:
             image, shown = opened.convert("RGB"), read_range(opened)
         image.thumbnail(THUMBNAIL_SIZE)
         return _jpeg(image, shown)
-    except Exception as error:  # a broken picture can raise anything
+    except Exception as error:  # Pillow can raise any exception for a broken picture.
         log.warning("cannot make a thumbnail: %s", error)
         return None
 
@@ -206,9 +215,11 @@ def _resized(picture: bytes) -> list[tuple[str, bytes]]:
     with _open(picture) as opened:
         (largest_name, largest), (_, second) = names_and_sizes[:2]
         fits = opened.width <= largest[0] and opened.height <= largest[1]
-        if fits and opened.format == "JPEG" and opened.mode == "RGB":  # as workers send it
+        # Workers usually send a JPEG that can serve as the largest preview without a new encoding.
+        if fits and opened.format == "JPEG" and opened.mode == "RGB":
             resized.append((largest_name, picture))
-            opened.draft("RGB", second)  # decodes only the details that are still needed
+            # Decode only at the resolution that the smaller sizes need.
+            opened.draft("RGB", second)
         image = opened.convert("RGB")
     for name, size in names_and_sizes[len(resized) :]:
         image.thumbnail(size, Image.Resampling.LANCZOS)
@@ -217,10 +228,13 @@ def _resized(picture: bytes) -> list[tuple[str, bytes]]:
 
 
 class ShownRange(msgspec.Struct, frozen=True):
-    """The "samples" or "rows" of an image from `first` to before `end`, or its "sketch".
+    """Says which part of a divided image a preview shows.
 
-    It is stored as the preview's JPEG comment, so any manager can add the next range. `margin`:
-    more rows at both sides. `rows`: those of a whole picture that have replaced the sketch.
+    `kind` is "samples" or "rows" for those from `first` to before `end`, or "sketch" for a rough
+    picture of the whole image. `margin` is the number of extra rows that were rendered on both
+    sides. `rows` lists the ranges of rows that have replaced the sketch so far.
+
+    The record is stored as the preview's JPEG comment, so that any manager can add the next part.
     """
 
     image: str
@@ -240,7 +254,10 @@ def read_range(picture: Image.Image) -> ShownRange | None:
 
 
 def range_picture(picture: Image.Image, shown: ShownRange, largest: tuple[int, int]) -> bytes:
-    """Return Blender's picture of a range as a JPEG of the whole image, black elsewhere. Blocks."""
+    """Return a JPEG of the whole image that shows one rendered part, and black elsewhere.
+
+    Blocks.
+    """
     whole = picture.convert("RGB")
     if shown.kind == "rows":
         whole = Image.new("RGB", (picture.width, shown.total))
@@ -251,11 +268,14 @@ def range_picture(picture: Image.Image, shown: ShownRange, largest: tuple[int, i
 
 
 def add_range(before: Image.Image, new: Image.Image, shown: ShownRange) -> bytes | None:
-    """Return the picture with another range; None if the one before is another image. Blocks."""
+    """Combine the preview `before` with a newly rendered part of its image, as a JPEG. Blocks.
+
+    Returns None if the two pictures belong to different images.
+    """
     earlier = read_range(before)
     if earlier is None or earlier.image != shown.image or before.size != new.size:
         return None
-    if shown.kind == "sketch":  # it may come late
+    if shown.kind == "sketch":  # A sketch that arrives after finished rows must go beneath them.
         before, new, earlier, shown = new, before, shown, earlier
     if shown.kind != "rows":
         had, has = earlier.end - earlier.first, shown.end - shown.first
@@ -284,7 +304,7 @@ def _jpeg(image: Image.Image, shown: ShownRange | None = None) -> bytes:
 
 class Thumbnail(NamedTuple):
     frame: int
-    task: int  # its number in the job
+    task: int  # This is the task's number within its job.
     at_ms: int
 
 
@@ -304,17 +324,18 @@ class _Location(NamedTuple):
         return data[: -_THUMBNAIL_TAIL.size] if data.endswith(_TAIL_MARK) else data
 
     def worker(self) -> bytes:
-        """Return who has rendered it; b"" if that is unknown."""
+        """Return the id of the worker that has rendered the thumbnail, or b"" if it is unknown."""
         size = min(self.size, _THUMBNAIL_TAIL.size)
         tail = self._replace(start=self.start + self.size - size).read(size)
         return tail.removesuffix(_TAIL_MARK) if tail.endswith(_TAIL_MARK) else b""
 
 
 class _Index(Struct):
-    """Where a job's thumbnails are. `read`: up to which offset each file is indexed.
+    """The positions of a job's thumbnails in its files.
 
-    `whole`: the newest ones that show more than ranges of an image. `hidden`: the older ones of
-    frames that have several.
+    `locations` has the newest thumbnail of each frame, and `whole` the newest one that is not just
+    a part of an image. `hidden` has the older thumbnails of frames that have several. `read` says
+    up to which offset each file is indexed.
     """
 
     locations: dict[int, _Location] = field(default_factory=dict)
@@ -326,7 +347,7 @@ class _Index(Struct):
 class Thumbnails(PartWriter):
     """Appends thumbnails to one file per job and manager period, each behind a short header.
 
-    Together they stay within a budget: those of the oldest jobs are deleted first.
+    All thumbnails together stay within a disk budget. Those of the oldest jobs are deleted first.
     """
 
     def __init__(
@@ -335,23 +356,32 @@ class Thumbnails(PartWriter):
         super().__init__("thumbnails", files, bus)
         self._budget = budget_bytes
         self._indexes: OrderedDict[JobId, _Index] = OrderedDict()
-        self._newest: dict[JobId, tuple[int, Thumbnail]] = {}  # with the parts' size at that time
+        # This caches each job's newest thumbnail, with the size that its thumbnail files had then.
+        self._newest: dict[JobId, tuple[int, Thumbnail]] = {}
         self._written = self._last_ms = 0
-        self._deleted_until = JobId(b"")  # thumbnails up to this job were deleted for the budget
+        # The thumbnails of all jobs up to this id were deleted to stay within the budget.
+        self._deleted_until = JobId(b"")
 
     def should_replicate(self, part: ArtifactPart) -> bool:
-        """Return whether to copy a part from other nodes: not if the budget deleted it here."""
+        """Return whether to copy a file from other nodes.
+
+        Thumbnails that were deleted here to stay within the budget are not fetched again.
+        """
         return not artifacts.is_thumbnails_part(part) or part.job > self._deleted_until
 
     async def add(self, task: TaskKey, frame: int, picture: bytes) -> None:
-        """Raises `OSError`."""
+        """Store the thumbnail of one frame. Raises `OSError`."""
         await self.add_each([(task, frame, picture)])
 
     async def add_each(
         self, thumbnails: Iterable[tuple[TaskKey, int, bytes]], worker: WorkerId | None = None,
         *, are_new: bool = True,
     ) -> None:  # fmt: skip
-        """Raises `OSError`."""
+        """Store and announce thumbnails, each given as its task, frame number and JPEG.
+
+        `worker` has rendered them. The events name that worker only with `are_new`. Raises
+        `OSError`.
+        """
         tail = b"" if worker is None else _THUMBNAIL_TAIL.pack(worker, _TAIL_MARK)
         named = worker if are_new else None
         records, events = defaultdict[ArtifactPart, bytearray](bytearray), []
@@ -374,7 +404,7 @@ class Thumbnails(PartWriter):
 
     @asynccontextmanager
     async def announcing_copies(self, jobs: Iterable[JobId]) -> AsyncIterator[None]:
-        """Publish the thumbnails of these jobs that are copied here meanwhile."""
+        """Announce the thumbnails of these jobs that other nodes supply during the `with` block."""
         before = {job: {*await self.of_job(job)} for job in jobs}
         yield
         for job, known in before.items():
@@ -391,7 +421,10 @@ class Thumbnails(PartWriter):
         return sorted(stored, key=lambda one: one.at_ms)
 
     async def hidden_images(self, job: JobId) -> list[tuple[TaskKey, int, bytes]]:
-        """Return the finished images after which another manager has stored ranges of them."""
+        """Return the thumbnails of finished images that a newer, partial picture hides.
+
+        This happens when another part of a split farm was still rendering the same image.
+        """
 
         def read() -> list[tuple[int, _Location, bytes]]:
             index = self._update_index(job)
@@ -402,15 +435,17 @@ class Thumbnails(PartWriter):
             ]
 
         found = await self._thread.run(read)
-        self._last_ms = max([self._last_ms, *(one[0] for one in found)])  # its clock may be ahead
+        # The other manager's clock may be ahead, and the next thumbnails must count as newer.
+        self._last_ms = max([self._last_ms, *(one[0] for one in found)])
         return [
             (TaskKey(job, at.thumbnail.task), at.thumbnail.frame, jpeg) for _, at, jpeg in found
         ]
 
     async def restore_hidden(self, job: JobId, renderers: Mapping[int, WorkerId]) -> None:
-        """Store again the thumbnails of results that count, if those of others hide them.
+        """Store a thumbnail again if its result counts, but that of a discarded result hides it.
 
-        `renderers`: by task. Both parts of a split farm may have rendered one. Raises `OSError`.
+        This happens when both parts of a split farm have rendered the same task. `renderers` has
+        the worker whose result counts, by task number. Raises `OSError`.
         """
 
         def find() -> dict[int, tuple[_Location, _Location]]:
@@ -429,7 +464,8 @@ class Thumbnails(PartWriter):
 
         for frame, (one, newest) in (await self._thread.run(find)).items():
             if picture := await self._thread.run(partial(read_if_still_hidden, one, newest)):
-                self._last_ms = max(self._last_ms, newest.thumbnail.at_ms)  # of another clock
+                # The hiding thumbnail may have its time from a clock that is ahead of this one.
+                self._last_ms = max(self._last_ms, newest.thumbnail.at_ms)
                 key = TaskKey(job, one.thumbnail.task)
                 await self.add_each([(key, frame, picture)], renderers[key.no], are_new=False)
 
@@ -449,7 +485,7 @@ class Thumbnails(PartWriter):
         return await self._thread.run(read)
 
     async def beginnings(self, job: JobId) -> list[tuple[Thumbnail, bytes]]:
-        """Return the thumbnails of a job, each with the part that `read_look` reads."""
+        """Return the thumbnails of a job, each with its first bytes, which `read_look` needs."""
 
         def read() -> list[tuple[Thumbnail, bytes]]:
             locations = sorted(self._update_index(job).locations.values())
@@ -477,7 +513,7 @@ class Thumbnails(PartWriter):
         index = self._indexes.pop(job, None) or _Index()
         sizes = {self._files.part(part): size for part, size in self._files.thumbnail_parts(job)}
         if not sizes.keys() >= index.read.keys():
-            index = _Index()  # files were deleted
+            index = _Index()  # Some indexed files were deleted, so the index is built again.
         self._indexes[job] = index
         if len(self._indexes) > _MAX_INDEXES:
             self._indexes.popitem(last=False)
@@ -494,7 +530,7 @@ class Thumbnails(PartWriter):
                 frame, task, at_ms, length = _THUMBNAIL_HEAD.unpack(file.read(_THUMBNAIL_HEAD.size))
                 start = offset + _THUMBNAIL_HEAD.size
                 if start + length > size:
-                    break  # not complete yet
+                    break  # The rest of this thumbnail has not been written yet.
                 location = _Location(Thumbnail(frame, task, at_ms), path, start, length)
                 is_range = _RANGE_MARK in file.read(min(length, _RANGE_MARK_WITHIN))
                 if (rival := index.locations.get(frame)) and not is_range:
@@ -524,7 +560,11 @@ class Thumbnails(PartWriter):
 
 
 def look_at(image: Image.Image, size: Sequence[int], invalid: float = 0.0) -> FrameLook:
-    """Return what a frame looks like. `image`: in RGB, possibly smaller than the frame's `size`."""
+    """Reduce a frame to a small grid of colours, by which faulty frames are found.
+
+    `image` is in RGB, and may be smaller than the frame's `size`. `invalid` is the share of the
+    frame's pixels that are invalid.
+    """
     cells = image.resize((WIDTH, HEIGHT), Image.Resampling.BOX, reducing_gap=2.0)
     return FrameLook(cells.tobytes(), (size[0], size[1]), invalid)
 
@@ -535,7 +575,10 @@ def format_look(look: FrameLook) -> bytes:
 
 
 def read_look(thumbnail: bytes) -> FrameLook | None:
-    """Read a thumbnail's comment, which Flamenco's workers and older versions do not write."""
+    """Return the `FrameLook` that is stored in a thumbnail's JPEG comment, or None.
+
+    Flamenco's workers and older versions write no such comment.
+    """
     at = 2
     while at + 4 <= len(thumbnail) and thumbnail[at] == 0xFF:
         kind, length = thumbnail[at + 1], int.from_bytes(thumbnail[at + 2 : at + 4], "big")

@@ -1,7 +1,7 @@
 """The logs and pictures of jobs on this node's disk: their paths, and copies from other nodes.
 
-One thread does all the work, so that two downloads of the same bytes do not both write them. The
-parts that this node writes itself as manager are in `task_logs` and `previews`.
+One thread does all the work, so that two downloads of the same bytes do not both write them.
+`task_logs` and `previews` write the files that this node makes itself while it is the manager.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ T = TypeVar("T")
 
 PAGE = 500
 KEPT_FREE_BYTES = 64 * 1024**2
-KEPT_FREE_SHARE = 8  # of a small disk
+KEPT_FREE_SHARE = 8  # On a small disk, only an eighth of the space is kept free.
 
 
 class ArtifactFolder:
@@ -70,7 +70,7 @@ class ArtifactFolder:
         return sorted(self._parts_in(job, self.folder(job) / artifacts.THUMBNAILS))
 
     def all_parts(self, job: JobId) -> Generator[StoredPart, None, None]:
-        """Yield all parts of a job that exist here; there may be a million."""
+        """Yield all log parts and pictures of a job that exist here. There may be a million."""
         folder = self.folder(job)
         pictures = folder / artifacts.PICTURES, folder / artifacts.THUMBNAILS
         for each in (folder, *self._log_folders(job), *pictures):
@@ -99,7 +99,8 @@ class ArtifactFolder:
     def _parts_in(self, job: JobId, folder: Path) -> Iterator[StoredPart]:
         with suppress(OSError), os.scandir(folder) as entries:
             for entry in entries:
-                with suppress(FileNotFoundError):  # deleted meanwhile
+                # The file may have been deleted since the folder was listed.
+                with suppress(FileNotFoundError):
                     stored = self._stored(job, Path(entry.path))
                     if artifacts.parse_part_path(f"{format_id(job)}/{stored.part.name}"):
                         yield stored
@@ -116,7 +117,7 @@ class SerialThread(ThreadPoolExecutor):
 
 
 class PartWriter:
-    """Base class of the manager's writers of parts; each has its own thread."""
+    """The base class of the manager's writers of logs and pictures. Each has its own thread."""
 
     def __init__(self, name: str, files: ArtifactFolder, bus: EventBus) -> None:
         self._files = files
@@ -132,8 +133,8 @@ class PartWriter:
     def start_new_parts(self, period: str) -> None:
         """Write into new parts from now on, which follow all existing ones.
 
-        `period` names the time in which this node is the manager. A part begun before it is never
-        continued: copies on other nodes may be longer.
+        `period` names the time in which this node is the manager. A file from an earlier period is
+        never continued, because its copies on other nodes may be longer.
         """
         self._period = period
 
@@ -168,7 +169,10 @@ class ArtifactStore:
             await self._thread.run(parts.close)
 
     async def missing_parts(self, offered: Sequence[StoredPart]) -> list[StoredPart]:
-        """Return the local sizes of parts that are longer elsewhere, except outdated previews."""
+        """Return the offered files of which this node lacks some bytes, each with its local size.
+
+        Previews are left out unless they are newer than this node's own.
+        """
         return await self._thread.run(lambda: list(self._missing_parts(offered)))
 
     def _missing_parts(self, offered: Sequence[StoredPart]) -> Iterable[StoredPart]:
@@ -181,10 +185,10 @@ class ArtifactStore:
                 yield StoredPart(part, own_size)
 
     async def read_pieces(self, wanted: Sequence[StoredPart]) -> list[PartChunk]:
-        """Read each part from the given size on, as much as fits into one request.
+        """Read each wanted file from the given offset on, as much as fits into one request.
 
-        A part without further bytes yields an empty piece. Parts that do not fit or no longer exist
-        yield none.
+        A file without further bytes yields an empty piece. A file that no longer exists, or does
+        not fit any more, yields no piece.
         """
         return await self._thread.run(lambda: list(self._read_pieces(wanted)))
 
@@ -203,10 +207,10 @@ class ArtifactStore:
                 return
 
     async def append_pieces(self, pieces: Sequence[PartChunk]) -> list[int]:
-        """Append what each piece adds to its part, unless bytes before it are missing here.
+        """Append the new bytes of each piece to its file, unless that would leave a gap.
 
-        Returns the new sizes. Pieces may overlap: the replicator and readers copy the same parts.
-        The size is `CANNOT_STORE` for an invalid path or a part that cannot be written.
+        Pieces may overlap, since both replication and readers copy the same files. Returns the new
+        size of each file, or `CANNOT_STORE` if its path is invalid or it cannot be written.
         """
         return await self._thread.run(lambda: [self._append_piece(piece) for piece in pieces])
 
@@ -238,7 +242,10 @@ def require_space(folder: Path) -> None:
 
 
 def append(path: Path, data: bytes, *, had_space: bool = False) -> None:
-    """Raises `OSError`, also on an almost full disk. `had_space`: that was just checked."""
+    """Append bytes to a file. Raises `OSError`, also if the disk is almost full.
+
+    `had_space` skips the check of the free space, for a caller that has just made it.
+    """
     if not had_space:
         require_space(path.parent)
     descriptor = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | O_BINARY, 0o644)

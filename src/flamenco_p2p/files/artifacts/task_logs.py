@@ -29,10 +29,11 @@ from flamenco_p2p.wire.files.artifacts import SaidInLogs, StoredPart, TaskSaid, 
 log = logging.getLogger(__name__)
 
 TAIL_BYTES = 2048
-UTF8_CONTINUED = bytes(range(0x80, 0xC0))  # bytes that continue a character
+UTF8_CONTINUED = bytes(range(0x80, 0xC0))  # These bytes never begin a character in UTF-8.
 BUFFER_S = 0.1
-MAX_BUFFERED_TASKS = 20_000  # tasks with unwritten lines
-DUPLICATE_SEARCH_BYTES = 256 * 1024  # how far back to look for a chunk that was sent twice
+MAX_BUFFERED_TASKS = 20_000  # Lines for further tasks are dropped until the disk catches up.
+# So much of a log's end is searched to find out whether a chunk was sent twice.
+DUPLICATE_SEARCH_BYTES = 256 * 1024
 
 _MARK: Final = re.compile(
     rb"\d{4}-\d\d-\d\dT\S+ assigned to worker .* \[attempt ([0-9a-f-]{36})\]\r?\n?"
@@ -40,7 +41,8 @@ _MARK: Final = re.compile(
 _MAX_LINE: Final = 64 * 1024
 
 MAX_SEARCHED_BYTES: Final = 256 * 1024 * 1024
-FILE_OPEN_COST_BYTES: Final = 16 * 1024  # could be read in the time that opening a file takes
+# A search counts each opened file as so many bytes, which could be read in the same time.
+FILE_OPEN_COST_BYTES: Final = 16 * 1024
 
 PIECE_BYTES: Final = 1024 * 1024
 MAX_SHOWN: Final = 300
@@ -50,13 +52,17 @@ class TaskLogs(PartWriter):
     def __init__(self, files: ArtifactFolder, bus: EventBus) -> None:
         super().__init__("task-logs", files, bus)
         self._buffer: dict[TaskKey, bytearray] = {}
-        self._flush_scheduled = False  # or in progress
+        self._flush_scheduled = False  # This stays True until the flush has ended.
         self._closed = False
-        self._prepared_folders: dict[JobId, str] = {}  # the period for which each folder exists
+        # This says for each job in which manager's period its log folder was last created.
+        self._prepared_folders: dict[JobId, str] = {}
         self._write_failed = False
 
     async def append(self, task: TaskKey, text: str, *, skip_duplicate: bool = False) -> None:
-        """Append lines, and wait for the disk. `skip_duplicate`: unless the log's end has them."""
+        """Append lines to a task's log, and wait until they are written.
+
+        With `skip_duplicate`, nothing is appended if the end of the log already has this text.
+        """
         await self.append_each({task: text}, skip_duplicate=skip_duplicate)
 
     async def append_each(self, texts: Mapping[TaskKey, str], *, skip_duplicate: bool) -> None:
@@ -71,7 +77,10 @@ class TaskLogs(PartWriter):
         self._notify_listener(texts)
 
     def append_buffered(self, task: TaskKey, line: str) -> None:
-        """Append in order, without waiting; a short task then costs one write instead of three."""
+        """Append a line to a task's log soon, without waiting for the disk.
+
+        Lines keep their order. Buffering lets a short task cost one write instead of three.
+        """
         if self._closed or (task not in self._buffer and len(self._buffer) >= MAX_BUFFERED_TASKS):
             self._warn_lines_lost("too many lines wait for the disk")
             return
@@ -86,7 +95,7 @@ class TaskLogs(PartWriter):
 
         def finished() -> None:
             self._flush_scheduled = False
-            self._schedule_flush()  # lines that arrived while the disk was busy
+            self._schedule_flush()  # More lines may have arrived while the disk was busy.
 
         if self._buffer and not self._flush_scheduled:
             self._flush_scheduled = True
@@ -167,9 +176,10 @@ class TaskLogs(PartWriter):
         self._flush()
         folder = self._files.folder(job)
         moved = folder.with_name(f"{folder.name}.deleted")
-        await asyncio.to_thread(_delete, moved)  # left over if this program was killed
+        await asyncio.to_thread(_delete, moved)  # A killed process may have left this folder.
         await self._thread.run(lambda: self._move_aside(job, folder, moved))
-        await asyncio.to_thread(_delete, moved)  # may be a million files; other logs do not wait
+        # Deleting may take long, so it does not happen in the thread that writes the other logs.
+        await asyncio.to_thread(_delete, moved)
 
     def _move_aside(self, job: JobId, folder: Path, moved: Path) -> None:
         self._prepared_folders.pop(job, None)
@@ -188,7 +198,8 @@ class TaskLogs(PartWriter):
 
 def _delete(folder: Path) -> None:
     try:
-        delete_tree(folder, has_other_record=True)  # the farm's tables name the job
+        # The folder needs no mark, because the farm's tables prove that it belongs to a job.
+        delete_tree(folder, has_other_record=True)
         folder.parent.rmdir()
     except FileNotFoundError:
         return
@@ -210,9 +221,10 @@ def attempt_marker(attempt: AttemptId) -> str:
 
 
 def find_attempt(paths: Sequence[Path], sizes: Sequence[int], attempt: AttemptId) -> list[LogRange]:
-    """Scan a log for an attempt; after a split, another one may lie between its sections.
+    """Return the byte ranges of a task's log that belong to one attempt.
 
-    `sizes` limits each part, as text may be added meanwhile.
+    After a split of the farm, another attempt may lie between these ranges. Each file of `paths` is
+    read only up to its size in `sizes`, as text may be added meanwhile.
     """
     wanted = format_id(attempt).encode()
     sections, start, at = [], None, 0
@@ -296,7 +308,8 @@ def _search_log(
 def _pieces(path: Path, size: int) -> Iterator[tuple[int, bytes]]:
     """Yield a file's first `size` bytes in pieces of whole lines, each with its offset."""
     at, tail = 0, b""
-    with suppress(FileNotFoundError), path.open("rb") as file:  # the job was deleted meanwhile
+    # The file is missing if its job was deleted meanwhile.
+    with suppress(FileNotFoundError), path.open("rb") as file:
         while data := file.read(min(PIECE_BYTES, size - at - len(tail))):
             complete, end, tail = (tail + data).rpartition(b"\n")
             if end:

@@ -53,10 +53,10 @@ class CheckoutConflict(Refused):
 
 
 class CheckoutRecord(Struct, frozen=True, kw_only=True):
-    """What is stored about a checkout. `plain`: its files that are not symbolic links.
+    """The stored record of a checkout, which proves that its folder may be deleted.
 
-    `request` identifies the request, so that a repeated one makes no second checkout. `whole`: it
-    is complete.
+    `request` identifies the request, so that a repeated one makes no second checkout. `whole` is
+    true once the checkout is complete. `plain` lists its files that are not symbolic links.
     """
 
     place: str
@@ -78,10 +78,11 @@ class Checkouts:
         self._blobs = blobs
 
     def create(self, wanted: str, files: Sequence[tuple[Blob, str]], request: str) -> str:
-        """Lay out files at the wanted path below the folder, or at one like it if that is taken.
+        """Lay out a job's files in a new checkout, and return its path below the checkouts' folder.
 
-        Returns the path. The same request gets the same checkout. Raises `InvalidPath`,
-        `FilesMissing`, `CheckoutConflict` and `OSError`, and then leaves nothing behind.
+        The path is `wanted`, with a suffix if that is taken. A repeated request gets the same
+        checkout. Raises `InvalidPath`, `FilesMissing`, `CheckoutConflict` and `OSError`, and then
+        leaves nothing behind.
         """
         wanted = file_names.safe_checkout_path(wanted)
         self._require_blobs(files)
@@ -134,7 +135,7 @@ class Checkouts:
         for place in _path_prefixes(parent):
             path = f"{self._folder}/{place}"
             if not os.path.lexists(path):
-                self._delete_record(place)  # it was deleted by hand
+                self._delete_record(place)  # Somebody may have deleted a checkout here by hand.
             elif self.record(place) is not None or os.path.islink(path) or os.path.isfile(path):
                 raise CheckoutConflict(
                     f"“{place}” cannot contain checkouts.", remedy="Choose a new name."
@@ -143,9 +144,9 @@ class Checkouts:
     def _create_links(self, place: str, files: Iterable[tuple[Blob, str]]) -> list[str]:
         """Create all links; return the paths of files that are not symbolic links."""
         root = f"{self._folder}/{place}"
-        # Relative links start from the real folder, even if a parent is a link.
+        # A relative link is resolved from its real folder, so links among the parents are resolved.
         stored_folder = ""
-        with suppress(ValueError):  # no relative path leads to another drive
+        with suppress(ValueError):  # On Windows, no relative path leads to another drive.
             stored_folder = os.path.relpath(real_path(self._blobs.stored_folder), real_path(root))
         plain: list[str] = []
         can_link = bool(stored_folder)
@@ -205,7 +206,8 @@ class Checkouts:
         for path in record.plain:
             with suppress(FileNotFoundError, NotADirectoryError):
                 delete_file(f"{root}/{path}")
-        _remove_links(root, also_hard=not record.whole)  # its record lists none yet
+        # The record of an unfinished checkout does not list its hard links yet.
+        _remove_links(root, also_hard=not record.whole)
         self._delete_record(place)
         self._remove_empty_parents(place)
         return True
@@ -216,7 +218,7 @@ class Checkouts:
                 os.rmdir(f"{self._folder}/{each}")
 
     def remove_abandoned(self, now_s: float) -> None:
-        """Delete checkouts that were begun long ago and never completed. `now_s`: Unix time."""
+        """Delete checkouts that were begun long ago and never completed. `now_s` is Unix time."""
         for record in self._records_before(now_s - ABANDONED_AFTER_S):
             if not record.whole:
                 with suppress(OSError):
@@ -251,8 +253,9 @@ def _path_prefixes(place: str) -> list[str]:
 
 
 def _link(target: str, path: str) -> bool:
-    """Create a symbolic link; return False where the storage has none."""
-    target = target.replace("/", os.sep)  # Windows creates links with slashes, but follows none
+    """Create a symbolic link; return False if the storage does not support such links."""
+    # Windows creates a link whose target has slashes, but cannot follow it.
+    target = target.replace("/", os.sep)
     try:
         os.symlink(target, path)
     except FileExistsError:
@@ -260,7 +263,7 @@ def _link(target: str, path: str) -> bool:
             raise _path_conflict(path) from None
     except OSError:
         return False
-    return os.path.islink(path)  # Wine reports a success, and does nothing
+    return os.path.islink(path)  # Wine reports success without creating the link.
 
 
 def _link_or_copy(blob: str, path: str, *, force_copy: bool) -> bool:
@@ -310,11 +313,15 @@ class DeletedBlobs(NamedTuple):
 
 
 class CollectionStopped(Exception):
-    """The collection was stopped. Blobs deleted by then were unused."""
+    """The garbage collection was stopped early. The blobs that it had deleted were unused."""
 
 
 class UsedBlobs(NamedTuple):
-    """What checkouts use: linked blobs, and sizes of plain files, which may be copies of any."""
+    """The blobs that checkouts use.
+
+    `linked` has the targets of symbolic links. `sizes` has the sizes of all other files, since each
+    of these may be a copy of any blob of its size.
+    """
 
     linked: set[Blob]
     sizes: set[int]
@@ -327,7 +334,7 @@ def find_used_blobs(jobs: str, stop: Callable[[], bool] = lambda: False) -> Used
     """Return what the checkouts below a folder use. Raises `OSError` if it cannot be read."""
     used = UsedBlobs(set(), set())
     for entry in _walk(jobs, stop):
-        with suppress(FileNotFoundError):  # the job was deleted meanwhile
+        with suppress(FileNotFoundError):  # The file's job may have been deleted meanwhile.
             if not entry.is_symlink():
                 used.sizes.add(entry.stat(follow_symlinks=False).st_size)
             elif (blob := blob_of_link(os.readlink(entry.path))) is not None:
@@ -380,7 +387,7 @@ def _walk(root: str, stop: Callable[[], bool]) -> Iterator[os.DirEntry[str]]:
         except FileNotFoundError:
             if folder == root:
                 raise
-            continue  # deleted meanwhile
+            continue  # The folder was deleted after its parent was listed.
         with entries:
             for entry in entries:
                 if entry.is_dir(follow_symlinks=False):

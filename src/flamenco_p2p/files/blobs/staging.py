@@ -3,9 +3,9 @@
 Each file is flushed and marked as intact before it gets its final name. Files that a killed writer
 left behind are recognised by their name and age. Everything here blocks.
 
-A blob's modification time is its last use, to the second; the fraction of the second is the
-integrity mark, which a program breaks by changing the file. On disks without fractions there are no
-marks, and files are read more often. Marked files are read-only.
+A blob's modification time says when it was last used, to the second. A fixed fraction of the second
+is its integrity mark, which disappears when a program changes the file. A disk that stores no
+fractions has no marks, so its files must be hashed more often. Marked files are read-only.
 """
 
 from __future__ import annotations
@@ -33,15 +33,17 @@ from flamenco_p2p.system.own_files import files_in
 from flamenco_p2p.wire.files.peers import count_parts, part_bytes, part_range
 
 MIN_FREE_BYTES: Final = 512 * 1024 * 1024
-LEFTOVER_AGE_S: Final = 3600.0  # writers touch their files more often
+# An unfinished file that is unchanged for this long is abandoned: writers write more often.
+LEFTOVER_AGE_S: Final = 3600.0
 
 ProgressCallback = Callable[[int], None]
 
-INTEGRITY_MARK_NS: Final = 370_000_000  # disks that store hundredths of seconds keep it, too
+# This fraction of a second also survives on disks that store only hundredths of seconds.
+INTEGRITY_MARK_NS: Final = 370_000_000
 _SECOND_NS: Final = 10**9
 _WRITABLE: Final = stat.S_IWUSR | stat.S_IWGRP | stat.S_IWOTH
 
-PARTS_PER_FLUSH: Final = 16  # spreads the disk's work over the download
+PARTS_PER_FLUSH: Final = 16  # Flushing along the way spreads the disk's work over the download.
 
 
 class StorageFull(FarmError):
@@ -72,24 +74,33 @@ def as_storage_errors(folder: Path) -> Iterator[None]:
 
 
 class StagingArea:
-    """The unfinished files below `root`, which nodes may share; `owner` marks this node's."""
+    """The unfinished files below `root`.
+
+    Several nodes may share this folder, so the names of this node's files contain `owner`.
+    """
 
     def __init__(self, root: Path, owner: str) -> None:
         self.root = root
         self.owner = owner
         self.folder = str(root / "uploading")
-        self.lock = Lock()  # between using and deleting a file
+        self.lock = Lock()  # This keeps a file from being deleted just as it is taken into use.
         self.holds = Holds()
-        self.reserved_bytes = 0  # still to be written by files in progress
-        self.committed_bytes = 0  # committed since this program started
+        self.reserved_bytes = 0  # Unfinished files have yet to write so many bytes.
+        self.committed_bytes = 0  # This counts the bytes of new blobs since this program started.
         self._open = 0
 
     def commit(self, source: str, path: str, size: int) -> bool:
-        """Rename a complete, closed file durably; return False if one of this size is there."""
+        """Give a complete, closed file its final path, durably.
+
+        Returns False if a file of this size is already there.
+        """
         return bool(self.commit_each([(source, path, size)]))
 
     def commit_each(self, files: Sequence[tuple[str, str, int]]) -> list[str]:
-        """Commit files step by step, so that the disk saves them together; return the new paths."""
+        """Commit several files as `commit` does, and return the final paths that are new.
+
+        Each step is done for all files before the next, so that the disk saves them together.
+        """
         for source, _, _ in files:
             flush(source)
         new = [path for source, path, size in files if self._rename_if_new(source, path, size)]
@@ -109,7 +120,10 @@ class StagingArea:
         return True
 
     def remove_leftovers(self, now_s: float) -> None:
-        """Delete unfinished files of earlier runs, and old ones of others. `now_s`: Unix time."""
+        """Delete the unfinished files of this node's earlier runs, and all abandoned ones.
+
+        `now_s` is the present Unix time.
+        """
         for folder, _, names in os.walk(self.folder, topdown=False):
             for name in names:
                 path = f"{folder}/{name}"
@@ -145,7 +159,7 @@ class Reservation:
             self._bytes += size
 
     def release(self, size: int) -> None:
-        """Release space that is written now, but no more than is reserved."""
+        """Give up the reservation of `size` bytes that are written now, or of all that is left."""
         with self._staging.lock:
             size = min(size, self._bytes)
             self._staging.reserved_bytes -= size
@@ -156,7 +170,10 @@ class Reservation:
 
 
 class StagedFile:
-    """An unfinished file in `place`, a folder and a subfolder; always call `close`."""
+    """A file that is being written in the staging area. Always call `close`.
+
+    `place` is its folder there, and has two levels, such as "here/files".
+    """
 
     def __init__(self, staging: StagingArea, place: str, size: int) -> None:
         self._staging = staging
@@ -181,7 +198,7 @@ class StagedFile:
         self.space.close()
         with self._staging.lock:
             self._staging._open -= 1
-        with suppress(OSError):  # a full disk fails here, too
+        with suppress(OSError):  # Closing can fail on a full disk, too.
             self.file.close()
         with suppress(OSError):
             delete_file(self.path)
@@ -189,18 +206,23 @@ class StagedFile:
 
 
 class Hold:
-    """The blobs that any part of the node has stored or used while this `is_growing`."""
+    """A set of blobs that must not be deleted.
+
+    While `is_growing` is true, each blob that any part of the node stores or uses is added.
+    """
 
     def __init__(self) -> None:
         self.is_growing = True
         self.ended = asyncio.Event()
-        self.hashes: set[int] = set()  # of paths: there may be a million
+        # Only the hashes of the blobs' paths are kept, since there may be a million.
+        self.hashes: set[int] = set()
 
 
 class Holds:
-    """Keeps blobs in use from being deleted; file times are too coarse to tell tasks apart.
+    """Keeps blobs that are in use from being deleted.
 
-    Holds begin and end on the event loop; threads add and ask.
+    The files' times of last use are too coarse for that. Holds begin and end on the event loop,
+    while any thread may add a blob or ask about one.
     """
 
     def __init__(self) -> None:
@@ -216,7 +238,10 @@ class Holds:
 
     @contextmanager
     def hold(self, *, inherits: bool = False) -> Iterator[Hold]:
-        """Keep blobs that are stored or used from now on. `inherits`: also those held now."""
+        """Protect the blobs that are stored or used from now until the `with` block ends.
+
+        With `inherits`, the blobs of all present holds are protected, too.
+        """
         hold, others = Hold(), self._open
         self._open += (hold,)
         if inherits:
@@ -254,11 +279,13 @@ def clear_integrity_mark(path: str) -> None:
 def mark_used(path: str, status: os.stat_result) -> None:
     """Mark a file as used just now, and keep the state of its integrity mark."""
     if os.name == "nt" and status.st_mode & _WRITABLE:
-        with suppress(OSError):  # deleting a hard link has made all of them writable
+        # On Windows, deleting one hard link has made all links to the file writable, so protect it
+        # again.
+        with suppress(OSError):
             os.chmod(path, stat.S_IREAD)
     try:
         _set_time(path, INTEGRITY_MARK_NS if has_integrity_mark(status) else 0)
-    except OSError:  # the file of another user, or a disk without times
+    except OSError:  # The file belongs to another user, or its disk stores no times.
         if not has_integrity_mark(status):
             with suppress(OSError):
                 os.utime(path)
@@ -269,7 +296,10 @@ def note_progress(_: int) -> None:
 
 
 def sha256_of(path: str, on_progress: ProgressCallback = note_progress) -> str:
-    """`on_progress` gets the size of each piece; an exception that it raises ends the reading."""
+    """Return the SHA-256 digest of a file in hexadecimal.
+
+    `on_progress` gets the size of each piece that is read. An exception from it ends the reading.
+    """
     sha, piece = hashlib.sha256(), memoryview(bytearray(PIECE_BYTES))
     with open(path, "rb", buffering=0) as file:
         while count := file.readinto(piece):
@@ -296,10 +326,12 @@ def delete_old_partials(root: Path, before_s: float) -> None:
 
 
 class PartialBlob:
-    """A download in progress: a sparse file, and a byte for each part that survives a restart.
+    """A blob that is being downloaded in parts, which survives a restart.
 
-    The digest is computed while parts arrive, so that little is left to read at the end. Any thread
-    may call, but only one at a time `advance_hash`. Always call `close`.
+    It consists of a sparse file, and a second file with one byte for each part that says whether it
+    has arrived. The digest is computed while parts arrive, so that little is left to read at the
+    end. Any thread may call the methods, but only one at a time may call `advance_hash`. Always
+    call `close`.
     """
 
     def __init__(self, staging: StagingArea, blob: Blob) -> None:
@@ -338,7 +370,7 @@ class PartialBlob:
         return open(self.path, "rb")
 
     def read(self, start: int, most: int) -> bytes:
-        """Read from a byte whose part has arrived."""
+        """Read up to `most` bytes from the offset `start`, whose part must have arrived."""
         with self.open() as file:
             file.seek(start)
             return file.read(most)
@@ -366,7 +398,7 @@ class PartialBlob:
             self._reset_hash()
 
     def advance_hash(self) -> bool:
-        """Hash on up to the first hole; return whether the end is reached."""
+        """Continue the digest up to the first missing part; return whether all parts are hashed."""
         memory = memoryview(bytearray(min(PIECE_BYTES, self.blob.size)))
         with open(self.path, "rb", buffering=0) as file:
             while self._hashed_parts < len(self._parts) and self._parts[self._hashed_parts]:
@@ -387,7 +419,7 @@ class PartialBlob:
 
     def commit_as(self, path: str) -> None:
         """Move the complete blob to its final path, unless `close` came first."""
-        with self._lock:  # after `close`, the files belong to the next download
+        with self._lock:  # After `close`, the files may belong to the next download of this blob.
             if self._closed:
                 return
             if not self._staging.commit(self.path, path, self.blob.size):

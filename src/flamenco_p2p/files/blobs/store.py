@@ -47,7 +47,7 @@ log = logging.getLogger(__name__)
 P = ParamSpec("P")
 T = TypeVar("T")
 
-TRIES: Final = 3  # for writes that network disks lose
+TRIES: Final = 3  # Storing a file is tried so often, because network disks sometimes lose a write.
 
 
 class ContentMismatch(Refused):
@@ -63,7 +63,11 @@ class FileChanged(Unreadable):
 
 
 class BlobStore:
-    """The blobs below a folder, which nodes may share; `owner` marks this node's uploads."""
+    """Stores files below a folder by the digest of their content.
+
+    Several nodes may share the folder, so the names of this node's unfinished uploads contain
+    `owner`.
+    """
 
     def __init__(self, root: Path, owner: str, threads: Executor) -> None:
         self.root = root
@@ -88,7 +92,10 @@ class BlobStore:
         return self._stat(blob) is not None
 
     async def has_each(self, blobs: Sequence[Blob]) -> list[bool]:
-        """Uses the store's own threads, as peers regard a node that answers late as broken."""
+        """Return for each blob whether it is stored here.
+
+        This uses the store's own threads, since peers regard a node that answers late as broken.
+        """
         return await self._in_own_thread(lambda: [self.has(blob) for blob in blobs])
 
     def _stat(self, blob: Blob) -> os.stat_result | None:
@@ -108,7 +115,10 @@ class BlobStore:
             return True
 
     def touch_intact(self, blob: Blob) -> bool:
-        """As `touch`, but a blob without an integrity mark is hashed, and deleted if wrong."""
+        """Return whether a blob exists here and is intact, and mark it as used just now.
+
+        A blob without an integrity mark is hashed first, and deleted if its content is wrong.
+        """
         if (status := self._stat(blob)) is None:
             return False
         return (has_integrity_mark(status) or self._recheck(blob, status)) and self.touch(blob)
@@ -123,9 +133,9 @@ class BlobStore:
         with self.staging.lock:
             status = self._stat(blob)
             if status is None or status.st_mtime_ns != before.st_mtime_ns:
-                return False  # another program is changing it
+                return False  # Another program has changed the file while it was hashed.
             if is_right:
-                with suppress(PermissionError):  # the file of another user
+                with suppress(PermissionError):  # The file may belong to another user.
                     set_integrity_mark(path)
             else:
                 log.warning("deleted %s, as another program had changed it", path)
@@ -143,9 +153,9 @@ class BlobStore:
     def put_file(self, path: str, on_progress: ProgressCallback = note_progress) -> Blob:
         """Store the present content of a file; return its blob.
 
-        The file may change or go afterwards. `on_progress` gets the size of each piece that is
-        read; an exception it raises ends the call. Raises `Unreadable`, `StorageFull`,
-        `StorageError`; then nothing was stored.
+        The file may be changed or deleted afterwards. `on_progress` gets the size of each piece
+        that is read, and an exception from it ends the call. Raises `Unreadable`, `StorageFull` and
+        `StorageError`; nothing is stored in that case.
         """
 
         def put() -> Blob:
@@ -165,7 +175,8 @@ class BlobStore:
     def put_files(self, paths: Sequence[str]) -> list[Blob]:
         """Store small files as `put_file` does, but wait for the disk only once.
 
-        Raises `Unreadable`, `StorageFull`, `StorageError`; then some may be stored.
+        Raises `Unreadable`, `StorageFull` and `StorageError`; some of the files may be stored in
+        that case.
         """
         blobs, new = [], []
         with as_storage_errors(self.root), ExitStack() as stack:
@@ -184,7 +195,7 @@ class BlobStore:
     ) -> tuple[StagedFile, Blob]:
         """Clone or copy a file into the staging area, where it stays until `stack` closes."""
         with _as_unreadable(path):
-            if not stat.S_ISREG(os.stat(path).st_mode):  # opening a pipe would block
+            if not stat.S_ISREG(os.stat(path).st_mode):  # Opening a named pipe would block.
                 raise Unreadable(f"“{path}” is not a file.", remedy="Choose a file.")
             source = os.open(path, os.O_RDONLY | O_BINARY)
         try:
@@ -218,7 +229,10 @@ class BlobStore:
         return blob
 
     async def put_bundle(self, contents: Sequence[tuple[Blob, bytes]]) -> list[Blob]:
-        """Store small blobs, and return those with wrong bytes instead. Raises as `put_pieces`."""
+        """Store several small blobs, and return those whose bytes do not match their digest.
+
+        These are not stored. Raises `StorageFull` and `StorageError`.
+        """
 
         def store() -> list[Blob]:
             wrong = []
@@ -232,7 +246,7 @@ class BlobStore:
         return await self._in_own_thread(store)
 
     async def put(self, blob: Blob, body: AsyncIterator[bytes]) -> bool:
-        """Store an upload; return False if the blob exists already, or does so by the end.
+        """Store an upload; return False if the blob exists already, or another upload is faster.
 
         The body is read completely either way, so that the sender's connection is not cut, but
         never beyond the blob's size. Raises `ContentMismatch`, `StorageFull`, `StorageError`; then
@@ -252,21 +266,26 @@ class BlobStore:
                 return await self._in_own_thread(upload.finish)
             finally:
                 self.incoming -= Counter({blob: 1})
-                self._threads.submit(upload.end)  # never waits, as this task may be cancelled
+                # The cleanup is not awaited, because this asyncio task may have been cancelled.
+                self._threads.submit(upload.end)
 
     async def _write(self, upload: _Upload, pieces: AsyncIterator[bytes | bytearray]) -> None:
         writing: asyncio.Future[None] | None = None
         async for piece in pieces:
             if writing is not None:
-                await writing  # receive one piece while writing another
+                # The next piece was received while the previous one was being written.
+                await writing
             writing = self._in_own_thread(upload.write, piece)
         if writing is not None:
             await writing
 
     def delete(self, blob: Blob, before_s: float) -> bool:
-        """Delete a blob, unless it is held or was used since an instant (seconds since 1970)."""
+        """Delete a blob unless it is in use or was used since `before_s`, in Unix time.
+
+        Returns whether the blob was deleted.
+        """
         path = self.path(blob)
-        with self.staging.lock:  # prevents use meanwhile
+        with self.staging.lock:  # Nobody can begin to use the blob between check and deletion.
             if path in self.holds or not self.is_old(blob, before_s):
                 return False
             try:
@@ -274,7 +293,7 @@ class BlobStore:
             except PermissionError:
                 if os.name != "nt":
                     raise
-                return False  # a program has it open; the next cleanup tries again
+                return False  # A program has the file open. The next cleanup tries again.
         self.staging.remove_empty_folders(os.path.dirname(path))
         return True
 
@@ -291,7 +310,10 @@ class BlobStore:
 
 
 class _Upload:
-    """An upload in threads, one call after the other; only `end` may come at any time."""
+    """The unfinished file of one upload.
+
+    Its methods run in threads, one after the other. Only `end` may be called at any time.
+    """
 
     def __init__(self, blobs: BlobStore, blob: Blob) -> None:
         self._blobs = blobs
@@ -336,7 +358,10 @@ class _Upload:
 
 
 async def _pieces(body: AsyncIterator[bytes], size: int) -> AsyncGenerator[bytearray, None]:
-    """Yield a body in pieces worth a write. Raises `ContentMismatch` if it is too long."""
+    """Yield an upload's body in pieces that are large enough for efficient writes.
+
+    Raises `ContentMismatch` if the body is longer than `size`.
+    """
     piece, count = bytearray(), 0
     async for chunk in body:
         count += len(chunk)

@@ -1,4 +1,4 @@
-"""Folders in which tasks work on this machine, for jobs with their own files.
+"""The folders in which tasks work on this machine, for jobs whose files the farm copies.
 
 The job's input files are laid out once and shared by all its tasks, as long as they are unchanged.
 Each attempt has a folder for its results, which survives a restart of this program.
@@ -70,14 +70,17 @@ class InputMissing(TemporarilyUnavailable):
 
 
 class IdleFolder(NamedTuple):
-    """A folder that no task uses. `used_s`: its last use, in seconds since 1970."""
+    """A folder that no task uses. `used_s` is the Unix time of its last use."""
 
     name: str
     used_s: float
 
 
 class Workspaces:
-    """The folders below `root`. `platform` determines which file names are valid."""
+    """Manages the input and output folders of tasks below `root`.
+
+    `platform` determines which file names are valid.
+    """
 
     def __init__(self, root: Path, blobs: BlobStore, platform: str) -> None:
         self._inputs = str(root / "inputs")
@@ -86,8 +89,10 @@ class Workspaces:
         self._platform = platform
         self._linker = BlobLinker(blobs.staging, str(root))
         self._lock = Lock()
-        self._used: dict[str, str] = {}  # the input folder of each attempt
-        self._temporary: set[str] = set()  # input folders that go with their last attempt
+        # This has the name of the input folder that each attempt uses.
+        self._used: dict[str, str] = {}
+        # These input folders are deleted when their last attempt leaves them.
+        self._temporary: set[str] = set()
         self._attempts: set[str] = set()
 
     @property
@@ -98,8 +103,9 @@ class Workspaces:
     def enter(self, attempt: str, manifest: Blob, *, keep: bool = True, alone: bool = False) -> str:
         """Return a folder with all files of a manifest, kept until the attempt calls `leave`.
 
-        `keep`: also afterwards, for other tasks. `alone`: meanwhile, no other attempt gets it.
-        Raises `BadManifest`, `InputMissing`, `StorageFull` and `OSError`.
+        With `keep`, the folder stays afterwards for other tasks. With `alone`, no other attempt
+        gets the same folder meanwhile. Raises `BadManifest`, `InputMissing`, `StorageFull` and
+        `OSError`.
         """
         with self._lock:
             start, number = manifest.sha[:16] + ("-own" if alone else ""), 1
@@ -113,7 +119,8 @@ class Workspaces:
                     if not os.path.lexists(f"{self._inputs}/{name}"):
                         self._create_inputs(name, manifest)
                         break
-                number += 1  # changed, and in use by another attempt or program
+                # This folder is in use and cannot be shared or replaced, so try the next name.
+                number += 1
             self._used[attempt] = name
             if not keep:
                 self._temporary.add(name)
@@ -153,14 +160,17 @@ class Workspaces:
         try:
             self._linker.place_files(self._prepare_places(f"{folder}/files", files))
         except BaseException:
-            _delete(folder)  # free the space
+            _delete(folder)  # An incomplete folder would only waste space.
             raise
         Path(folder, _MANIFEST).write_text(f"{manifest.sha} {manifest.size}", "ascii")
 
     def _prepare_places(
         self, root: str, files: Iterable[tuple[str, Blob]]
     ) -> Iterator[tuple[str, str]]:
-        """Create the folders, and yield each blob's path with its target. Raises `InputMissing`."""
+        """Yield the stored path and the target path of each file, after creating its folder.
+
+        Raises `InputMissing` if a blob is missing or damaged.
+        """
         known = {""}
         for local, blob in files:
             if not self._blobs.touch_intact(blob):
@@ -188,7 +198,7 @@ class Workspaces:
     def new_outputs(
         self, attempt: str, earlier_results: Mapping[str, Blob]
     ) -> list[tuple[str, str]]:
-        """Return the files that an attempt has made: paths below its folder, and absolute paths."""
+        """Return the files that an attempt has made, each as its relative and its absolute path."""
         known = self._local_names(earlier_results)
         outputs = []
         for path, full_path in _files_below(f"{self._outputs}/{attempt}"):
@@ -205,13 +215,14 @@ class Workspaces:
     def move_outputs(self, old: str, new: str) -> None:
         """Rename a folder of results, if there is one and the new name is free."""
         with self._lock, suppress(OSError):
-            os.utime(f"{self._outputs}/{old}")  # or it would be deleted as a leftover
+            # With its old time, the folder would be deleted as a leftover.
+            os.utime(f"{self._outputs}/{old}")
             mark_folder(Path(self._outputs, new), beside=True)
             replace(f"{self._outputs}/{old}", f"{self._outputs}/{new}")
             mark_beside(Path(self._outputs, old)).unlink()
 
     def delete_outputs(self, attempt: str) -> None:
-        with self._lock:  # nobody may take over half of it
+        with self._lock:  # The lock keeps another attempt from taking over a half-deleted folder.
             _delete(f"{self._outputs}/{attempt}")
             self._attempts.discard(attempt)
 
@@ -245,12 +256,12 @@ def _folders_in(root: str) -> list[IdleFolder]:
 def _changed_s(folder: Path) -> float:
     try:
         return folder.stat().st_mtime
-    except FileNotFoundError:  # only its mark is left
+    except FileNotFoundError:  # The folder is gone, and only the mark beside it is left.
         return 0.0
 
 
 def _files_below(root: str) -> Iterable[tuple[str, str]]:
-    """Yield regular files, without links, pipes and backups."""
+    """Yield the relative and full path of each regular file below `root`, except backups."""
     for folder, _, names in os.walk(root):
         for name in names:
             full_path = f"{folder}/{name}"
@@ -259,15 +270,19 @@ def _files_below(root: str) -> Iterable[tuple[str, str]]:
 
 
 def needs_write_access(path: str) -> bool:
-    """Blender opens baked geometry nodes for writing, and shows nothing if that fails."""
+    """Return whether a job's file must be writable, as the bakes of geometry nodes must.
+
+    Blender opens these files for writing, and shows nothing if that fails.
+    """
     return _BAKED.search(path) is not None
 
 
 class BlobLinker:
-    """Puts blobs below `folder`, without storing them twice if possible.
+    """Lays out blobs as files below `folder`, if possible without storing them twice.
 
-    Each file is a clone, else a hard link where programs cannot write to it, else a copy. All get
-    an integrity mark, and are read-only where programs can still read them then.
+    A file is a copy-on-write clone if the disk can make one. Otherwise it is a hard link if
+    programs can be kept from writing to it, and else a copy. Each file gets an integrity mark, and
+    is read-only unless Blender needs to open it for writing.
     """
 
     def __init__(self, staging: StagingArea, folder: str) -> None:
@@ -276,7 +291,10 @@ class BlobLinker:
 
     @cached_property
     def read_only_prefix(self) -> tuple[str, ...] | None:
-        """See `find_read_only_prefix`."""
+        """The command prefix that keeps programs from writing to read-only files.
+
+        It is None if there is no such prefix; see `find_read_only_prefix`.
+        """
         os.makedirs(self._folder, exist_ok=True)
         return find_read_only_prefix(self._folder)
 
@@ -298,8 +316,9 @@ class BlobLinker:
             if needs_write_access(path):
                 to_copy.append((blob, path))
                 continue
-            clones = clones and _clone(blob, path)  # if one fails, all do
-            # Without a prefix, programs could write to the blob through a hard link.
+            # Once a clone has failed, all others would, too.
+            clones = clones and _clone(blob, path)
+            # Without the read-only prefix, programs could change the blob through a hard link.
             if not clones and (self.read_only_prefix is None or not link(blob, path)):
                 to_copy.append((blob, path))
         if to_copy:
@@ -321,7 +340,8 @@ class BlobLinker:
             if not stat.S_ISREG(status.st_mode) or status.st_size != blob.size:
                 return False
             if needs_write_access(path) and not status.st_mode & stat.S_IWUSR:
-                return False  # placed by an older version
+                # An older version has made this file read-only, so it must be replaced.
+                return False
             return has_integrity_mark(status) or (
                 not self._keeps_integrity_marks and sha256_of(path) == blob.sha
             )
@@ -342,14 +362,15 @@ def _clone(blob: str, path: str) -> bool:
 def find_read_only_prefix(folder: str) -> tuple[str, ...] | None:
     """Return a command prefix that keeps a program from writing to read-only files.
 
-    None: there is none with which it can still write to `folder`. Blocks. Raises `OSError`.
+    Only root needs one, so it is empty for other users. Returns None if there is no prefix with
+    which the program can still write to `folder`. Blocks. Raises `OSError`.
     """
     if user_id() != 0:
         return ()
     with NamedTemporaryFile(dir=folder) as file:
         command = [*_SETPRIV, "sh", "-c", _MODES_TEST, folder, file.name]
         try:
-            Path(file.name).chmod(0o444)  # fails on a disk without permissions
+            Path(file.name).chmod(0o444)  # This fails on a disk that does not support permissions.
             result = subprocess.run(command, check=False, capture_output=True)  # noqa: S603 -- ours
         except OSError:
             return None
@@ -357,7 +378,10 @@ def find_read_only_prefix(folder: str) -> tuple[str, ...] | None:
 
 
 def put_manifest(blobs: BlobStore, files: Iterable[ManifestFile]) -> Blob:
-    """Raises `BadManifest`, and the errors of `BlobStore.put_pieces`."""
+    """Store the list of a job's files as a blob, and check that it is valid.
+
+    Raises `BadManifest`, and the errors of `BlobStore.put_pieces`.
+    """
     blob = blobs.put_pieces(checkout_manifest.encode_manifest(files))
     checkout_manifest.check_manifest_size(blob)
     check_manifest(blobs.path(blob))
@@ -365,7 +389,7 @@ def put_manifest(blobs: BlobStore, files: Iterable[ManifestFile]) -> Blob:
 
 
 def check_manifest(path: str) -> None:
-    """Read a manifest to its end. Raises `BadManifest`."""
+    """Raise `BadManifest` if a manifest file is invalid anywhere."""
     for _ in manifest_files(path):
         pass
 
@@ -377,10 +401,10 @@ def read_manifest_head(path: str) -> checkout_manifest.ManifestHeader:
 
 
 def manifest_files(path: str) -> Iterator[ManifestFile]:
-    """Yield the files in a manifest, all with safe paths. It may be too large to keep in memory.
+    """Yield the files in a manifest one by one, as there may be too many to keep in memory.
 
-    Raises `BadManifest`, maybe only at the very end: read it twice where a bad manifest must have
-    no effect.
+    All yielded paths are safe. Raises `BadManifest`, perhaps only at the very end. So call
+    `check_manifest` first if a bad manifest must have no effect.
     """
     with open(path, "rb") as file:
         head = checkout_manifest.decode_header(file.readline(MAX_LINE_BYTES))

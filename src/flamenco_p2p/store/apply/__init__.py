@@ -1,4 +1,5 @@
-"""One function for each decision: how it changes the tables. The decisions say what they mean.
+"""The functions that apply decisions to the farm's tables, one for each type of decision.
 
-Those in `jobs` and `requeueing` refuse before they have changed anything.
+The classes in `farm/decisions` and `farm/job_decisions` say what each decision means. A function in
+`jobs` or `requeueing` that refuses its decision does so before it has changed anything.
 """

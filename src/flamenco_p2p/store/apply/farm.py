@@ -54,13 +54,16 @@ def raise_farm_level(work: UnitOfWork, decision: d.RaiseLevel) -> None:
     if decision.level > newest_level():
         raise ProgramTooOld("The farm has been taken into use by a newer version of this program.")
     raise_level(work.db, decision.level)
-    work.forget_rows()  # a migration may have changed them
+    work.forget_rows()  # The migration may have changed the cached rows.
     work.read_level()
     work.emit(events.LevelRaised(level=work.level))
 
 
 def check_consistency(work: UnitOfWork, decision: d.CheckConsistency) -> None:
-    """Request the hash of the rows, or publish what it must be; change nothing."""
+    """Request the hash of this node's rows, or publish the hash that the rows should have.
+
+    The tables do not change.
+    """
     if decision.hash:
         work.emit(events.StateHashAgreed(index=decision.index, hash=decision.hash))
     else:
@@ -88,7 +91,7 @@ def save_hook_progress(work: UnitOfWork, decision: d.SaveHookProgress) -> None:
     key = PROGRESS_PREFIX + decision.hook
     (stored,) = work.db.execute(HOOKS["setting"], (key,)).fetchone() or (None,)
     if stored == decision.progress:
-        work.has_effect = False  # the request is repeated
+        work.has_effect = False  # An earlier copy of this request has already stored the progress.
         return
     if decision.previous not in (b"", hashlib.sha256((stored or "").encode()).digest()):
         raise Conflict("The hook has gone on elsewhere.")
@@ -133,7 +136,7 @@ def sign_on_worker(work: UnitOfWork, decision: d.SignOnWorker) -> None:
 
 
 def _known_to_all(work: UnitOfWork, blender: InstalledBlender) -> InstalledBlender:
-    """Return what all members of the farm know about a Blender."""
+    """Return a Blender's description without the details that older members cannot store."""
     if work.fair_failures or blender.devices is UNSET:
         return blender
     devices = structs.replace(blender.devices, missing_features=())
@@ -156,7 +159,11 @@ def set_worker_status(work: UnitOfWork, decision: d.SetWorkerStatus) -> None:
 
 
 def _update_request(work: UnitOfWork, worker: WorkerRow, request: StatusRequest | None) -> None:
-    """Set what remains of a request; people's request in another branch of history wins."""
+    """Update a worker's status request after the worker has acted on it.
+
+    The stamp is only just later than the request's, so a person's later request in another part of
+    a split farm wins the merge.
+    """
     if request != worker.request:
         worker.set_request(request, work.derived_stamp(worker.requested_stamp))
 
@@ -194,7 +201,10 @@ def remove_worker(work: UnitOfWork, decision: d.RemoveWorker) -> None:
 
 
 def set_worker_tags(work: UnitOfWork, decision: d.SetWorkerTags) -> None:
-    """The worker keeps its deleted tags: nobody sees them, but jobs may still require them."""
+    """Set a worker's tags.
+
+    The worker keeps its deleted tags. Nobody sees them, but jobs may still require them.
+    """
     worker = work.worker(decision.worker)
     tags = frozenset(
         {tag for tag in decision.tags if _tag_exists(work, tag)}
@@ -235,7 +245,7 @@ def save_tag(work: UnitOfWork, decision: d.SaveTag) -> None:
 
 
 def remove_tag(work: UnitOfWork, decision: d.RemoveTag) -> None:
-    """Leave a tombstone. Jobs that require the tag still run only on the workers that had it."""
+    """Mark a tag as deleted. Jobs that require it still run only on the workers that had it."""
     stored = _TagRow.load(work.db, decision.tag)
     if stored is None or stored.deleted_ms is not None:
         raise Unknown("There is no such tag.", remedy="Look at the list of tags.")

@@ -1,6 +1,8 @@
-"""How the checks of held frames, kept frames and kept scenes in completed tasks change their job.
+"""Completes tasks, and requeues a job's reused pictures if a check has found one to be wrong.
 
-Wrong copies are requeued by the decision that reveals them, so no job is ever completed with one.
+Reused pictures are copies of identical ("held") frames, frames kept from an earlier version, and
+frames rendered from a kept scene. The decision that reveals a wrong picture also requeues them, so
+no job is ever completed with one.
 """
 
 from __future__ import annotations
@@ -21,7 +23,8 @@ def complete(work: UnitOfWork, decision: jd.CompleteTask | jd.CompleteWithResult
             tasks.complete_task(work, decision)
         else:
             tasks.complete_with_results(work, decision)
-    except Conflict:  # the rest of a batch counts all the same
+    # The other tasks of a batch are completed even if its first task is refused.
+    except Conflict:
         _requeue_wrong_copies(work, decision)
         raise
     _requeue_wrong_copies(work, decision)
@@ -37,7 +40,8 @@ def _requeue_wrong_copies(
         values = job.id, first_epoch(job.requeued, job.restarted)
         rows = work.db.execute(tasks.TASKS["may_have_shortcuts"], values)
         why = "Rendered again, as a frame that seemed held had another picture"
-        if work.level >= KEPT_SCENES:  # all members must store the same words
+        # The sentence is stored, so it may change only at a level that all members know.
+        if work.level >= KEPT_SCENES:
             why = "Rendered again, as a check has found a difference"
         _requeue(work, job, tuple(no for (no,) in rows), why)
 

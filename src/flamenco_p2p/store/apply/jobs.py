@@ -44,7 +44,11 @@ _INSERTED = (
 
 
 def begin_job(work: UnitOfWork, decision: jd.BeginJob) -> None:
-    """Deletes what had arrived of the job before: a script that runs again may make other tasks."""
+    """Create the row of a job whose tasks will follow.
+
+    Whatever has arrived of an earlier, incomplete submission is deleted first, because the job
+    type's script may make other tasks when it runs again.
+    """
     if work.db.execute(JOBS["is_removed"], (decision.job,)).fetchone() is not None:
         raise Conflict("This job was deleted.", remedy="Submit it as a new one.")
     if (job := work.find_job(decision.job)) is not None:
@@ -56,11 +60,13 @@ def begin_job(work: UnitOfWork, decision: jd.BeginJob) -> None:
     registers = ["desired", "priority", "worker_tag"]
     if work.level >= OVERRIDES:
         registers.append("overrides")
-    else:  # older members do not know these
+    else:  # Older members cannot store device needs, overrides or warnings.
         spec = structs.replace(spec, device=NO_DEVICE_NEED, overrides={}, warnings=())
     created_ms = decision.created_ms or work.now_ms
     stamped = {f"{name}_stamp": work.stamp for name in registers}
-    if spec.in_set and work.level >= LATEST_REQUESTS:  # an earlier request to its set wins, too
+    # A job of a set begins with the earliest possible stamp, so that even an earlier request to the
+    # set overrules its state.
+    if spec.in_set and work.level >= LATEST_REQUESTS:
         stamped["desired_stamp"] = bytes(stamps.LENGTH)
     work.insert(
         JobRow, id=decision.job, created_ms=created_ms, updated_ms=created_ms,
@@ -72,7 +78,10 @@ def begin_job(work: UnitOfWork, decision: jd.BeginJob) -> None:
 
 
 def _storable(work: UnitOfWork, device: DeviceNeed) -> DeviceNeed:
-    """Return a need with what can be stored of Blender's features; older members know none."""
+    """Return a device need without the features that the tables cannot store.
+
+    Malformed names are dropped, and all features if older members would not know them.
+    """
     if not work.fair_failures:
         return structs.replace(device, features=(), secondary=(), unfit=())
 
@@ -88,7 +97,10 @@ def _storable(work: UnitOfWork, device: DeviceNeed) -> DeviceNeed:
 
 
 def _refuse_during_merge(job: JobRow) -> None:
-    """Refuse to delete rows of a job that is being merged: the other branch would lose it."""
+    """Raise `Conflict` if a job is still arriving in a merge.
+
+    Deleting its rows now would lose the job for the part of the farm that sends it.
+    """
     if job.slices == MERGE_IN_PROGRESS:
         raise Conflict(
             "This job is just arriving from another part of the farm.",
@@ -118,7 +130,8 @@ def add_tasks(work: UnitOfWork, decision: jd.AddTasks) -> None:
             waiting[no] = waiting.get(no, 0) + last + 1 - first
     insert_tasks(work, job, [(task, waiting.pop(task.no, 0)) for task in tasks])
     work.db.executemany(TASKS["insert_dependency"], pairs)
-    for no, more in waiting.items():  # tasks of an earlier slice with more dependencies
+    # The remaining entries are tasks of earlier pages that have got more dependencies.
+    for no, more in waiting.items():
         task = work.task(TaskKey(job.id, no))
         task.before += more
         task.unmet += more
@@ -130,7 +143,7 @@ def add_tasks(work: UnitOfWork, decision: jd.AddTasks) -> None:
 def insert_tasks(
     work: UnitOfWork, job: JobRow, tasks: Iterable[tuple[PackedTask, int]], epoch: int = FIRST_EPOCH
 ) -> None:
-    """Insert waiting tasks, each with the number of tasks that it depends on."""
+    """Insert new tasks. Each comes with the number of tasks on which it depends."""
     rows, commands, has_roles = [], [], work.level >= ROLES
     for task, before in tasks:
         row: tuple[object, ...] = (
@@ -195,7 +208,7 @@ def _drop_rows(work: UnitOfWork, job: JobId) -> None:
 
 
 def request_deletion(work: UnitOfWork, decision: jd.RequestDeletion) -> None:
-    """Assign no more tasks of the job; housekeeping removes it."""
+    """Mark a job for deletion, so that no more tasks are assigned. The manager removes it later."""
     job = work.job(decision.job)
     if job.delete_requested_ms is not None and work.last_write_wins:
         work.record_unchanged(job)
@@ -217,7 +230,7 @@ def set_deleted(work: UnitOfWork, decision: jd.SetDeleted) -> None:
         work.mark_changed(job, refresh_tasks=True)
     elif job.deleted:
         work.has_effect = False
-        work.mark_dirty(job)  # the time of its deletion has changed
+        work.mark_dirty(job)  # The new stamp changes the time of deletion that people see.
     else:
         work.record_unchanged(job)
 
@@ -231,7 +244,8 @@ def set_desired(work: UnitOfWork, decision: jd.SetDesiredState) -> None:
     job.set(stamp, desired=decision.desired)
     wanted = job.desired is DesiredState.ACTIVE and job.status is not JobStatus.FAILED
     if wanted and not decision.by_itself and work.last_write_wins:
-        job.since = max(job.since, work.place_ms)  # another branch may have marked it as failed
+        # This overrules a failure that another part of a split farm may have recorded earlier.
+        job.since = max(job.since, work.place_ms)
     if is_change:
         job.set_activity(decision.activity, decision.cause)
     work.save_job(job, is_change=is_change, refresh_tasks=True)
@@ -273,7 +287,7 @@ def _set_registers(work: UnitOfWork, job: JobRow, stamp: bytes, **values: object
 
 
 def set_conditions(work: UnitOfWork, decision: jd.SetConditions) -> None:
-    """Set some conditions of a job; of a new one before it is complete."""
+    """Change what a job waits for, or its limits. This also works while it is being submitted."""
     job = work.job(decision.job)
     values = {name: new for name, new in structs.asdict(decision.change).items() if new is not None}
     work.save_job(job, is_change=job.set(work.stamp, **values) and job.complete, refresh_tasks=True)
@@ -315,7 +329,10 @@ def clear_block(work: UnitOfWork, decision: jd.ClearBlock) -> None:
 
 
 def _pause_waiting_jobs(work: UnitOfWork, removed: JobRow) -> None:
-    """Pause the jobs that wait for one that is removed unfinished; else they would start."""
+    """Pause the jobs that wait for an unfinished job that is being removed.
+
+    Otherwise they would start without its results.
+    """
     if not removed.complete or removed.status is JobStatus.COMPLETED:
         return
     for (job_id,) in work.db.execute(JOBS["waiting_for"], (removed.id,)).fetchall():

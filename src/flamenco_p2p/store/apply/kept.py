@@ -1,6 +1,7 @@
-"""How kept frames complete their tasks, and how a check that finds a difference requeues them.
+"""Completes tasks with frames that are kept from an earlier version of the job.
 
-The attempt of a kept frame has no worker, and takes no time.
+The attempt of a kept frame has no worker, and takes no time. If a check finds a difference,
+`disproved` names the tasks that must be rendered after all.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ def keep_frames(work: UnitOfWork, decision: jd.KeepFrames) -> None:
     for no, source, files in decision.tasks:
         task = work.task(TaskKey(job.id, no))
         if task.state is not TaskState.WAITING:
-            continue  # this decision is repeated
+            continue  # An earlier copy of this decision has already completed the task.
         activity = f"Kept from an earlier version of “{source.name}”"
         tasks.begin_attempt(work, task, attempt, WorkerId(b""), work.now_ms)
         facts = {
@@ -41,7 +42,7 @@ def keep_frames(work: UnitOfWork, decision: jd.KeepFrames) -> None:
             tasks.locate(work, task.key, task.epoch, decision.node, ReplicaState.HELD)
         task.state, task.done = TaskState.DONE, work.hlc.to_bytes(8, "big")
         task.set_activity(activity)
-        work.write_task(task)  # without events, as the job is not visible yet
+        work.write_task(task)  # The job is not visible yet, so no events are needed.
         work.release_dependents(task)
         work.db.execute(tasks.FILES["derive_away"], task.key)
 
@@ -54,10 +55,11 @@ def begin_delivery(work: UnitOfWork, job: JobRow) -> None:
 def disproved(
     work: UnitOfWork, job: JobRow, decision: jd.CompleteTask | jd.CompleteWithResults
 ) -> tuple[int, ...]:
-    """Return all tasks that rest on keys, if a frame has another picture than its key has said.
+    """Return the tasks whose reused pictures must be rendered again because a check has failed.
 
-    Frames that were being finished again at that moment follow when they arrive, by the job's
-    epoch. So that rises even if no task is returned.
+    These are the kept frames, and the frames that were made from raw passes. Some frames may still
+    be on their way from raw passes when the check fails. They are returned when they arrive,
+    because the job's epoch has risen by then. So the epoch rises even if no task is returned now.
     """
     if not (job.keeps or job.check_plan):
         return ()

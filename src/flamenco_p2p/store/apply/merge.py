@@ -1,8 +1,9 @@
-"""Merges rows of another branch of history into those here.
+"""Merges the rows of another part of a split farm into this part's tables.
 
-Every row that was sent gets this entry's log index, changed or not, so that a later merge includes
-it. Times stay as they are in the rows, because nobody has changed anything now. The cost depends on
-the payload and not on the size of its jobs, except when many tasks depend on the same one.
+Every received row gets the log index of this decision, even if it is unchanged, so that a later
+merge passes it on. The times in the rows stay, because merging is not a new change. The cost
+depends on the payload and not on the size of its jobs, except when many tasks depend on the same
+task.
 """
 
 from __future__ import annotations
@@ -35,18 +36,21 @@ FARM, FILES, JOBS, MERGE, TASKS = map(queries, ("farm", "files", "jobs", "merge"
 
 _OF_JOBS: Final = JOB_TABLES | {COMPLETED_JOBS}
 _SAME_MERGE_MS: Final = 5 * 60_000
-_KEEP_TIMESTAMP: Final = 0  # a time that does not change the task's own
+_KEEP_TIMESTAMP: Final = 0  # Passed as a time of change, this leaves a task's own time as it is.
 
 
 def merge_rows(work: UnitOfWork, decision: d.MergeRows) -> None:
-    """Refused, without any change, if an earlier payload is missing: the transfer starts over.
+    """Merge one payload of rows from another part of a split farm.
 
-    Rows that need columns which do not exist yet raise the level, so that nothing is lost. Members
-    that are too old for it cannot read these rows anyway. The leader does not propose them while a
-    machine may still roll back its update.
+    If an earlier payload is missing, the decision is refused without any change, and the transfer
+    starts over.
+
+    Rows that need newer columns raise the level of the tables, so that nothing is lost. Members
+    that are too old for that level could not read these rows anyway. The leader does not propose
+    such rows while a machine may still roll back its update.
     """
     if latest_hlc_in(sections := unpack(decision.payload)) > work.hlc:
-        # Later changes here would have an earlier stamp, and be lost in the next merge.
+        # Later changes would get earlier stamps than these rows, and lose in the next merge.
         raise Refused("Rows cannot be merged before they were written.")
     own_level = max(work.level, EARLY_LEVEL)
     level = max([own_level, *(section.level for section in sections)])
@@ -58,14 +62,16 @@ def merge_rows(work: UnitOfWork, decision: d.MergeRows) -> None:
         raise Conflict("Rows of another branch of the farm came before those they build on.")
     if level > own_level:
         raise_farm_level(work, d.RaiseLevel(level=level))
-    # For the next manager, if this one stops before it has looked at the merged jobs.
+    # Record when the merge began, so that the next manager can check the merged jobs if the present
+    # manager stops before it has done so.
     (before_ms,) = work.db.execute(FARM["get_meta"], ("merged_ms",)).fetchone() or (0,)
     if work.now_ms - before_ms > _SAME_MERGE_MS:
         work.db.execute(FARM["set_meta"], ("merge_index", work.mod))
     work.db.execute(FARM["set_meta"], ("merged_ms", work.now_ms))
     for table, rows in tables.items():
         merge.merge_table(table, rows)
-        if rows and table in ("attempts", "journal"):  # hooks may have got them in that branch
+        # Hooks may already have been called for these events in the other part of the farm.
+        if rows and table in ("attempts", "journal"):
             work.db.execute(FARM["set_meta"], ("events_merged_index", work.mod))
             work.db.execute(FARM["set_meta"], ("events_merged_ms", work.now_ms))
     merge.update_derived()
@@ -78,14 +84,15 @@ class _Merge:
         self._work, self._db, self._level = work, work.db, level
         self._jobs: set[JobId] = set()
         self._removed_jobs: set[JobId] = set()
-        self._new_tasks: set[TaskKey] = set()  # of jobs that were here already
+        # Only tasks that are added to complete jobs are listed.
+        self._new_tasks: set[TaskKey] = set()
         # The tasks whose derived columns must be updated, by the table that has changed.
         self._affected: dict[str, set[TaskKey]] = {
             table: set() for table in ("attempts", "failures", "results", "holdings")
         }
 
     def follows_earlier_rows(self, tables: dict[str, list[Row]]) -> bool:
-        """Return whether all jobs and tasks on which these rows build are here, or among them."""
+        """Return whether each job and task to which the rows refer is stored or in this payload."""
         ids = {row["job_id"] for table in _OF_JOBS for row in tables.get(table, ())}
         self._removed_jobs = {
             job for job in ids if self._db.execute(JOBS["is_removed"], (job,)).fetchone()
@@ -129,7 +136,8 @@ class _Merge:
         changed = self._merge_rows(table, rows)
         if changed and table == "attempts":
             self._work.emit(events.AttemptsMerged())
-        if table == "journal":  # it tells when a job has ended
+        # A merged journal entry can change the time at which a job has ended.
+        if table == "journal":
             for row in changed:
                 if row["deed"] in JOB_END_ACTIONS.values():
                     self._work.announce_job(row["about"])
@@ -137,7 +145,7 @@ class _Merge:
             self._work.emit(event)
 
     def _merge_rows(self, table: str, rows: list[Row], **if_new: int) -> list[Row]:
-        """Merge rows into those here; return those that are new or have changed."""
+        """Merge received rows into a table; return the rows that are new or have changed."""
         shape, mod = layout(TABLES[table], self._level), self._work.mod
         rules = released.merge_rules(table, self._work.level)
         values = [column for column in shape.sent if column not in shape.key]
@@ -179,7 +187,9 @@ class _Merge:
         for row in rows:
             job = self._work.find_job(row["job_id"])
             if job is not None and not job.complete and job.slices != MERGE_IN_PROGRESS:
-                drop_job(self._work, job.id)  # begun here, too, and not visible yet
+                # The same job was also being submitted here. That copy is not visible yet, so it
+                # can go.
+                drop_job(self._work, job.id)
             self._work.evict_job(row["job_id"])
         self._merge_rows("jobs", rows, slices=MERGE_IN_PROGRESS)
 
@@ -187,7 +197,7 @@ class _Merge:
         for row in rows:
             if not (job := self._work.job(row["job_id"])).complete:
                 job.complete, job.arrived, job.slices = True, self._work.mod, 0
-                job.save(self._db)  # leases are derived by SQL
+                job.save(self._db)  # The SQL that derives the leases must see the saved row.
                 number_versions(self._work, job)
 
     def _merge_tasks(self, rows: list[Row]) -> None:
@@ -210,7 +220,8 @@ class _Merge:
             job.n_total += 1
             job.steps_total += row["steps"]
             tally_key = "ready" if is_ready else TaskState(row["state"]).name.lower()
-            job.count(tally_key, row["steps"], 0, 1)  # its frames are counted when it is saved
+            # The frames are counted later, when the job is saved.
+            job.count(tally_key, row["steps"], 0, 1)
             if job.complete:
                 self._new_tasks.add(key)
 
@@ -234,7 +245,10 @@ class _Merge:
             self._work.release_dependents(task, _KEEP_TIMESTAMP)
 
     def _merge_dependencies(self, rows: list[Row]) -> None:
-        """The tasks at both ends were merged before."""
+        """Merge dependencies, and update how many tasks each dependent task waits for.
+
+        The tasks at both ends must have been merged before.
+        """
         added: dict[TaskKey, list[bool]] = defaultdict(list)
         for row in self._merge_rows("dependencies", rows):
             before = (row["job_id"], row["before_no"])
@@ -262,11 +276,12 @@ class _Merge:
                 self._work.emit(events.JobMerged(job=job.id))
 
     def _update_leases(self) -> None:
-        """Derive the leases from the open attempts.
+        """Derive from the open attempts which worker runs which task.
 
-        Each worker is at its youngest one, and of several workers at the same task, the smallest
-        attempt id gets it. The other attempts stay open, since ending them here would depend on the
-        order of merges; the manager ends them, at the latest when their task is next assigned.
+        A worker is assumed to run its newest open attempt. If several workers run the same task,
+        the smallest attempt id gets the lease. The other attempts stay open, since ending them here
+        would make the result depend on the order of merges. The manager ends them, at the latest
+        when their task is next assigned.
         """
         holders = self._lease_holders()
         held = {TaskKey(job, no): attempt for job, no, attempt in self._db.execute(MERGE["held"])}
@@ -307,7 +322,7 @@ def _task_of(row: Row) -> TaskKey:
 
 
 def _event_of(table: str, row: Row) -> events.Event | None:
-    """Return the event about a changed row; None if that of its job covers it."""
+    """Return the event that announces a merged row, or None if its job's event is enough."""
     match table:
         case "farms":
             return events.FarmIdAdded(farm=row["farm_id"], name=row["name"])

@@ -1,4 +1,4 @@
-"""How a job follows a request that did not name its state: one to its set, or one for frames."""
+"""Applies requests that change a job's state indirectly: those to its set, or for more frames."""
 
 from __future__ import annotations
 
@@ -15,7 +15,11 @@ JOBS, LISTS = queries("jobs"), queries("lists")
 
 
 def note_set_request(work: UnitOfWork, decision: jd.NoteSetRequest) -> None:
-    """Jobs that it changes get decisions of their own; the others may have changed elsewhere."""
+    """Record in each job of a set which status was requested for the whole set.
+
+    The jobs that the request changes get decisions of their own. The others need this record
+    because they may have changed in another part of a split farm.
+    """
     for job in (jobs := _members(work, decision.set)):
         job.set(work.stamp, of_set=decision.status)
         job.reached = len(jobs)
@@ -40,7 +44,7 @@ def follow_requests(work: UnitOfWork, decision: jd.FollowRequests) -> None:
 
 
 def follow_set(work: UnitOfWork, member: JobRow, jobs: list[JobRow]) -> None:
-    """Let these jobs of a member's set follow its last request, unless they have a later one."""
+    """Apply the last request for `member`'s set to these jobs, unless a job has a later request."""
     if not member.in_set or work.level < LATEST_REQUESTS:
         return
     request = work.db.execute(JOBS["last_request_to_set"], (member.in_set.id,)).fetchone()
@@ -50,7 +54,9 @@ def follow_set(work: UnitOfWork, member: JobRow, jobs: list[JobRow]) -> None:
     for job in jobs:
         was_unknown = job.stamp_of("of_set") < stamp
         if was_unknown and not has_arrived and job.desired is DesiredState.CANCELED:
-            continue  # its own row may be on its way, and show that the request has spared it
+            # The job's own row may still arrive in the merge, and show that the request has left it
+            # canceled on purpose.
+            continue
         is_latest = stamp > max(job.stamp_of("desired"), job.stamp_of("confirmed"))
         if is_latest and (was_unknown or job.status in affected_statuses(status, ())):
             _follow(work, job, stamp, status)

@@ -94,13 +94,14 @@ def _reset_task(work: UnitOfWork, task: TaskRow, epoch: int) -> None:
 
 
 def _refuse_used_epoch(job: JobRow, epoch: int) -> None:
-    """Refuse an epoch that has begun: what tasks have achieved in it would be lost."""
+    """Raise `Conflict` if an epoch has already begun, as its tasks' results would be lost."""
     if epoch <= job.epoch:
         raise Conflict("The job has been requeued meanwhile.", remedy="Look again, then retry.")
 
 
 def _refuse_canceled(job: JobRow) -> None:
-    # If so, the job is only canceled because all its tasks are.
+    # A job that is still wanted may be canceled only because all its tasks are. These tasks may be
+    # requeued.
     wanted = job.desired is not DesiredState.CANCELED and not job.deleted
     if job.status is JobStatus.CANCELED and not wanted:
         raise Conflict(
@@ -117,7 +118,9 @@ def requeue_tasks(work: UnitOfWork, decision: jd.RequeueTasks) -> None:
     _confirm(work, job, decision)
     is_queued = job.status not in ENDED_STATUSES and all(task.is_untried() for task in tasks)
     if decision.confirms and is_queued and work.last_write_wins:
-        for task in tasks:  # another branch of history may have ended some
+        # Another part of a split farm may have ended these tasks, and this request must overrule
+        # that.
+        for task in tasks:
             task.begin_round(work.place_ms)
             task.save(work.db, work.mod)
         job.since = max(job.since, work.place_ms)
@@ -146,10 +149,11 @@ def restart_frames(work: UnitOfWork, decision: jd.RestartFrames) -> None:
 
 
 def _confirm(work: UnitOfWork, job: JobRow, decision: jd.RequeueTasks | jd.ExtendJob) -> None:
-    """Record that a person wants frames of a job, so that an earlier request does not stop them."""
+    """Record that a person wants frames of a job, so that an earlier cancellation does not win."""
     if decision.by_itself and work.level >= LATEST_REQUESTS:
         return
-    if job.status is JobStatus.COMPLETED:  # it may have completed after a request to pause it
+    # The job may have completed after a request to pause it, which would stop the new tasks.
+    if job.status is JobStatus.COMPLETED:
         job.set(work.stamp, desired=DesiredState.ACTIVE)
     elif work.level >= LATEST_REQUESTS:
         job.set(work.stamp, confirmed=job.desired)
@@ -158,7 +162,7 @@ def _confirm(work: UnitOfWork, job: JobRow, decision: jd.RequeueTasks | jd.Exten
 def requeue_with_dependents(
     work: UnitOfWork, job: JobRow, numbers: Iterable[int], decision: jd.RequeueTasks | jd.ExtendJob
 ) -> int:
-    """Reset tasks, and the finished ones that depend on them; return how many."""
+    """Requeue tasks, and the tasks that have used their results; return how many were requeued."""
     seen: set[int] = set()
     pending = sorted(numbers, reverse=True)
     while pending:
@@ -180,14 +184,21 @@ def requeue_with_dependents(
 
 
 def _next_revision(work: UnitOfWork, task_type: str, revision: int = 0) -> int:
-    """Return a time, since two branches must not arrive at the same number."""
-    if work.level < OUTDATED_RESULTS or task_type == PAUSE:  # a pause has no results
+    """Return the revision that a task gets when it is requeued or added.
+
+    It is a time and not a counter, since two parts of a split farm must not reach the same number.
+    """
+    # A pause has no results that could be outdated.
+    if work.level < OUTDATED_RESULTS or task_type == PAUSE:
         return revision
     return max(revision + 1, work.place_ms)
 
 
 def extend_job(work: UnitOfWork, decision: jd.ExtendJob) -> None:
-    """A task that exists already, as after a retry, is not added again."""
+    """Add tasks to a job, and requeue the tasks that must run again.
+
+    A task that exists already, as after a repeated request, is not added twice.
+    """
     job = work.job(decision.job)
     _refuse_used_epoch(job, decision.epoch)
     _refuse_canceled(job)
@@ -201,7 +212,7 @@ def extend_job(work: UnitOfWork, decision: jd.ExtendJob) -> None:
     new = _new_tasks(work, job, tasks)
     named = {*decision.again, *(one for no, before in waiting for one in (no, *before))}
     for no in named - new.keys():
-        work.task(TaskKey(job.id, no))  # raises `Unknown`
+        work.task(TaskKey(job.id, no))  # This raises `Unknown` if the task does not exist.
     _confirm(work, job, decision)
     insert_tasks(work, job, [(task, 0) for task in new.values()], decision.epoch)
     for task in new.values():
@@ -246,11 +257,15 @@ def _add_dependencies(work: UnitOfWork, job: JobRow, no: int, predecessors: list
 
 
 def use_second_attempt(work: UnitOfWork, decision: jd.UseSecondAttempt) -> None:
-    """Refused if the task was requeued meanwhile, or if it or the worker does not exist."""
+    """Complete a task with the result of a second attempt, in place of the first attempt's.
+
+    The decision is refused if the task was requeued meanwhile, or if the task or the worker does
+    not exist.
+    """
     key = TaskKey(decision.job, decision.task)
     task = work.task(key)
     if work.db.execute(TASKS["attempt"], (*key, decision.attempt)).fetchone() is not None:
-        return  # this decision is repeated
+        return  # An earlier copy of this decision has already stored the attempt.
     require_copied_files(task.job)
     work.worker(decision.worker)
     if task.state is TaskState.DONE:
@@ -278,7 +293,11 @@ def use_second_attempt(work: UnitOfWork, decision: jd.UseSecondAttempt) -> None:
 
 
 def requeue_lost_results(work: UnitOfWork, decision: jd.RequeueLostResults) -> None:
-    """Tasks that used the results stay. `lost` lets them be restored if they reappear first."""
+    """Requeue tasks whose result files no node has any more.
+
+    Tasks that have already used the results are not requeued. The field `lost` allows the results
+    to be restored if they reappear before the task runs again.
+    """
     job = work.job(decision.job)
     if decision.epoch <= job.epoch:
         raise Conflict("The job has been requeued meanwhile.")

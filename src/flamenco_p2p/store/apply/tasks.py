@@ -51,7 +51,7 @@ from flamenco_p2p.store.rows import JobRow, TaskRow
 
 FILES, TASKS = queries("files"), queries("tasks")
 
-_LONGEST_S = 1e9  # workers may report any number
+_LONGEST_S = 1e9  # Reported times are capped, since a worker may send any number.
 
 FINAL_STATES = {
     AttemptOutcome.CANCELED: TaskState.CANCELED,
@@ -84,7 +84,7 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     ):
         raise Conflict("The task cannot be given to this worker any more.")
     resumed_ms = _start_of_resumed(work, task, decision) if decision.resumes else 0
-    # After a merge of two branches of history, attempts may be open that hold no task.
+    # After a merge, the task may have open attempts without a lease. They end now.
     ended_now = (work.mod, work.now_ms, AttemptOutcome.HANDED_BACK, *task.key, None, "")
     work.db.execute(TASKS["end_attempts"], ended_now)
     if not (held or decision.resumes):
@@ -92,7 +92,8 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     task.worker, task.attempt = worker.id, decision.attempt
     task.touched_ms = work.now_ms
     if decision.resumes:
-        # The only change that a later merge may undo; then the frame begins anew.
+        # Reopening an attempt is the only change that a later merge may undo. The frame is then
+        # rendered from the start.
         key = {"job_id": task.job_id, "task_no": task.no, "attempt_id": decision.attempt}
         work.update(schema.Attempts, ended_ms=None, outcome="", message="", cause=None, **key)
     else:
@@ -111,7 +112,10 @@ def _note_if_undivided(work: UnitOfWork, job: JobRow) -> None:
 
 
 def _start_of_resumed(work: UnitOfWork, task: TaskRow, decision: jd.AssignTask) -> int:
-    """Raises `Conflict` unless the attempt makes what a new one would."""
+    """Return when an attempt that is to be resumed began.
+
+    Raises `Conflict` if the task, its overrides or its inputs have changed since then.
+    """
     facts = (decision.worker, task.epoch, task.job.overridden_ms, _input_revisions(work, task))
     found = work.db.execute(TASKS["resumable_attempt"], (*task.key, decision.attempt, *facts))
     if (row := found.fetchone()) is None:
@@ -158,7 +162,7 @@ def require_copied_files(job: JobRow) -> None:
 
 def newest_assignment(work: UnitOfWork, worker: WorkerId) -> Assignment | None:
     """Return a worker's newest assignment as it was first given to it; None if it has no task."""
-    work.read_level()  # no decision has begun
+    work.read_level()  # This runs outside of a decision, so the level may not have been read yet.
     held = work.db.execute(TASKS["held_by_worker"], (worker,)).fetchall()
     tasks = [work.task(TaskKey(*key)) for key in held]
     newest = max(tasks, key=lambda task: (task.touched_ms, task.attempt), default=None)
@@ -172,7 +176,8 @@ def _assignment(work: UnitOfWork, task: TaskRow) -> Assignment:
     if task.epoch > FIRST_EPOCH and job.checkout is None:
         outputs = work.db.execute(TASKS["outputs"], task.key).fetchall()
         stale = tuple(path for path, epoch in outputs if epoch < task.epoch)
-    # An interrupted task may have saved frames with other samples, and kept ones are copies.
+    # Existing files must not be skipped after a restart: an interrupted task may have saved frames
+    # with other samples, and kept frames are copies from an earlier version.
     is_restarted = task.epoch > FIRST_EPOCH and (job.outlook is not None or bool(job.keeps))
     is_added = task.no >= FIRST_ADDED_TASK or task.role is TaskRole.PROBE
     renders = task.type == BLENDER_TASK_TYPE
@@ -207,7 +212,10 @@ def _attempt_of(
 
 
 def complete_task(work: UnitOfWork, decision: jd.CompleteTask) -> None:
-    """Complete a task, whichever worker reports it, if the result is of the present epoch."""
+    """Complete a task with a worker's result, even if another worker has the task by now.
+
+    Raises `Conflict` if the task was requeued after the attempt began.
+    """
     task = work.task(TaskKey(decision.job, decision.task))
     attempt, epoch = _attempt_of(work, task, decision.worker, decision.attempt)
     if epoch != task.epoch:
@@ -229,10 +237,11 @@ def _complete_attempt(
     report: jd.CompleteTask | jd.CompleteWithResults | TaskResult,
     ended_ms: int,
 ) -> None:
-    """Complete a task with an attempt of its present epoch, whoever has it now."""
+    """Complete a task with an attempt of its present epoch, and end any other worker's lease."""
     completion = (report.completion or None) if work.fair_failures else None
     if completion and completion.skipped and work.level < SKIPPED_FRAMES:
-        completion = structs.replace(completion, skipped=0)  # as older members read it
+        # Older members drop this field, and all members must store the same.
+        completion = structs.replace(completion, skipped=0)
     if completion and completion.reads and work.level < SCRIPT_READS:
         completion = structs.replace(completion, reads=())
     if completion and completion.notices and work.level < CAUSES:
@@ -243,7 +252,8 @@ def _complete_attempt(
         completion = structs.replace(completion, kept_scene=None)
     if completion and completion.undivided:
         _note_if_undivided(work, task.job)
-        completion = structs.replace(completion, undivided=False)  # older members store none
+        # The job records this flag; older members would not store it here.
+        completion = structs.replace(completion, undivided=False)
     if completion and (holds := completion.holds):
         job = task.job
         job.hold_finding = max(job.hold_finding, holds.finding)
@@ -299,7 +309,7 @@ def fail_task(work: UnitOfWork, decision: jd.FailTask) -> None:
 
 
 def _fail_job_with_too_many_failures(work: UnitOfWork, job: JobRow) -> None:
-    """Fail a job as older members do."""
+    """Fail a job if too many of its tasks have failed. This rule applies only at old levels."""
     if not work.fair_failures and job.given_up < job.since and too_many_failed(job.tally):
         work.mark_failed(job)
         job.set_activity(f"{job.n_failed} of {job.n_total} tasks have failed")
@@ -319,7 +329,8 @@ def set_task_outcome(work: UnitOfWork, decision: jd.SetTaskOutcome) -> None:
     if state is not TaskState.DONE:
         work.stop(task, state)
     elif work.last_write_wins:
-        task.begin_round(work.place_ms)  # another branch may have requeued it before
+        # The completion must overrule an earlier requeue in another part of a split farm.
+        task.begin_round(work.place_ms)
     if not is_change:
         task.save(work.db, work.mod)
         work.record_unchanged(task.job)
@@ -363,7 +374,10 @@ def hand_back_tasks(work: UnitOfWork, decision: jd.HandBackTasks) -> None:
 
 
 def _end_stray_attempts(work: UnitOfWork, worker: WorkerId, only: AttemptId | None = None) -> None:
-    """End attempts without a task. If the worker has restarted since, their time is unknown."""
+    """End a worker's open attempts that hold no task, as a merge can leave them.
+
+    If the worker has restarted since an attempt began, its duration is unknown and counts as zero.
+    """
     row = work.find_worker(worker) if work.level >= STRAY_ATTEMPTS else None
     signed_on_ms = stamps.time_of(row.stamp) if row else 0
     values = work.mod, work.now_ms, worker, only, signed_on_ms
@@ -382,7 +396,10 @@ def return_tasks(
     work: UnitOfWork, worker: WorkerId, activity: str, attempt: AttemptId | None = None,
     heard_ms: int = 0, cause: Notice | UnsetType = UNSET,
 ) -> None:  # fmt: skip
-    """`heard_ms`: when the attempts have ended, if that was before now."""
+    """Take a worker's tasks away and queue them again; with `attempt`, only that attempt's task.
+
+    `heard_ms` is when the worker was last heard from, if the attempts should end then and not now.
+    """
     for job_id, no in work.db.execute(TASKS["held_by_worker"], (worker,)).fetchall():
         task = work.task(TaskKey(job_id, no))
         if attempt not in (None, task.attempt):
@@ -395,9 +412,10 @@ def return_tasks(
 
 
 def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) -> None:
-    """Complete the tasks. Their attempts share the time since the first one was assigned.
+    """Complete a task, and the other tasks of its batch, with their result files.
 
-    If only the first task was requeued meanwhile, the others count although this raises `Conflict`.
+    The time since the first task was assigned is divided among their attempts. If only the first
+    task was requeued meanwhile, the others are completed although this raises `Conflict`.
     """
     first = work.task(TaskKey(decision.job, decision.task))
     row = work.db.execute(TASKS["attempt"], (*first.key, decision.attempt)).fetchone()
@@ -409,9 +427,11 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
         _complete_reserved(work, first, decision)
         return
     epoch, _, started_ms = row
-    # Their attempts begin here, so these would be recorded with the job's present overrides.
+    # The attempts of the batch's other tasks are created now, with the job's present overrides. If
+    # they were rendered with other overrides, their results must be dropped.
     batch = () if _lacks_overrides(work, first, decision.attempt) else decision.batch
-    for dropped in decision.batch[len(batch) :]:  # it may have shown that earlier copies are wrong
+    # A dropped result may still have shown that earlier copies of held frames are wrong.
+    for dropped in decision.batch[len(batch) :]:
         if dropped.completion and (holds := dropped.completion.holds):
             first.job.hold_finding = max(first.job.hold_finding, holds.finding)
             work.mark_changed(first.job)
@@ -439,7 +459,7 @@ def _lacks_overrides(work: UnitOfWork, task: TaskRow, attempt: AttemptId) -> boo
 
 
 def _weights(results: Sequence[jd.CompleteWithResults | TaskResult], level: int) -> list[int]:
-    """Return in which proportion the results of a batch share its time."""
+    """Return the proportions in which the tasks of a batch share the batch's time."""
     times = [one.completion and one.completion.times for one in results]
     seconds = [min(sum(structs.astuple(one)), _LONGEST_S) if one else 0 for one in times]
     measured = [round(1000 * one) for one in seconds]
@@ -454,7 +474,10 @@ def _is_rendered(result: jd.CompleteWithResults | TaskResult) -> bool:
 
 
 def _complete_reserved(work: UnitOfWork, first: TaskRow, decision: jd.CompleteWithResults) -> None:
-    """Complete tasks of which none was assigned, so the farm does not know when they began."""
+    """Complete tasks that a worker has rendered in advance, before any of them was assigned.
+
+    The farm does not know when they began, so their attempts take no time.
+    """
     own = TaskResult(
         task=first.no, attempt=decision.attempt, epoch=decision.reserved_epoch or 0,
         activity=decision.activity, files=decision.files, completion=decision.completion,
@@ -476,7 +499,7 @@ def _complete_unassigned(
 def _still_wanted(
     work: UnitOfWork, first: TaskRow, result: TaskResult
 ) -> tuple[TaskRow, TaskResult] | None:
-    """Return the task of a result, unless it has ended or was requeued meanwhile."""
+    """Return a result with its task, or None if the task has ended or was requeued meanwhile."""
     task = first.job.task(work.db, result.task)
     if task is None or task.state is not TaskState.WAITING or task.epoch != result.epoch:
         return None
@@ -531,7 +554,7 @@ def insert_results(
 
 
 def update_file_locations(work: UnitOfWork, decision: jd.UpdateFileLocations) -> None:
-    """Record what a node has; ignore deleted jobs and earlier epochs."""
+    """Record which files a node has. Reports on deleted jobs or earlier epochs are ignored."""
     for location in decision.held:
         if (job := work.find_job(location.job)) is None:
             continue
@@ -553,7 +576,7 @@ def _record_result_location(
         return
     before = work.db.execute(FILES["holding"], (*task.key, node)).fetchone()
     if before == (task.epoch, ReplicaState.DELIVERED):
-        return  # delivered files stay delivered, even if the node deletes its copy
+        return  # Delivered files stay delivered, even if the node deletes its copy.
     locate(work, task.key, task.epoch, node, location.how)
     if location.how is ReplicaState.DELIVERED:
         update_undelivered(work, task)
@@ -577,7 +600,7 @@ def restore_lost_results(work: UnitOfWork, decision: jd.RestoreLostResults) -> N
     work.db.execute(FILES["copy_results"], (*task.key, decision.attempt, decision.again, work.mod))
     moved = (work.mod, task.epoch, work.stamp, *task.key, epoch)
     work.db.execute(FILES["move_holdings"], moved)
-    if work.fair_failures:  # older members do not
+    if work.fair_failures:  # Older members leave these fields alone, and all rows must be equal.
         task.worker, task.touched_ms = worker, work.now_ms
     _mark_done(work, task, decision.activity, worker)
     update_undelivered(work, task)

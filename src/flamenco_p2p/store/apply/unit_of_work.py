@@ -1,7 +1,8 @@
 """The unit of work in which decisions change rows, and from which their events follow.
 
-After each decision all rows are in the tables; only loaded rows are kept for the next ones. So SQL
-sees the same whichever decisions are applied in one transaction, and all nodes get the same rows.
+Changed rows are written to the tables after each decision; the cache only saves loading them again.
+So queries see the same rows however a node groups decisions into transactions, and all nodes get
+the same result.
 """
 
 from __future__ import annotations
@@ -51,8 +52,9 @@ class UnitOfWork:
         self.db = db
         self.mod = 0
         self.hlc = 0
-        self.place_ms = 0  # the decision's place in the farm's order; never goes back
-        self.time = self.now_ms = 0  # the time of day: also as the `hlc` of the journal
+        self.place_ms = 0  # This time orders decisions. Unlike `now_ms`, it never goes back.
+        # Both are the decision's time of day. `time` has the format of a hybrid logical clock.
+        self.time = self.now_ms = 0
         self.stamp = b""
         self._jobs: dict[JobId, JobRow | None] = {}
         self._workers: dict[WorkerId, WorkerRow | None] = {}
@@ -61,14 +63,15 @@ class UnitOfWork:
         self._touched: dict[JobId, JobRow] = {}
         self._ready: dict[JobId, list[tuple[str, int, int]]] = {}
         self._refresh: set[JobId] = set()
-        self._unannounced: dict[JobId, JobRow] = {}  # changed without an event of their own
+        # These jobs have changed without an event. They get one at the end of the transaction.
+        self._unannounced: dict[JobId, JobRow] = {}
         self._events: list[events.Event] = []
-        self.has_effect = True  # whether the decision changes something
-        self.level = 0  # of the tables
+        self.has_effect = True  # A decision sets this to False if it changes nothing.
+        self.level = 0
         self._knows_level = False
-        self.last_write_wins = False  # without it, rows change as older members expect
+        self.last_write_wins = False  # While this is False, rows change as older members expect.
         self.fair_failures = False
-        self.hash_requested = False  # the hash of the rows after this entry
+        self.hash_requested = False  # True if the rows are to be hashed after the present entry.
 
     def read_level(self) -> None:
         if not self._knows_level:
@@ -79,7 +82,9 @@ class UnitOfWork:
     def begin_decision(self, index: int, node: NodeId, envelope: Envelope) -> None:
         self.has_effect = True
         self.read_level()
-        ahead_ms = envelope.ahead_ms if self.fair_failures else 0  # older members ignore it
+        # Older members ignore how far a decision is ahead of the time of day, so this node must,
+        # too.
+        ahead_ms = envelope.ahead_ms if self.fair_failures else 0
         self.mod, self.hlc = index, envelope.hlc
         self.place_ms = envelope.hlc >> 16
         self.time = envelope.hlc - (ahead_ms << 16)
@@ -87,17 +92,18 @@ class UnitOfWork:
         self.stamp = stamps.new_stamp(envelope.hlc, node, ahead_ms)
 
     def has_changed(self, before: object, after: object) -> bool:
-        """Return whether a decision changes a value; older versions assume that each one does."""
+        """Return whether a value counts as changed. At old levels, every decision counts so."""
         return before != after or not self.last_write_wins
 
     def time_or_epoch(self, epoch: int) -> int:
-        """Return the value of `since` and `given_up` for now; in older versions it is an epoch."""
+        """Return the value for `since` or `given_up`: the time, or at old levels the epoch."""
         return self.place_ms if self.last_write_wins else epoch
 
     def derived_stamp(self, stamp: bytes) -> bytes:
-        """Return the stamp for what follows by itself from the decision with the given stamp.
+        """Return the stamp for an automatic change that the decision with `stamp` has caused.
 
-        It is only just later, so that people's decisions in another branch of history win.
+        The new stamp is only just later, so that people's later decisions in another part of a
+        split farm win the merge.
         """
         if not self.last_write_wins or len(stamp) < stamps.LENGTH:
             return self.stamp
@@ -108,7 +114,7 @@ class UnitOfWork:
         job.since = max(self.time_or_epoch(job.epoch), job.since + 1, job.given_up + 1)
 
     def note_overrides(self, job: JobRow, new: Overrides) -> None:
-        """Record the time if a job is about to get other overrides."""
+        """Record the present time in `overridden_ms` if the new overrides differ from the job's."""
         if self.level >= OUTDATED_RESULTS and new != job.overrides:
             job.overridden_ms = max(job.overridden_ms + 1, self.place_ms)
 
@@ -130,7 +136,7 @@ class UnitOfWork:
         return execute(self.db, how, fields).rowcount > 0
 
     def update(self, table: type[Table], /, **fields: object) -> None:
-        """Change fields of the row whose key is among them."""
+        """Update a row. `fields` has both the row's key and the new values."""
         fields["mod"] = self.mod
         execute(self.db, statement(table.TABLE, self.level, tuple(fields)), fields)
 
@@ -152,14 +158,18 @@ class UnitOfWork:
         self.mark_dirty(job, refresh_tasks=refresh_tasks)
 
     def mark_dirty(self, job: JobRow, *, refresh_tasks: bool = False) -> None:
-        """Save the job and derive its status, without a new time of change."""
+        """Have the job saved and its status derived after the decision, but keep `updated_ms`."""
         job.mod = self.mod
         self._touched[job.id] = job
         if refresh_tasks:
             self._refresh.add(job.id)
 
     def record_unchanged(self, row: JobRow | WorkerRow) -> None:
-        """Save, without event or journal entry, what only another branch may see as a change."""
+        """Save a row whose stamps are renewed but whose values are not, without event or journal.
+
+        The new stamps matter in a merge, where they can overrule a change in another part of the
+        farm.
+        """
         self.has_effect = False
         row.mod = self.mod
         self._unsaved[row.id] = row
@@ -200,7 +210,7 @@ class UnitOfWork:
         self.mark_changed(task.job)
 
     def write_task(self, task: TaskRow) -> None:
-        """Save a task without events, except that it has become ready."""
+        """Save a task without an event about its status; only announce if it has become ready."""
         if task.save(self.db, self.mod):
             self.announce_ready(task)
         self.mark_dirty(task.job)
@@ -210,11 +220,11 @@ class UnitOfWork:
         self._ready.setdefault(task.job.id, []).append((task.type, task.priority, task.no))
 
     def release_dependents(self, task: TaskRow, now_ms: int | None = None) -> None:
-        """Reduce the number of unfinished tasks that the dependents of a finished one wait for.
+        """Record in the dependents of a finished task that they wait for one task less.
 
-        This is one statement, since a hundred thousand tasks may wait for the same one. They need
-        no events: people see them as queued before and after. `now_ms`: when the task finished, if
-        that was not decided now.
+        This is one SQL statement, since a hundred thousand tasks may wait for the same task. They
+        need no events, as people see them as queued before and after. `now_ms` replaces the present
+        time if the task was not finished by this decision.
         """
         job, at_ms = task.job, self.now_ms if now_ms is None else now_ms
         rows = self.db.execute(TASKS["release_dependents"], (self.mod, at_ms, *task.key)).fetchall()
@@ -224,9 +234,9 @@ class UnitOfWork:
             self._ready.setdefault(job.id, []).extend(ready)
 
     def hold_dependents(self, task: TaskRow, now_ms: int | None = None) -> list[int]:
-        """Let the dependents of a task wait for it again; one statement, as above.
+        """Make the dependents of a requeued task wait for it again, with one SQL statement.
 
-        Returns the numbers of those that had begun and must be requeued, too.
+        Returns the numbers of the dependents that had already begun, which must be requeued, too.
         """
         job, at_ms = task.job, self.now_ms if now_ms is None else now_ms
         rows = self.db.execute(TASKS["hold_dependents"], (self.mod, at_ms, *task.key)).fetchall()
@@ -267,12 +277,15 @@ class UnitOfWork:
     ) -> None:  # fmt: skip
         """Take a task from the worker that has it; the caller saves the task.
 
-        `heard_ms`: when the worker fell silent, if it did.
+        If the worker has fallen silent, `heard_ms` is when it was last heard from. Its attempt then
+        ends at that time.
         """
         if task.attempt is None or task.worker is None:
             return
         row = heard_ms and self.db.execute(TASKS["attempt"], (*task.key, task.attempt)).fetchone()
-        ended_ms = max(heard_ms, row[2]) if row else self.now_ms  # it may have got the task later
+        # The worker may have got the task after it was last heard from, and no attempt may end
+        # before its start.
+        ended_ms = max(heard_ms, row[2]) if row else self.now_ms
         ending = (self.mod, ended_ms, outcome, *task.key, task.attempt, message)
         self.db.execute(TASKS["end_attempts"], ending)
         if cause:
@@ -300,7 +313,7 @@ class UnitOfWork:
                 self.end_leases_of(job)
                 self._touched.clear()
                 now = job.derive_status()
-            # Not for merged rows: what follows was decided where they come from.
+            # Merged jobs are left out: the consequences of their end arrive with their rows.
             if now is not previous and self.fair_failures and job.updated_ms == self.now_ms:
                 self._end_job(job, now)
             if _waiting_task_status(previous) is not _waiting_task_status(now):
@@ -315,9 +328,11 @@ class UnitOfWork:
             self._emit_job_event(job)
 
     def _end_job(self, job: JobRow, status: JobStatus) -> None:
-        """Give a failed job the error of its first failed task, unless it was stopped.
+        """Apply the consequences of a job that has just failed or completed.
 
-        A completed job dismisses the earlier failures of its file, but not of another variant.
+        A job that has failed through its tasks gets the error of its first failed task. A completed
+        job dismisses the failures of earlier jobs from the same file, except those of another
+        variant.
         """
         if status is JobStatus.FAILED and job.given_up < job.since:
             sql = released.query_at(self.level, TASKS["first_failure"])
@@ -360,12 +375,13 @@ class UnitOfWork:
         refresh = job.id in self._refresh
         self._refresh.discard(job.id)
         if not job.complete:
-            return  # it is not visible yet
+            return  # A job is not visible until all its tasks are stored.
         if job.last_announced is job.status and not refresh:
             self._unannounced[job.id] = job
-            return  # only its tally changed: `finish_transaction` emits one event
+            # Only the counts have changed, and `finish_transaction` emits one event for that.
+            return
         previous, job.last_announced = job.last_announced, job.status
-        # Not for merged rows: the journal entry came with them.
+        # A merged job needs no journal entry about its end, since that entry is merged with it.
         is_decided_here = previous not in (None, job.status) and job.updated_ms == self.now_ms
         if is_decided_here and not job.deleted and (deed := JOB_END_ACTIONS.get(job.status)):
             self.insert(
@@ -378,7 +394,7 @@ class UnitOfWork:
         )
 
     def finish_transaction(self) -> None:
-        """Emit an event for each job that has changed since its last one."""
+        """Emit an event for each job that has changed without one during this transaction."""
         for job in self._unannounced.values():
             self.emit(events.JobChanged(job=job.record(self.db)))
         self._unannounced.clear()

@@ -1,7 +1,7 @@
-"""How the jobs of a shot get their version numbers, which never change and never return.
+"""Gives the jobs of a shot their version numbers, which never change and are never reused.
 
-The only job of a shot has no number until a second one follows. A merge can therefore still number
-it, and its row needs no new level in another branch.
+The only job of a shot has no number until a second job follows. So a merge can still number it, and
+its row does not force another part of a split farm to raise its level.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ JOBS = queries("jobs")
 
 
 def number_versions(work: UnitOfWork, job: JobRow) -> None:
-    """Number the jobs of a shot that have no number yet. `job` has just become complete."""
+    """Number the jobs of `job`'s shot that have no version yet, once all its tasks are stored."""
     if work.level < VERSION_NUMBERS:
         return
     shot = job.spec.shot_name, job.spec.project

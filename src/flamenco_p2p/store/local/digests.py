@@ -17,9 +17,10 @@ DIGESTS_KEPT_MS: Final = 90 * 86_400_000
 
 
 class FileVersion(NamedTuple):
-    """A file in its present state: nearly any change of the file changes one of the numbers.
+    """Identifies a state of a file: nearly any change of the file changes one of these numbers.
 
-    `edits`: the digest of what a copy of the file should have changed, or empty.
+    If the job needs an edited copy of the file, `edits` is the digest of these edits. Otherwise it
+    is empty.
     """
 
     path: bytes
@@ -30,7 +31,10 @@ class FileVersion(NamedTuple):
 
 
 class DigestCache:
-    """Spares reading an artist's unchanged files again. Callers must check that blobs exist."""
+    """Remembers the digests of an artist's files, so that unchanged files are not read again.
+
+    A remembered blob may have been deleted since, so callers must check that it exists.
+    """
 
     def __init__(self, path: Path, now_ms: int) -> None:
         def prepare(db: sqlite3.Connection) -> None:
@@ -40,7 +44,11 @@ class DigestCache:
         self._database = LocalDatabase(path, "digests", durable=False, prepare=prepare)
 
     def lookup(self, contents: Iterable[tuple[FileVersion, int]]) -> list[Blob | None]:
-        """`contents`: each with its `st_ctime` in milliseconds, which `cp -p` cannot preserve."""
+        """Return the remembered blob of each file, or None if the file must be read.
+
+        Each file comes with its `st_ctime` in milliseconds. That time shows changes that keep the
+        modification time, as `cp -p` does.
+        """
         asked = [(*file, changed_ms) for file, changed_ms in contents]
         rows = self._database.run(
             lambda db: [db.execute(DIGESTS["known"], one).fetchone() for one in asked]

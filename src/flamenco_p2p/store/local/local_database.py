@@ -21,8 +21,8 @@ T = TypeVar("T")
 class LocalDatabase:
     """A small database that recovers from damage. All methods block; any thread may call them.
 
-    A damaged file goes to the quarantine, and a new one gets all rows that can still be read.
-    `prepare` is called with each new connection, before others use it.
+    A damaged file goes to the quarantine, and all its readable rows are copied into a new file.
+    `prepare` is called with each new connection before that is used.
     """
 
     def __init__(
@@ -36,9 +36,12 @@ class LocalDatabase:
         self._db: sqlite3.Connection | None = self._open_or_replace()
 
     def run(self, act: Callable[[sqlite3.Connection], T]) -> T:
-        """Call `act` with the connection, alone; call it again if the file turns out damaged."""
+        """Call `act` with the connection, under the lock.
+
+        If the file turns out to be damaged, it is replaced and `act` is called again.
+        """
         with self._lock:
-            if self._db is None:  # the disk was too full for a new file
+            if self._db is None:  # The disk was too full to replace a damaged file, so try again.
                 self._db = self._open_or_replace()
             try:
                 return act(self._db)
@@ -57,7 +60,10 @@ class LocalDatabase:
         return self.run(lambda db: db.execute(statement, values).fetchall())
 
     def run_without_flush(self, act: Callable[[sqlite3.Connection], object]) -> None:
-        """Call `act` as `run` does. Its changes survive a crash, but perhaps no power failure."""
+        """Call `act` as `run` does, but do not wait for the disk.
+
+        The changes survive a crash of the program, but perhaps not a power failure.
+        """
 
         def act_quickly(db: sqlite3.Connection) -> None:
             db.execute("PRAGMA synchronous = NORMAL")
@@ -106,7 +112,8 @@ def _copy_readable_rows(damaged: Path, db: sqlite3.Connection) -> int:
             places = ", ".join("?" * len(columns))
             db.execute("BEGIN")
             for row in _readable_rows(old, table, ", ".join(columns)):
-                with suppress(sqlite3.Error):  # a damaged value in an intact page
+                # Skip a row that has a damaged value in an intact page.
+                with suppress(sqlite3.Error):
                     db.execute(f'INSERT OR IGNORE INTO "{table}" VALUES ({places})', row)  # noqa: S608 -- from the schema
             db.execute("COMMIT")
     return db.total_changes - before
@@ -115,7 +122,7 @@ def _copy_readable_rows(damaged: Path, db: sqlite3.Connection) -> int:
 def _readable_rows(
     db: sqlite3.Connection, table: str, columns: str
 ) -> Iterator[tuple[object, ...]]:
-    """Yield the rows before and after the damage; some may come twice."""
+    """Yield a damaged table's rows by reading from both ends. Some rows may come twice."""
     for order in ("ASC", "DESC"):
         first = columns.partition(",")[0]
         query, count = f'SELECT {columns} FROM "{table}" ORDER BY {first} {order}', 0  # noqa: S608 -- from the schema
@@ -123,5 +130,7 @@ def _readable_rows(
             for row in db.execute(query):
                 count += 1
                 yield row
-        with suppress(sqlite3.Error):  # Python reads ahead, and drops the row before the damage
+        # Python reads one row ahead, and so loses the last row before the damage. Fetch that row by
+        # itself.
+        with suppress(sqlite3.Error):
             yield from db.execute(f"{query} LIMIT 1 OFFSET {count}")

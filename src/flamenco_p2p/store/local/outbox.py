@@ -29,7 +29,10 @@ _Act = Callable[["aiosqlite.Connection"], Awaitable[T]]
 
 
 class Update(Struct, frozen=True):
-    """A report about a task. `body` is JSON; `final`: it tells how the run ended."""
+    """A worker's report about a task.
+
+    `body` is JSON. `final` is true for the report that tells how the task's run has ended.
+    """
 
     task: str
     body: bytes
@@ -37,7 +40,10 @@ class Update(Struct, frozen=True):
 
 
 class StoredUpdate(Struct, frozen=True):
-    """A stored update. `may_have_arrived`: it was sent before, but no answer came."""
+    """A report that waits in the outbox.
+
+    `may_have_arrived` is true if the report may have been sent before, without an answer.
+    """
 
     id: int
     update: Update
@@ -47,8 +53,8 @@ class StoredUpdate(Struct, frozen=True):
 class OutboxStore:
     """The worker's undelivered updates, and the files that its present run has finished.
 
-    For use from one event loop. What is added survives a power failure. What is removed may come
-    back after one, so an update may be delivered twice.
+    Use it from one event loop. An added update survives a power failure. A removed update may come
+    back after one, and is then delivered twice.
 
     A damaged file is replaced: losing an old report is better than losing the worker.
     """
@@ -57,9 +63,11 @@ class OutboxStore:
         self._path = path
         self._db: aiosqlite.Connection | None = None
         self._changes = 0
-        # One statement at a time: each sets before whether it waits for the disk.
+        # Statements run one at a time, because each first sets whether its commit waits for the
+        # disk.
         self._lock = asyncio.Lock()
-        self._durable: bool | None = None  # the present setting; None: unknown
+        # This says whether commits wait for the disk at present; None means that it is unknown.
+        self._durable: bool | None = None
 
     @classmethod
     async def open(cls, path: Path) -> Self:
@@ -77,7 +85,7 @@ class OutboxStore:
     async def _replace_damaged(self, damage: str) -> aiosqlite.Connection:
         try:
             quarantined = await asyncio.to_thread(move_to_quarantine, self._path)
-        except OSError as error:  # callers expect only SQLite's errors
+        except OSError as error:  # Callers handle only SQLite's errors.
             raise sqlite3.OperationalError(f"{damage}; {error}") from error
         log.error("%s is damaged and was moved to %s (%s)", self._path, quarantined, damage)
         return await _connect_outbox(self._path)
@@ -107,9 +115,9 @@ class OutboxStore:
         await self._execute("add_finished_file", run, path, durable=False)
 
     async def begin_run(self, run: str) -> tuple[list[str], int]:
-        """Return the files that a run has finished before, and how often it has begun by now.
+        """Record the start of a task's run; return its finished files and its number of starts.
 
-        The files of all other runs are forgotten.
+        A run starts again after a restart of the worker. The files of all other runs are forgotten.
         """
         await self._execute("forget_other_runs", run, durable=False)
         await self._execute("add_begun_run", run, durable=False)
@@ -120,7 +128,7 @@ class OutboxStore:
     async def close(self) -> None:
         if self._db is None:
             return
-        with suppress(sqlite3.Error):  # the next start does it again
+        with suppress(sqlite3.Error):  # A failed checkpoint is made up for after the next start.
             await self._db.execute_fetchall("PRAGMA wal_checkpoint(TRUNCATE)")
         await self._db.close()
 
@@ -132,9 +140,13 @@ class OutboxStore:
         )
 
     async def _run(self, act: _Act[T], *, durable: bool | None) -> T:
-        """Run a statement. `durable`: whether a change waits for the disk; None: no change."""
+        """Run a statement, and repeat it on a new file if the database is damaged.
+
+        `durable` says whether the change waits for the disk. It is None for a statement that only
+        reads.
+        """
         async with self._lock:
-            if self._db is None:  # the disk was too full for a new file
+            if self._db is None:  # The disk was too full to replace a damaged file, so try again.
                 self._db, self._durable = await self._open_or_replace(), None
             try:
                 return await self._run_once(self._db, act, durable=durable)
@@ -161,10 +173,10 @@ class OutboxStore:
 
 async def _connect_outbox(path: Path) -> aiosqlite.Connection:
     """Open the file, and start the thread that runs its statements."""
-    import aiosqlite  # commands use the other databases, and start without it
+    import aiosqlite  # The import is late because commands need only the other databases.
 
-    # Not in aiosqlite's thread: after a failure nobody waits for that to end, and it may then
-    # report to an event loop that has closed.
+    # The file is not opened in aiosqlite's own thread. After a failure nobody would wait for that
+    # thread to end, and it might report to an event loop that has already closed.
     db = await asyncio.to_thread(_open_outbox, path)
     return await aiosqlite.Connection(lambda: db, iter_chunk_size=64)
 
@@ -172,6 +184,6 @@ async def _connect_outbox(path: Path) -> aiosqlite.Connection:
 def _open_outbox(path: Path) -> sqlite3.Connection:
     db = database.open_database(path, "outbox", durable=True)
     with database.closed_on_error(db):
-        # Nobody knows which of them the previous process has sent.
+        # It is unknown which of the stored updates the previous process has already sent.
         db.execute(OUTBOX["all_may_have_arrived"])
     return db

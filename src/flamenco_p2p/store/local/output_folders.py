@@ -29,8 +29,12 @@ from flamenco_p2p.system.disk import is_mounted, mount_of
 
 FOLDERS = database.queries("homes")
 
-ANY_JOB: Final = "f" * 12  # the latest time: files of older versions have times instead of a job
-LOST_FOR_MS: Final = 7 * 86_400_000  # people see it after a weekend, and need not dismiss it
+# This owner lets any job replace a file. Records of older versions have a time as their owner,
+# which stands for all jobs until then, and this is the latest possible time.
+ANY_JOB: Final = "f" * 12
+# A lost folder is reported for a week: people still see it after a weekend, and need not dismiss
+# it.
+LOST_FOR_MS: Final = 7 * 86_400_000
 _DIGEST_DIGITS: Final = 32
 _MARK_OF_OLDER_VERSIONS: Final = re.compile(r" \(farm( [0-9]+)?\)(?=(\.[^./]*)?$)")
 
@@ -38,9 +42,10 @@ _MARK_OF_OLDER_VERSIONS: Final = re.compile(r" \(farm( [0-9]+)?\)(?=(\.[^./]*)?$
 class OutputFolders:
     """The output folders of this machine's artists, and the files that this node delivered there.
 
-    The farm knows a folder only by an id, so that nobody elsewhere can name a folder here. The id
-    also contains the path, encrypted: a node that was restored from a backup finds the folders of
-    later jobs by it. If damage loses a job's folder, its results are kept until downloaded.
+    The farm knows a folder only by an id, so that no other machine can choose a folder here. The id
+    also contains the encrypted path, so that a node that was restored from a backup still finds the
+    folders of later jobs. If a damaged database loses a job's folder, the job's results are kept
+    until somebody downloads them.
     """
 
     def __init__(self, path: Path) -> None:
@@ -49,7 +54,7 @@ class OutputFolders:
         self.contents = Contents(self._database, self._text)
 
     def _text(self, folder: Path) -> str:
-        """Return a folder as the records spell it; Windows ignores case."""
+        """Return a folder's path as the database spells it, since Windows ignores case."""
         text = os.path.abspath(folder)  # noqa: PTH100 -- symlinks stay as the artist knows them
         if os.name != "nt":
             return text
@@ -75,7 +80,7 @@ class OutputFolders:
         return Path(rows[0][0]) if rows else None
 
     def mount_point(self, folder_id: str) -> Path | None:
-        """Return where the disk of a folder was mounted when it was added, if known."""
+        """Return the mount point that a folder's disk had when the folder was added, or None."""
         rows = self._database.rows(FOLDERS["disk_of"], folder_id)
         return Path(rows[0][0]) if rows and rows[0][0] else None
 
@@ -108,7 +113,7 @@ class OutputFolders:
         return {path: frozenset(blobs) for path, blobs in found.items()}
 
     def lose_folder(self, folder: Path, jobs: Set[JobId]) -> None:
-        """Record that a folder is gone for those of these jobs whose results were in it."""
+        """Record that a folder has vanished, for each of these jobs that had results in it."""
         place, now_ms = self._text(folder), clock.now_ms()
         owners = {job.hex() for job in jobs}
 
@@ -120,37 +125,47 @@ class OutputFolders:
         self._database.run(lose)
 
     def lost_folders(self) -> dict[JobId, Path]:
-        """Return the folders that jobs have lost of late, except forgotten ones."""
+        """Return by job the output folders that have vanished in the last week."""
         rows = self._database.rows(FOLDERS["lost_folders"], clock.now_ms() - LOST_FOR_MS)
         return {JobId(bytes.fromhex(job)): Path(folder) for job, folder in rows}
 
     def forget_lost_folder(self, job: JobId) -> None:
-        """Forget that a job has lost a folder: somebody has all its results."""
+        """Stop reporting a job's vanished folder, because somebody has all its results now."""
         self._database.rows(FOLDERS["forget_lost_folder"], job.hex())
 
     def unrecorded(self, folder: Path, paths: Iterable[str]) -> set[str]:
-        """Return those of these paths in a folder to which this node has delivered nothing."""
+        """Return the paths in a folder to which this node has delivered nothing, out of `paths`."""
         place, query = self._text(folder), FOLDERS["is_recorded"]
         return self._database.run(
             lambda db: {path for path in paths if not db.execute(query, (place, path)).fetchone()}
         )
 
     def delivered_as(self, folder: Path, name: str) -> dict[str, set[Blob]]:
-        """Return what this node has put at a result's own name, and then at its other names."""
+        """Return the blobs that this node has delivered for a result's name, by their paths.
+
+        The name itself comes first. The alternatives that were used because it was taken follow.
+        """
         found: dict[str, set[Blob]] = {name: set()}
         for path, *blob in self._database.rows(FOLDERS["at_names_of"], self._text(folder), name):
             found.setdefault(path, set()).add(Blob(*blob))
         return found
 
     def renamed(self) -> dict[JobId, Path]:
-        """Return a result of each job whose name was taken, until people have dealt with it."""
+        """Return for each job one result that got another name because its own was taken.
+
+        A job is listed until `dismiss_renamed` is called for it.
+        """
         return {job: Path(*place) for job, *place in self._database.rows(FOLDERS["news"])}
 
     def dismiss_renamed(self, job: JobId) -> None:
         self._database.rows(FOLDERS["dismiss_news"], job)
 
     def withhold(self, job: JobId, paths: Set[str], among: Iterable[str]) -> bool:
-        """Record which of some results are withheld; return whether that is a change."""
+        """Record which results of a job are not delivered because their names are taken.
+
+        `paths` are withheld from now on, and the rest of `among` no longer is. Returns whether the
+        records have changed.
+        """
 
         def record(db: sqlite3.Connection) -> bool:
             before = db.total_changes
@@ -168,7 +183,11 @@ class OutputFolders:
         return {path for (path,) in self._database.rows(FOLDERS["withheld_paths"], job)}
 
     def begin_revert(self, job: JobId, newest_job_ms: int) -> None:
-        """Rank a job above all present ones. No clock is asked: the manager's dates the jobs."""
+        """Record that a person goes back to a job, so that its files replace those of all others.
+
+        The job is ranked just after `newest_job_ms` and all earlier reverts. This machine's clock
+        is not used, because jobs are dated by the manager's clock.
+        """
         self._database.rows(FOLDERS["begin_revert"], job, newest_job_ms)
 
     def end_revert(self, job: JobId) -> None:
@@ -178,12 +197,15 @@ class OutputFolders:
         return [job for job, is_done in self._database.rows(FOLDERS["reverts"]) if not is_done]
 
     def revert_rank_ms(self, job: JobId) -> int:
-        """Return the rank that going back to a job has given it; 0 if nobody has."""
+        """Return the time that ranks a job since a person has gone back to it; 0 if nobody has."""
         rows = self._database.rows(FOLDERS["revert_rank"], job)
         return int(rows[0][0]) if rows else 0
 
     def forget_old(self, jobs: Set[JobId]) -> list[tuple[Path, Path | None]]:
-        """Forget outdated records; return the folders that none of these jobs uses, with disks."""
+        """Forget outdated records, given all the jobs that still exist.
+
+        Returns the folders that none of these jobs uses, each with the mount point of its disk.
+        """
         self._database.rows(FOLDERS["forget_old_lost_folders"], clock.now_ms() - LOST_FOR_MS)
         for job in self.withheld().keys() - jobs:
             self.withhold(job, set(), self.withheld_paths(job))
@@ -210,9 +232,10 @@ class OutputFolders:
             self._database.rows(FOLDERS["forget_other_names"])
 
     def release(self, folder: Path, files: Mapping[str, Blob], of_jobs: Collection[str]) -> None:
-        """Let any job take the names of these files, and those of jobs' results in `of_jobs`.
+        """Allow any job to replace certain files in a folder, for as long as they are unchanged.
 
-        Each gives up its name only while it is unchanged.
+        `files` has files that this node has not delivered, with their contents. `of_jobs` has the
+        paths of results that it has delivered for earlier jobs.
         """
         place, paths = self._text(folder), json.encode([*of_jobs]).decode()
 
@@ -224,20 +247,23 @@ class OutputFolders:
         self._database.run(release)
 
     def add_retouches(self, folder: Path, retouches: Retouches) -> None:
-        """Record people's changes to results of which a new job has taken notice."""
+        """Record the retouched pictures that the submission of a new job has found in a folder."""
         self.contents.add_retouches(
             {blob.sha: Path(path) for blob, path in retouches.found_at.items()}
         )
         self.release(folder, retouches.in_place, ())
 
     def retouches_among(self, blobs: Iterable[Blob]) -> set[Blob]:
-        """Return those results that are people's retouches, which a job has kept."""
+        """Return the blobs that are people's retouches, which a job has kept as its results."""
         return {blob for blob in blobs if self.contents.is_retouch(blob.sha)}
 
     def note_video_frames(
         self, job: JobId, attempt: str, results: Iterable[OutputFile], given: Iterable[OutputFile]
     ) -> None:
-        """Record which files an attempt at a final video is given for some of a job's results."""
+        """Record which retouches an attempt at a final video gets instead of a job's results.
+
+        `given` has the file that the attempt gets for each of `results`, in the same order.
+        """
 
         def note(db: sqlite3.Connection) -> None:
             db.execute("BEGIN")
@@ -259,7 +285,10 @@ class OutputFolders:
 
 
 class Contents:
-    """What this node knows of files' contents; implements `files.output_folder.ContentRecords`."""
+    """Records which files are the farm's results, and which are people's retouches.
+
+    This implements `files.output_folder.ContentRecords`.
+    """
 
     def __init__(self, db: LocalDatabase, text: Callable[[Path], str]) -> None:
         self._database = db
@@ -276,7 +305,10 @@ class Contents:
         self._database.run_without_flush(lambda db: db.execute(FOLDERS["add_content"], row))
 
     def add_retouches(self, found_at: Mapping[str, Path]) -> None:
-        """Record retouches by their digests, each with the picture that it lies over."""
+        """Record files as retouches, each with the farm's picture that it has replaced.
+
+        `found_at` has the path of each retouch by its digest.
+        """
         for digest, path in found_at.items():
             self._database.rows(FOLDERS["add_content"], _short_digest(digest), 1)
             if picture := self.places(path.parent, [path.name]).get(path.name, Place()).picture:
@@ -308,8 +340,8 @@ class Contents:
 class JobDeliveries:
     """What this node has delivered for one job; implements `files.output_folder.DeliveryRecords`.
 
-    `owner`: the job's id as text. A power failure may lose the last records, as a restored backup
-    does; the farm still knows these files by their content.
+    `owner` is the job's id as text. A power failure may lose the last records, as restoring a
+    backup does. The farm then still recognises these files by their content.
     """
 
     def __init__(self, db: LocalDatabase, job: JobId, text: Callable[[Path], str]) -> None:
@@ -319,7 +351,7 @@ class JobDeliveries:
         self.contents = Contents(db, text)
 
     def is_used(self, folder: Path, start: str = "") -> bool:
-        """Return whether this node has delivered a file whose path in a folder starts like this."""
+        """Return whether a path that this job has delivered to a folder begins with `start`."""
         rows = self._database.rows(FOLDERS["is_used"], self._text(folder), start, self.owner)
         return bool(rows[0][0])
 
@@ -329,7 +361,10 @@ class JobDeliveries:
         return bool(rows[0][0])
 
     def add_other_name(self, folder: Path, own_name: str, path: str, *, is_news: bool) -> None:
-        """Record that a result was delivered to another path; see the table `other_names`."""
+        """Record that a result was delivered to `path` instead of `own_name`.
+
+        `is_news` is true if the name was taken, which people should be told.
+        """
         row = (self._text(folder), own_name, path, self._job, is_news)
         self._database.run_without_flush(lambda db: db.execute(FOLDERS["add_other_name"], row))
 
@@ -339,7 +374,7 @@ class JobDeliveries:
         return [JobId(bytes.fromhex(other)) for (other,) in rows]
 
     def take_over(self, folder: Path, path: str, is_earlier: Callable[[JobId], bool]) -> None:
-        """Let this job replace what earlier ones have delivered to a path, if it is unchanged."""
+        """Let this job replace what earlier jobs have delivered to a path, if that is unchanged."""
         own = (self._text(folder), path, self.owner)
         for other in filter(is_earlier, self.other_jobs_at(folder, path)):
             self._database.rows(FOLDERS["take_over"], *own, other.hex())
@@ -356,7 +391,7 @@ class JobDeliveries:
     def end_delivery(
         self, folder: Path, path: str, blob: Blob, version: Version | None = None
     ) -> None:
-        """Record that the file is there, and replaced earlier ones of the job."""
+        """Record that a file is delivered, and has replaced the job's earlier file there."""
         row = (self._text(folder), path, self.owner, *blob)
 
         def end(db: sqlite3.Connection) -> None:
@@ -369,7 +404,7 @@ class JobDeliveries:
         self._database.run_without_flush(end)
 
     def delivered(self, folder: Path, path: str) -> frozenset[Blob]:
-        """Return the files that this node may have left at a path only for this job."""
+        """Return the blobs that this node may have left at a path for this job and for no other."""
         rows = self._database.rows(FOLDERS["delivered"], self._text(folder), path, self.owner)
         return frozenset(Blob(sha, size) for sha, size in rows)
 
@@ -384,7 +419,7 @@ def _seal(key: bytes, place: tuple[str, str]) -> str:
 
 
 def _unseal(key: bytes, sealed: str) -> tuple[str, str] | None:
-    """Return a folder and its disk; None if they were not encrypted with this key."""
+    """Decrypt the path and mount point in a folder's id; return None if the key does not fit."""
     try:
         text = SecretBox(key).decrypt(urlsafe_b64decode(sealed))
     except (ValueError, CryptoError):

@@ -21,7 +21,10 @@ DEADLINES = queries("deadlines")
 class DeadlineReads(Reads):
     @query
     def frame_tasks(self, db: sqlite3.Connection, job: JobId) -> list[FrameTask]:
-        """Return all of them, the latest finished one last. This reads all tasks."""
+        """Return a job's frame and probe tasks with their times, in the order of their completion.
+
+        This reads all tasks of the job.
+        """
         tasks, since_ms = [], overridden_ms(db, job)
         rows = with_roles(db, DEADLINES["frame_tasks"], (job, PROBE_PARAMETER))
         for no, text, state, worker, started_ms, ended_ms, completion, samples in rows:
@@ -32,7 +35,9 @@ class DeadlineReads(Reads):
             took_s = (period[1] - period[0]) / 1000 - once_s
             rendered = len(frames) - measured.reused
             task = FrameTask(no, frames, samples or 0, TaskState(state), None, 0.0, period)
-            if rendered > 0 and (samples or period[0] >= since_ms):  # else it had other samples
+            # A frame from before the last change of the overrides had other samples, so its time
+            # says nothing.
+            if rendered > 0 and (samples or period[0] >= since_ms):
                 frame_s = (times.rendering or took_s) / rendered
                 task = task._replace(
                     worker=worker, seconds=frame_s, rest_s=took_s / rendered - frame_s,

@@ -1,6 +1,6 @@
-"""Reads the farm's records. Each query sees one snapshot, in one hop to a reading thread.
+"""Reads the farm's records. Each query runs in a reading thread and sees one consistent state.
 
-Choosing tasks and checking leases need no read: the manager has them in memory.
+Choosing tasks and checking leases need no query, because the manager has that data in memory.
 """
 
 from __future__ import annotations
@@ -53,7 +53,8 @@ P = ParamSpec("P")
 class ReaderLock:
     """Keeps readers out while the farm's file is replaced; otherwise they never wait.
 
-    `version`: stays the same for as long as the tables do; None while they are being changed.
+    `version` is a number that changes whenever the tables do. It is None while they are being
+    changed.
     """
 
     def __init__(self) -> None:
@@ -65,7 +66,7 @@ class ReaderLock:
 
     @contextmanager
     def writing(self) -> Iterator[None]:
-        """Enclose all that the tables' only writer does to them."""
+        """Mark the `with` block as a change of the tables, so that cached answers expire."""
         self.version = None
         try:
             yield
@@ -100,9 +101,9 @@ class ReaderLock:
 class Reader:
     """Reads from this node's copy of the farm's data.
 
-    `repair` is awaited with SQLite's message if the file is damaged; then the query is repeated.
-    `on_invalid_data` is awaited with the error if that does not help, or if a row is invalid; what
-    it returns, if anything, is raised instead. `reader_lock`: that of the tables' writer.
+    If the file is damaged, `repair` is awaited with SQLite's message, and the query is repeated. If
+    that does not help, or if a row is invalid, `on_invalid_data` is awaited with the error. An
+    error that it returns is raised instead. `reader_lock` is the lock that the tables' writer uses.
     """
 
     def __init__(
@@ -135,7 +136,7 @@ class Reader:
                 replacement = None if damage else await self._replacement_for(error)
                 if not damage and replacement is None:
                     raise
-            # Outside of `except`: the error would keep the file open.
+            # The repair must run outside of `except`, where the exception would keep the file open.
             if replacement is not None:
                 raise replacement
             if repair is not None:
@@ -143,21 +144,26 @@ class Reader:
                 repair = None
 
     async def ask_if_changed(self, key: Hashable, question: Callable[[sqlite3.Connection], T]) -> T:
-        """As `ask`, but return a shallow copy of a key's last answer if the tables are the same."""
+        """Run a query as `ask` does, but reuse the last answer for `key` while no table changes.
+
+        The caller gets a shallow copy of the answer.
+        """
         version = self._reader_lock.version if self._knows_writer else None
         if version is None:
             return await self.ask(question)
         if version != self._kept_version:
             self._kept, self._kept_version = {}, version
-        kept = self._kept  # if the tables change during the query, nobody looks here again
+        # If the tables change during the query, a new cache replaces this one, so an outdated
+        # answer is never reused.
+        kept = self._kept
         answer: T
         if key in kept:
             kept[key] = answer = kept.pop(key)
-            await asyncio.sleep(0)  # callers count on a query to let other tasks run
+            await asyncio.sleep(0)  # Callers rely on a query to let other asyncio tasks run.
         else:
             kept[key] = answer = await self.ask(question)
         if len(kept) > MAX_KEPT_ANSWERS:
-            del kept[next(iter(kept))]  # the least recently used
+            del kept[next(iter(kept))]  # The first key is the least recently used one.
         return copy(answer)
 
     async def _replacement_for(self, error: Exception) -> FarmError | None:
@@ -210,7 +216,10 @@ ReadsT = TypeVar("ReadsT", bound=Reader | Reads)
 def query(
     method: Callable[Concatenate[ReadsT, sqlite3.Connection, P], T],
 ) -> Callable[Concatenate[ReadsT, P], Coroutine[Any, Any, T]]:
-    """Let a method run in a reading thread, which gives it `db`. Callers await it without `db`."""
+    """Decorate a method so that it runs in a reading thread, which passes it the connection `db`.
+
+    Callers await the method, and leave out `db`.
+    """
 
     @wraps(method)
     async def ask(self: ReadsT, /, *args: P.args, **kwargs: P.kwargs) -> T:
@@ -222,9 +231,10 @@ def query(
 def cached_query(
     method: Callable[Concatenate[ReadsT, sqlite3.Connection, P], T],
 ) -> Callable[Concatenate[ReadsT, P], Coroutine[Any, Any, T]]:
-    """A `query` that is often repeated. It needs no thread while the tables stay the same.
+    """Decorate a method as `query` does, and cache its answer while the tables stay the same.
 
-    Its answer must depend only on the tables and its hashable arguments. Callers share the items.
+    A cached answer needs no thread. It must depend only on the tables and on the method's hashable
+    arguments. Callers share the items of an answer, so they must not change them.
     """
 
     @wraps(method)
@@ -236,7 +246,7 @@ def cached_query(
 
 
 def with_roles(db: sqlite3.Connection, sql: str, values: Any) -> sqlite3.Cursor:
-    """Run a query that names `tasks.role`, `tasks.frames` or another column of a later level."""
+    """Run a query that names columns which older levels lack, such as `tasks.role`."""
     return db.execute(released.query_at(level_of(db), sql), values)
 
 
@@ -246,19 +256,20 @@ def _damage_message(error: Exception) -> str:
 
 
 class RejectionReason(Enum):
-    TASK = auto()  # no worker can have it now: it waits, runs or has ended, or its job has
-    FAILED = auto()  # the worker has failed it
-    BLOCKED = auto()  # the worker gets no more tasks of its type in this job
-    WORKER = auto()  # the worker can have no task now: it is busy, or asked to sleep
+    TASK = auto()  # No worker can get the task now, because of its own or its job's status.
+    FAILED = auto()  # This worker has already failed the task.
+    BLOCKED = auto()  # This worker gets no more tasks of this type in this job.
+    WORKER = auto()  # This worker can take no task now: it is busy, or was asked to sleep.
 
 
 class FarmReads(Reader):
-    """The questions about jobs, tasks, workers and the farm itself that most parts need."""
+    """The queries about jobs, tasks, workers and the farm that most parts of the program need."""
 
-    _final_level = 0  # it cannot rise, and is needed for each task
+    # The level is needed for each task, so it is cached once it is the newest and cannot rise.
+    _final_level = 0
 
     def close_connections(self) -> None:
-        """See `Reader`; the file may be replaced next."""
+        """Close the connections and forget the cached level, as the file may be replaced next."""
         super().close_connections()
         self._final_level = 0
 
@@ -271,7 +282,7 @@ class FarmReads(Reader):
     def jobs(
         self, db: sqlite3.Connection, after: JobId | None = None, limit: int = 100
     ) -> list[Job]:
-        """Return a page of jobs, oldest first, after a given one."""
+        """Return a page of jobs, oldest first, beginning after the job `after`."""
         rows = JobRow.load_all(db, JOBS["page"], after or b"", limit)
         return [row.record(db) for row in rows]
 
@@ -287,7 +298,7 @@ class FarmReads(Reader):
 
     @query
     def submitters(self, db: sqlite3.Connection) -> list[str]:
-        """Return who has submitted the newest thousand jobs, each once."""
+        """Return the distinct submitters of the newest thousand jobs."""
         return [*{name for (name,) in db.execute(READS["submitters"])}]
 
     @query
@@ -312,7 +323,8 @@ class FarmReads(Reader):
     ) -> T:
         """Return what `build` makes of the commands of all tasks that a task depends on.
 
-        A final video depends on the preview, and has the frames of that.
+        A final video depends only on the preview video, so it gets the commands of the preview's
+        dependencies, which are the frames.
         """
         if key.no == FINAL_VIDEO_TASK and (row := db.execute(READS["task_before"], key).fetchone()):
             key = TaskKey(key.job, row[0])
@@ -328,12 +340,16 @@ class FarmReads(Reader):
     def commands_of_others(
         self, db: sqlite3.Connection, job: JobId, from_ms: int, until_ms: int
     ) -> list[bytes]:
-        """Return the commands of the tasks of other jobs that ran in this time."""
+        """Return the commands of other jobs' tasks that ran between `from_ms` and `until_ms`."""
         return [one for (one,) in db.execute(READS["commands_of_others"], (job, from_ms, until_ms))]
 
     @query
     def has_changed_priority(self, db: sqlite3.Connection, job: JobId) -> bool:
-        """A submission gives four registers one stamp; also true if all the others have changed."""
+        """Return whether a job's priority was set again after its submission.
+
+        A submission gives the priority and three other fields the same stamp, and this compares
+        them. So the answer is also true if all three other fields were set again.
+        """
         return bool(db.execute(READS["has_changed_priority"], (job,)).fetchone())
 
     @cached_query
@@ -378,7 +394,8 @@ class FarmReads(Reader):
     ) -> list[tuple[int, int, bytes]]:
         """Return number, epoch and commands of tasks that may be rendered together.
 
-        They end before the first one that does not wait, was failed, or needs results of others.
+        The list ends before the first task that is not waiting, has been failed by a worker, or
+        depends on other tasks.
         """
         tasks = []
         for key in keys:
@@ -392,13 +409,16 @@ class FarmReads(Reader):
     def roles_of(
         self, db: sqlite3.Connection, keys: Collection[TaskKey]
     ) -> dict[TaskKey, tuple[TaskRole, str]]:
-        """Return the role and frames of those of these tasks that exist."""
+        """Return the role and the frames of each of these tasks that exists."""
         rows = ((key, row) for key in keys for row in with_roles(db, TASKS["role"], key))
         return {key: (TaskRole(role), frames) for key, (role, frames) in rows}
 
     @query
     def pending_pause(self, db: sqlite3.Connection, job: JobId) -> approval.PendingPause | None:
-        """Return the pause that holds a job's later tasks. Without one, this reads all tasks."""
+        """Return the pause task behind which a job's later tasks wait for approval, or None.
+
+        If the job has no such pause, this reads all its tasks.
+        """
         rows = with_roles(db, TASKS["up_to_pause"], (job, approval.PAUSE))
         return approval.pending_pause([approval.EarlyTask(*row) for row in rows])
 
@@ -415,7 +435,7 @@ class FarmReads(Reader):
 
     @query
     def leases(self, db: sqlite3.Connection) -> list[TaskLeaseChanged]:
-        """Return all leases, as the events that told of them."""
+        """Return which worker runs which task, in the form of the events that announce leases."""
         rows = with_roles(db, READS["held_tasks"], ())
         return [
             TaskLeaseChanged(
@@ -435,7 +455,10 @@ class FarmReads(Reader):
         after: tuple[int, int] | None,
         limit: int,
     ) -> list[tuple[int, int]]:
-        """Return a page of (priority, number) in assignment order, following `after`."""
+        """Return priority and number of ready tasks, in the order in which they are assigned.
+
+        `after` is the last pair of the previous page.
+        """
         tasks: list[tuple[int, int]] = []
         priority, no = after if after is not None else (1 << 62, 0)
         while len(tasks) < limit:
@@ -452,7 +475,7 @@ class FarmReads(Reader):
     def has_ready_task_without(
         self, db: sqlite3.Connection, job: JobId, task_type: str, text: str
     ) -> bool:
-        """Return whether a job has a ready task of this type without a text in its commands."""
+        """Return whether a job has a ready task of this type whose commands lack `text`."""
         question = (job, task_type, text.encode())
         return db.execute(READS["ready_without"], question).fetchone() is not None
 
@@ -479,7 +502,10 @@ class FarmReads(Reader):
     def failed_tasks(
         self, db: sqlite3.Connection, job_id: JobId, worker: WorkerId, task_type: str
     ) -> list[tuple[int, bool]]:
-        """Return the tasks that a worker failed: number, and whether the task itself has failed."""
+        """Return the tasks that a worker has failed, each as its number and a flag.
+
+        The flag is true if the task has failed for good, and is not tried again.
+        """
         rows = db.execute(READS["failed_tasks_of_worker"], (job_id, worker, task_type))
         return [(no, state == TaskState.FAILED) for no, state in rows]
 

@@ -56,9 +56,10 @@ _Successors = Mapping[NodeId, NodeId | None]
 
 
 class UndeliveredResults(Struct, frozen=True):
-    """A finished task with undelivered results; `holders`: the nodes that have them.
+    """A finished task whose results have not reached the output folder yet.
 
-    `ended`: its job has ended, so only people wait for the results.
+    `holders` are the nodes that have the results. `ended` is true if the job has ended, so that
+    only people wait for them.
     """
 
     task: TaskKey
@@ -85,20 +86,23 @@ class LostResults(Struct, frozen=True):
 
 
 class JobWithFiles(Struct, frozen=True):
-    """A job with transferred files. `ended`: no longer needed, since all results are delivered.
+    """A job whose files the farm copies between machines.
 
-    `overwrites`: it saves where its scene says, with Blender's *Overwrite*. `has_work`: some of
-    its tasks are still to run.
+    `ended` is true once the job has ended and all its results are delivered, so that its input
+    files are no longer needed. `overwrites` is true if it saves with Blender's *Overwrite* option.
+    `has_work` is true while some of its tasks are still to run.
     """
 
     job: JobId
     checkout: Checkout
     ended: bool
     created_ms: int
-    scene: str | None  # with its file
+    scene: str | None  # This JSON list has the path of the .blend file and the name of the scene.
     output_path: str | None
     name: str
-    version: tuple[bytes, int]  # generation and index of its last change: branches share indexes
+    # This identifies the job's last change by generation and log index. The index alone would not
+    # do, since the parts of a split farm use the same indexes.
+    version: tuple[bytes, int]
     overwrites: bool
     has_work: bool
     is_withdrawn: bool
@@ -113,7 +117,11 @@ class JobResult(Struct, frozen=True):
 
 
 class ResultDetails(Struct, frozen=True):
-    """`names`: those of its task's frames. `versions`: what all attempts have made in its place."""
+    """A result file, with the details that a list of results needs.
+
+    `names` says how the task's frames are named, and `holders` which nodes have the file.
+    `versions` has the contents that all attempts at the task have saved at this path.
+    """
 
     result: JobResult
     names: FrameNames
@@ -132,7 +140,10 @@ class FileReads(Reads):
 
     @query
     def to_deliver(self, db: sqlite3.Connection, tasks: Sequence[TaskKey]) -> list[JobResult]:
-        """Return the files of tasks of a job, except those that another task has made again."""
+        """Return the result files of some tasks of one job, except those that were replaced.
+
+        A file is replaced if another task has made a newer one at the same path.
+        """
         job = tasks[0].job
         own = [one for _, no in tasks for one in _results(db, job, frame_states(db, job, no, no))]
         return _newest(db, own)
@@ -154,7 +165,7 @@ class FileReads(Reads):
     def dependency_outputs(self, db: sqlite3.Connection, task: TaskKey) -> list[JobResult]:
         """Return the results of all tasks that a task depends on, even indirectly.
 
-        The newest results come last: a re-rendered frame comes twice.
+        The newest results come last. A frame that was rendered again by another task appears twice.
         """
         found = _dependencies(db, task)
         states = frame_states(db, task.job, min(found), max(found)) if found else ()
@@ -170,7 +181,10 @@ class FileReads(Reads):
     def awaited_tasks(
         self, db: sqlite3.Connection, job: JobId, *, but_by: int | None = None
     ) -> set[TaskKey]:
-        """Return the tasks whose results unfinished ones will use. `but_by`: one to leave out."""
+        """Return the tasks of a job whose results its unfinished tasks will need.
+
+        The needs of the task with the number `but_by` are ignored.
+        """
         waiting = [no for (no,) in db.execute(FILES["waiting"], (job,)) if no != but_by]
         return {TaskKey(job, no) for no in _needed_by(db, job, waiting)}
 
@@ -185,24 +199,27 @@ class FileReads(Reads):
 
     @query
     def results_at(self, db: sqlite3.Connection, job: JobId, path: str) -> frozenset[Blob]:
-        """Return all that a job has ever made with a path."""
+        """Return the contents of all files that any attempt of a job has saved at a path."""
         return frozenset(Blob(*row) for row in db.execute(FILES["results_at"], (job, path)))
 
     @query
     def has_made_video(self, db: sqlite3.Connection, job: JobId) -> bool:
-        """Return whether a job has ever made its scene's own video."""
+        """Return whether a job has ever made the video that its scene has as its output format."""
         return with_roles(db, FILES["made_video"], (job,)).fetchone() is not None
 
     @query
     def versions(self, db: sqlite3.Connection, task: TaskKey, path: str) -> frozenset[Blob]:
-        """Return what all attempts at a task have made with a path."""
+        """Return the contents of all files that any attempt at a task has saved at a path."""
         return _versions(db, task, path)
 
     @query
     def other_versions(
         self, db: sqlite3.Connection, results: Iterable[JobResult]
     ) -> list[tuple[OutputFile, Blob]]:
-        """Return results, each with what another part of a split farm has made in its place."""
+        """Return the results that both parts of a split farm have rendered with different content.
+
+        Each result is paired with the content that the other part has made.
+        """
         return [
             (one.file, Blob(*row))
             for one in results
@@ -269,7 +286,10 @@ class FileReads(Reads):
         *,
         submitting_node: NodeId | None = None,
     ) -> list[UndeliveredResults]:
-        """Return a page of tasks with undelivered results; `submitting_node`: only its own."""
+        """Return a page of tasks with undelivered results.
+
+        With `submitting_node`, only the results that this node has to deliver count.
+        """
         successors = _successors(db)
         rows = (
             row
@@ -312,7 +332,7 @@ class FileReads(Reads):
 
     @query
     def awaiting_delivery(self, db: sqlite3.Connection, jobs: Iterable[JobId]) -> set[JobId]:
-        """Return those of these jobs that have undelivered results which a node still has."""
+        """Return which of these jobs have undelivered results that some node still has."""
         return {job for job in jobs if db.execute(FILES["awaits_delivery"], (job,)).fetchone()[0]}
 
     @query
@@ -327,10 +347,10 @@ class FileReads(Reads):
         members: Collection[NodeId] | None = None,
         has_successor: bool = False,
     ) -> dict[JobId, list[str]]:
-        """Return undelivered results that nobody gets without a node: paths by job.
+        """Return by job the paths of undelivered results that would never arrive without `node`.
 
-        They are on no other node, or are to be delivered there and it has no successor. `members`:
-        the nodes whose copies count; None: all.
+        Either no other node has such a result, or it is to be delivered on this node and no
+        successor takes over. Only the copies on `members` count, or all copies if that is None.
         """
         found: dict[JobId, list[str]] = {}
         async for page in self.undelivered_pages():
@@ -344,7 +364,7 @@ class FileReads(Reads):
 
     @cached_query
     def lost_results(self, db: sqlite3.Connection) -> list[LostResults]:
-        """Return tasks that are queued again because their results were lost, with locations."""
+        """Return the tasks that were requeued because their results were lost."""
         by_task: dict[TaskKey, LostResults] = {}
         for job, no, attempt, epoch in db.execute(FILES["lost"], (PAGE,)):
             task = TaskKey(JobId(job), no)
@@ -367,7 +387,10 @@ class FileReads(Reads):
 
     @query
     def held_and_rendered_twice(self, db: sqlite3.Connection, node: NodeId) -> list[FileLocation]:
-        """Return where a node may hold the results of an attempt that does not count."""
+        """Return the tasks that were completed twice, and of which a node holds results.
+
+        The node's files may be those of the attempt that does not count.
+        """
         rows = db.execute(FILES["held_and_rendered_twice"], (node,))
         return [FileLocation(job, task, epoch, ReplicaState.HELD) for job, task, epoch in rows]
 
@@ -419,7 +442,7 @@ def _undelivered_results(
 
 
 def _successors(db: sqlite3.Connection) -> _Successors:
-    """Return the nodes that were removed from the farm, each with the one that took over."""
+    """Return the nodes that were removed from the farm, each with its successor or None."""
     nodes = db.execute(FARM["nodes"])
     return {NodeId(node): successor_in(key) for node, _, key in nodes if is_removed(key)}
 
@@ -459,7 +482,7 @@ def _results(
 
 
 def _added_paths(db: sqlite3.Connection, results: Sequence[JobResult]) -> list[str]:
-    """Return those paths of a job's results that an added task has made."""
+    """Return the paths of these results at which a task added after submission has saved a file."""
     if not results:
         return []
     paths = msgspec.json.encode([one.file.path for one in results]).decode()
@@ -468,7 +491,10 @@ def _added_paths(db: sqlite3.Connection, results: Sequence[JobResult]) -> list[s
 
 
 def _newest(db: sqlite3.Connection, results: list[JobResult]) -> list[JobResult]:
-    """Return those results of a job that count: an added task may have the frame of another one."""
+    """Return a job's results without those that a newer result at the same path replaces.
+
+    This happens when an added task renders the frame of another task again.
+    """
     if not (added := _added_paths(db, results)):
         return results
     job = results[0].task.job
@@ -499,7 +525,7 @@ def _dependencies(db: sqlite3.Connection, task: TaskKey) -> set[int]:
 
 
 def _needed_by(db: sqlite3.Connection, job: JobId, numbers: Iterable[int]) -> set[int]:
-    """Return the tasks on which these depend, even indirectly."""
+    """Return the numbers of all tasks on which the given tasks depend, even indirectly."""
     direct = defaultdict(list)
     for before, no in db.execute(FILES["dependencies"], (job,)):
         direct[no].append(before)
@@ -507,10 +533,12 @@ def _needed_by(db: sqlite3.Connection, job: JobId, numbers: Iterable[int]) -> se
 
 
 class AwaitedResults(NamedTuple):
-    """`files`: the newest last, as a re-rendered frame comes twice.
+    """The results of another job for which a task waits.
 
-    `is_done`: all tasks that should make them are completed. `is_part`: only those of some frames.
-    `holders`: the nodes that have the results of each of these tasks.
+    `files` has the newest files last; a frame that was rendered again appears twice. `is_done` is
+    true if all tasks that should make these files are completed. `is_part` is true if only some
+    frames of the job are awaited. `holders` has, for each of these tasks, the nodes with its
+    results.
     """
 
     files: list[JobResult]
@@ -520,18 +548,24 @@ class AwaitedResults(NamedTuple):
 
 
 class AwaitedResultReads:
-    """Remembers the frames of the last few jobs, as each task that follows one needs them."""
+    """Reads the results of a job on which a task of another job depends.
+
+    It remembers for the last few jobs which task makes which frame, since every dependent task
+    needs that.
+    """
 
     def __init__(self, reads: FarmReads) -> None:
         self._reads = reads
-        self._makers: dict[tuple[JobId, int], FrameMakers] = {}  # a job may get more tasks
+        # The keys are a job's id and its number of tasks, because a job may get more tasks.
+        self._makers: dict[tuple[JobId, int], FrameMakers] = {}
 
     async def read(
         self, task: TaskKey, awaited: JobId, *, by_frame: bool, only_newer: bool
     ) -> AwaitedResults:
-        """Return the results of a job's completed tasks.
+        """Return the results of the completed tasks of the job `awaited`, for which `task` waits.
 
-        `by_frame`: of those that `task` waits for. `only_newer`: than the job of `task`.
+        With `by_frame`, only the tasks that make the frames of `task` count. With `only_newer`,
+        results from before the submission of `task`'s own job are left out.
         """
         makers = await self._makers_in(awaited) if by_frame else None
         own = await self._reads.job(task.job) if only_newer else None

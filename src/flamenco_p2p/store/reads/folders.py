@@ -27,10 +27,11 @@ _TRIALS = (TaskRole.TEST, TaskRole.PROBE, TaskRole.SLICE)
 
 
 class PlacedFile(Struct, frozen=True, gc=False):
-    """A lasting result of a job. `blob`: None in a shared folder, where `path` is absolute.
+    """A result of a job that stays in its output folder, unlike a test frame or a slice.
 
-    `frame`: None unless it is a picture of one. `renderer`: the job from which it is kept, or else
-    its own. `joins_frames`: it is a preview video or a final one.
+    In a shared folder, `blob` is None and `path` is absolute. `frame` is None unless the file is
+    the picture of a frame. `renderer` is the job that has rendered the file, which for a kept frame
+    is an earlier version. `joins_frames` is true for a preview video or a final video.
     """
 
     path: str
@@ -46,7 +47,7 @@ class PlacedFile(Struct, frozen=True, gc=False):
 class FolderReads(Reads):
     @query
     def files(self, db: sqlite3.Connection, job: JobId) -> list[PlacedFile]:
-        """Return a job's files, without those that have yet to be delivered."""
+        """Return the files that a job has put into its folder; undelivered results are left out."""
         return _files(db, job, 0, MAX_TASK_NUMBER)
 
     @query
@@ -62,7 +63,10 @@ class FolderReads(Reads):
 
 
 def _files(db: sqlite3.Connection, job: JobId, first: int, last: int) -> list[PlacedFile]:
-    """Two queries serve all tasks, as a job may have many thousands."""
+    """Return the files that the tasks from `first` to `last` have put into the job's folder.
+
+    The paths are read with two queries for all tasks, as a job may have many thousands.
+    """
     copied = defaultdict[tuple[int, AttemptId | None], list[tuple[str, Blob | None]]](list)
     for no, attempt, path, *blob in db.execute(FILES["results_of_tasks"], (job, first, last)):
         copied[no, attempt].append((path, Blob(*blob)))
@@ -81,7 +85,11 @@ def _files(db: sqlite3.Connection, job: JobId, first: int, last: int) -> list[Pl
 def _shared_video(
     db: sqlite3.Connection, job: JobId, state: FrameState
 ) -> list[tuple[str, Blob | None]]:
-    """Return the path that a video's command names: workers report only the files of Blender."""
+    """Return the path of a finished video in a shared folder, as a list of at most one file.
+
+    The path is taken from the task's command, because workers report only the files that Blender
+    saves.
+    """
     if not (_joins_frames(state) and is_made(state)):
         return []
     (commands,) = db.execute(TASKS["commands"], (job, state.task)).fetchone()

@@ -18,7 +18,7 @@ from flamenco_p2p.store.schema import ROLE, TASK_STATE
 
 
 def frame_state(row: Sequence[Any]) -> FrameState:
-    """`row`: the columns of `frame_state` in `sql/shared`."""
+    """Build a task's `FrameState` from a row with the columns of `frame_state` in `sql/shared`."""
     no, role, frames, steps, state, completion, message, *rest = row
     facts = stored_completion(completion, message)
     return FrameState(no, ROLE.read(role), frames, steps, TASK_STATE.read(state), facts, *rest)
@@ -28,12 +28,15 @@ def frame_states(
     db: sqlite3.Connection, job: JobId, first: int = 0, last: int = MAX_TASK_NUMBER,
     *, at_least: TaskState = TaskState.DONE,
 ) -> Iterator[FrameState]:  # fmt: skip
-    """Yield the states of a range of tasks in their order; by default only of completed ones."""
+    """Yield the states of the tasks from `first` to `last`; by default only of completed tasks."""
     sql = query_at(level_of(db), queries("files")["frame_states"])
     return map(frame_state, db.execute(sql, (job, first, last, at_least)))
 
 
 def input_pictures(db: sqlite3.Connection, video: TaskKey) -> bytes:
-    """Return a digest of the results that a video should show; during a merge there may be none."""
+    """Return a digest of the pictures from which a video task should make its video.
+
+    During a merge, these pictures may not have arrived yet.
+    """
     shas = "".join(sha for (sha,) in db.execute(queries("files")["input_pictures"], video))
     return hashlib.blake2b(shas.encode(), digest_size=8).digest()

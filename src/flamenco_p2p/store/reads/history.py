@@ -50,11 +50,12 @@ SAMPLED_SECTIONS: Final = 16
 TASKS_PER_SECTION: Final = 25
 TASKS_OF_TYPE_PER_SECTION: Final = 10
 MAX_NAMED_DEPENDENCIES: Final = 5
-_MAX_FAILURES: Final = 200  # more tell nothing new
-MAX_TASKS_TO_NAME: Final = 5000  # the add-on asks for a job's details every second
+_MAX_FAILURES: Final = 200  # More failures than this add nothing to the judgement of their cause.
+# Frames are named only for jobs up to this size, since the add-on asks for details every second.
+MAX_TASKS_TO_NAME: Final = 5000
 
 RECENT_JOBS: Final = 20
-RECENT_ATTEMPTS: Final = 1000  # of each job
+RECENT_ATTEMPTS: Final = 1000  # So many attempts of each recent job are used to compare speeds.
 
 
 class TaskHistory(Reads):
@@ -74,7 +75,7 @@ class TaskHistory(Reads):
 
     @cached_query
     def stray_attempts(self, db: sqlite3.Connection) -> dict[AttemptId, tuple[WorkerId, TaskKey]]:
-        """Return the open attempts that hold no task."""
+        """Return the attempts that are still open although they have no lease on their task."""
         rows = db.execute(HISTORY["stray_attempts"])
         return {attempt: (worker, TaskKey(*task)) for attempt, worker, *task in rows}
 
@@ -82,7 +83,10 @@ class TaskHistory(Reads):
     def completion_remarks(
         self, db: sqlite3.Connection, job: JobId
     ) -> list[tuple[WorkerId | None, Notice]]:
-        """Return what finished tasks say is missing in their results, each with its worker."""
+        """Return the remarks of a job's finished tasks about what their results lack.
+
+        Each remark comes with the worker that has made it.
+        """
         rows = db.execute(HISTORY["remarks"], (job,))
         stored = ((by, one) for by, *row in rows for one in stored_completion(*row).notices)
         return [(by, part) for by, one in stored for part in separate_remarks(one)]
@@ -96,7 +100,10 @@ class TaskHistory(Reads):
     def opened_files(
         self, db: sqlite3.Connection, job: JobId
     ) -> list[tuple[list[OpenedFile], Sequence[int]]]:
-        """Return each state of a job's shared files, with the finished frames that show it."""
+        """Return each state in which workers have found a job's files in a shared folder.
+
+        Each state comes with the finished frames that were rendered from it.
+        """
         return [
             (msgspec.json.decode(opened, type=list[OpenedFile]), listed_frames(frames))
             for opened, frames in with_roles(db, HISTORY["opened_files"], (job,))
@@ -110,13 +117,16 @@ class TaskHistory(Reads):
 
     @query
     def kept_scene(self, db: sqlite3.Connection, job: Job) -> SceneReport:
-        """Return the sum of a job's frames that were rendered from a kept scene."""
+        """Return how many frames of a job were rendered from a kept scene, and the time saved."""
         frames, saved_s = db.execute(HISTORY["kept_scene"], (job.id,)).fetchone()
         return SceneReport(frames=int(frames), saved_s=saved_s)
 
     @query
     def may_have_copies(self, db: sqlite3.Connection, job: Job) -> bool:
-        """Return whether a frame is left that may become a copy: none that is rendered again."""
+        """Return whether a job has an unfinished frame that may become a copy of an equal frame.
+
+        Frames that were requested again are always rendered, so they do not count.
+        """
         values = job.id, first_epoch(job.requeued, job.restarted)
         return bool(db.execute(HISTORY["may_be_copied"], values).fetchone()[0])
 
@@ -133,14 +143,15 @@ class TaskHistory(Reads):
 
     @query
     def frame_state(self, db: sqlite3.Connection, task: TaskKey) -> FrameState | None:
-        """Return None unless the task is completed."""
+        """Return the state of a completed task with the attempt that counts; otherwise None."""
         return next(frame_states(db, *task, task.no), None)
 
     @query
     def outdated(self, db: sqlite3.Connection, job: JobId) -> tuple[list[int], list[int]]:
-        """Return the tasks with a result or a running attempt that lacks a change of the job.
+        """Return the tasks whose result or running attempt has missed a change, as after a merge.
 
-        First those that lack its overrides or requeue, then those that lack results of other tasks.
+        The first list has the tasks that have missed new overrides or a requeue of the job. The
+        second list has those that have missed newer results of the tasks on which they depend.
         """
         if level_of(db) < OUTDATED_RESULTS:
             return [], []
@@ -154,7 +165,7 @@ class TaskHistory(Reads):
 
     @query
     def merged_lately(self, db: sqlite3.Connection, since_ms: int) -> list[JobId]:
-        """Return the jobs that may have been in the last merge, if that was since then."""
+        """Return the jobs that the last merge may have changed, unless it was before `since_ms`."""
         if level_of(db) < OUTDATED_RESULTS or (meta_value(db, "merged_ms") or 0) < since_ms:
             return []
         index = meta_value(db, "merge_index")
@@ -162,7 +173,7 @@ class TaskHistory(Reads):
 
     @query
     def small_tests(self, db: sqlite3.Connection, job: JobId) -> set[int]:
-        """Return the tasks whose pictures are no frames of the film."""
+        """Return the test and probe tasks of a job, whose pictures are not final frames."""
         return {no for (no,) in with_roles(db, HISTORY["small_tests"], (job,))}
 
     @query
@@ -171,7 +182,7 @@ class TaskHistory(Reads):
 
     @query
     def renderers(self, db: sqlite3.Connection, job: JobId) -> dict[int, WorkerId]:
-        """Return whose result counts for each task that is done."""
+        """Return for each finished task of a job the worker whose result counts."""
         return {one.task: one.worker for one in frame_states(db, job) if one.worker}
 
     @query
@@ -183,7 +194,10 @@ class TaskHistory(Reads):
     def untried_frame_tasks(
         self, db: sqlite3.Connection, job: Job
     ) -> list[tuple[Sequence[int], Position]]:
-        """Return the frames and positions of the tasks that have neither ended nor begun anew."""
+        """Return the frames and queue position of each unfinished Blender task of a job.
+
+        Tasks that a worker has failed, or that were requested again, are left out.
+        """
         rows = with_roles(
             db, HISTORY["untried_frame_tasks"], (job.id, first_epoch(job.requeued, job.restarted))
         )
@@ -204,7 +218,7 @@ class TaskHistory(Reads):
 
     @query
     def failed_in_a_row(self, db: sqlite3.Connection, job: JobId) -> int:
-        """Return how many attempts at a job's tasks have failed since one was completed."""
+        """Return how many attempts at a job's tasks have failed since the job's last success."""
         return int(db.execute(HISTORY["failed_in_a_row"], (job,)).fetchone()[0])
 
     @query
@@ -215,7 +229,10 @@ class TaskHistory(Reads):
     def task_durations(
         self, db: sqlite3.Connection, job: Job, task_type: str | None = None
     ) -> list[TaskDuration]:
-        """Return a sample from all sections of a job, since its overrides last changed."""
+        """Return a sample of task durations from all sections of a job.
+
+        Only attempts since the last change of the job's overrides count.
+        """
         since_ms = overridden_ms(db, job.id)
         section = -(-job.tally.total // SAMPLED_SECTIONS) or 1
         most = TASKS_PER_SECTION if task_type is None else TASKS_OF_TYPE_PER_SECTION
@@ -251,7 +268,8 @@ class TaskHistory(Reads):
         if (before := db.execute(HISTORY["job_before"], (job.id,)).fetchone()) is None:
             return []
         id_, name, steps, is_alike = before
-        if not is_alike:  # a draft says nothing about the final frames
+        # A job with other samples or overrides says nothing about this job's times.
+        if not is_alike:
             return []
         steps -= len(db.execute(queries("tasks")["kept"], (id_,)).fetchall())
         time = _machine_time(db, id_, name, now_ms)
@@ -373,7 +391,7 @@ class FailureReads(Reads):
     def tries_if_none_succeeded(
         self, db: sqlite3.Connection, job: Job, task_type: str
     ) -> tuple[FailedTry, ...] | None:
-        """Return the failed tries of all tasks of a type; None if one is completed."""
+        """Return the failed tries of a job's tasks of a type, or None if one has succeeded."""
         if job.tally.done and db.execute(HISTORY["any_done"], (job.id, task_type, None)).fetchone():
             return None
         return _tries(with_roles(db, HISTORY["tries_of_type"], (job.id, task_type, _MAX_FAILURES)))
@@ -382,9 +400,9 @@ class FailureReads(Reads):
     def done_by_others(
         self, db: sqlite3.Connection, job: JobId, worker: WorkerId, task_type: str
     ) -> int:
-        """Return how many tasks others have completed that a worker had failed.
+        """Return how many tasks of a type `worker` has failed that other workers then completed.
 
-        0 if it has completed such a task of this job itself.
+        Returns 0 if the worker has itself completed a task of this type in this job.
         """
         (count,) = db.execute(HISTORY["done_by_others"], (job, worker, task_type)).fetchone()
         own = count and db.execute(HISTORY["any_done"], (job, task_type, worker)).fetchone()
@@ -394,7 +412,7 @@ class FailureReads(Reads):
     def in_a_row(
         self, db: sqlite3.Connection, worker: WorkerId, since_ms: int
     ) -> tuple[FailureInARow, ...]:
-        """Return what a worker has failed since its last success and `since_ms`, latest first."""
+        """Return a worker's failures after both its last success and `since_ms`, latest first."""
         success = db.execute(HISTORY["last_success_ms"], (worker, since_ms)).fetchone()
         after_ms = since_ms if success is None else success[0]
         rows = with_roles(db, HISTORY["in_a_row"], (worker, after_ms, _MAX_FAILURES))
@@ -458,11 +476,14 @@ class Timeline(Reads):
 
 
 class QueueReads(Reads):
-    """The past of the queue, and the dependencies between its jobs."""
+    """Reads what orders the queue: past machine time, and the dependencies between jobs."""
 
     @query
     def ledger(self, db: sqlite3.Connection, agreed: Mapping[str, int], now_ms: int) -> Ledger:
-        """Return the standings that follow from the attempts of the last days."""
+        """Return how much machine time each person or project has used in the last days.
+
+        The times are weighted as fair sharing needs them, and recomputed from the attempts.
+        """
         since_ms = now_ms - HISTORY_S * 1000
         past = []
         for job, person, project, priority in db.execute(HISTORY["jobs_at_work"], (since_ms,)):

@@ -34,9 +34,11 @@ _EVENTS_BY_DEED: Final = {
 
 
 class LogState(NamedTuple):
-    """The last log entry that the tables have, and the generations of that log.
+    """How far the farm's tables are in the log, as hooks need to know it.
 
-    `merged_index`, `merged_ms`: when events of another branch were last merged into them.
+    `applied` is the index of the last applied entry, and `lineage` has the generations of the log.
+    `merged_index` and `merged_ms` say when events from another part of a split farm were last
+    merged.
     """
 
     applied: int
@@ -46,10 +48,10 @@ class LogState(NamedTuple):
 
 
 class EndedAttempt(NamedTuple):
-    """What an event says about a task.
+    """The facts about an ended attempt that a hook is told.
 
-    `results`: the files that the farm copies. `outputs`: paths in a
-    shared folder. `is_undelivered`: the results are on their way to the output folder.
+    `results` are the files that the farm copies, and `outputs` the paths that were written in a
+    shared folder. `is_undelivered` is true while the results are on their way to the output folder.
     """
 
     task: str
@@ -74,7 +76,7 @@ def progress_text(db: sqlite3.Connection, hook: str) -> str:
 
 
 def stored_progress(db: sqlite3.Connection, hook: str) -> tuple[str, HookProgress] | None:
-    """Return a hook's progress, with its stored text; None if there is none that can be read."""
+    """Return a hook's progress as stored text and decoded; None if it is missing or unreadable."""
     text = progress_text(db, hook)
     try:
         return text, msgspec.json.decode(text, type=HookProgress)
@@ -85,7 +87,7 @@ def stored_progress(db: sqlite3.Connection, hook: str) -> tuple[str, HookProgres
 def next_events(
     db: sqlite3.Connection, progress: HookProgress, events: Collection[HookEvent], limit: int
 ) -> dict[str, list[StoredEvent]]:
-    """Return the first events that are not delivered, at most `limit` of each job that has any."""
+    """Return by job the next events that a hook has not received, at most `limit` for each job."""
     scanned = after_index(progress.scanned)
     delivered = defaultdict(
         lambda: scanned, {job: one.delivered for job, one in progress.jobs.items()}
@@ -115,7 +117,10 @@ def next_events(
 
 
 def completions_by_merge(db: sqlite3.Connection, since_ms: int) -> list[JournalEntry]:
-    """Return the entries that the journal lacks about jobs completed since then."""
+    """Return journal entries for the jobs that only a merge has completed since `since_ms`.
+
+    The stored journal has no entries about these completions.
+    """
     entries, farm = [], Requester("", "")
     for job, name in db.execute(HOOKS["completed_since"], (since_ms,)).fetchall():
         if (end := _completion_by_merge(db, job)) is not None and end.at_ms >= since_ms:
@@ -129,7 +134,7 @@ def completions_by_merge(db: sqlite3.Connection, since_ms: int) -> list[JournalE
 
 
 def _completion_by_merge(db: sqlite3.Connection, job: bytes) -> Position | None:
-    """Return the end of a job that is completed, although no branch has written that down.
+    """Return the position of a job's completion if only a merge has completed it; otherwise None.
 
     A merge writes no journal entry, as its rows must not depend on the order of merges.
     """
@@ -157,11 +162,11 @@ def has_undelivered(db: sqlite3.Connection, job: bytes) -> bool:
 
 
 def is_arriving(db: sqlite3.Connection, job: bytes) -> bool:
-    """Return whether a job is still being merged from another branch."""
+    """Return whether a job is still being merged from another part of a split farm."""
     return db.execute(HOOKS["is_arriving"], (job,)).fetchone() is not None
 
 
 def name_in_journal(db: sqlite3.Connection, event: StoredEvent) -> str:
-    """Return the name that a job had at one of its own events."""
+    """Return the name that a job had at the time of an event, as the journal records it."""
     row = db.execute(HOOKS["name_in_journal"], (bytes.fromhex(event.position.id),)).fetchone()
     return "" if row is None else str(row[0])

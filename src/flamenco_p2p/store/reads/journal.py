@@ -20,16 +20,19 @@ _LATEST = (1 << 63) - 1
 
 
 class JournalQuery(Struct, frozen=True, kw_only=True):
-    """Which entries are wanted; None or an empty value selects all.
+    """A filter for journal entries. A field that is None or empty selects all entries.
 
-    `who` and `search`: texts in the name of the person, and in the whole entry. `after`: an
-    entry's id. `quotes`: what failed hooks and providers have said is shown, and searched.
+    `who` is searched in the person's name, and `search` in the whole entry. `after` is the id of
+    the last entry of the previous page. With `quotes`, the output of failed hooks and providers is
+    shown and searched, too.
     """
 
     topics: tuple[rules.Topic, ...] = ()
     who: str = ""
     search: str = ""
-    titled: Collection[bytes] = ()  # jobs that it finds by their version, as in "shot v2"
+    # These are the ids of the jobs whose title with its version, such as "shot v2", matches
+    # `search`.
+    titled: Collection[bytes] = ()
     about: bytes | None = None
     since_ms: int = 0
     until_ms: int | None = None
@@ -38,7 +41,7 @@ class JournalQuery(Struct, frozen=True, kw_only=True):
     quotes: bool = False
 
     def matches(self, entry: JournalEntry) -> bool:
-        """Return whether an entry is wanted, apart from its time."""
+        """Return whether an entry passes this filter; the entry's time is not checked."""
         return (
             (not self.topics or entry.topic in self.topics)
             and (self.about is None or entry.about == self.about)

@@ -23,19 +23,19 @@ FILES, HISTORY, TASKS = map(queries, ("files", "history", "tasks"))
 class KeptReads(Reads):
     @query
     def sources(self, db: sqlite3.Connection, job: JobId) -> dict[KeptSource, str]:
-        """Return a job's kept frames, with commas, by where they are from."""
+        """Return a job's kept frames as comma-separated numbers, by the version they come from."""
         rows = db.execute(HISTORY["kept_frames"], (job,))
         return {msgspec.json.decode(source, type=KeptSource): frames for source, frames in rows}
 
     @query
     def frame_tasks(self, db: sqlite3.Connection, job: JobId) -> dict[str, int]:
-        """Return the tasks that render frames of the film, by their `frames`."""
+        """Return the numbers of the tasks that render a job's final frames, by their `frames`."""
         rows = db.execute(TASKS["roles"], (job,))
         return {frames: no for no, role, frames, _ in rows if role == "frame"}
 
     @query
     def finished_frames(self, db: sqlite3.Connection, job: JobId) -> list[FinishedFrame]:
-        """Return the frames that have the job's present overrides, with their files."""
+        """Return the finished frames that were made with the job's present overrides."""
         found = []
         for frame, state in sorted(by_frame(frame_states(db, job)).items()):
             if state.is_earlier:
@@ -67,7 +67,7 @@ class KeptReads(Reads):
 
     @query
     def raw_passes(self, db: sqlite3.Connection, job: JobId) -> dict[int, tuple[OwnedFrame, int]]:
-        """Return who has saved the passes of a job's frames, and when each frame was completed."""
+        """Return by frame the worker that has its raw passes, and when the frame was completed."""
         return {
             frame: (OwnedFrame(state.worker, frame, name), state.ended_ms)
             for frame, state in by_frame(frame_states(db, job)).items()
@@ -76,7 +76,10 @@ class KeptReads(Reads):
 
     @query
     def makers(self, db: sqlite3.Connection, job: JobId) -> dict[int, WorkerId]:
-        """Return who has rendered a job's frames; for kept ones, that number in their source."""
+        """Return the worker that has rendered each frame of a job.
+
+        For a kept frame, this is the worker that rendered it for the earlier version.
+        """
         states = by_frame(frame_states(db, job))
         sources = {one.completion.kept.job for one in states.values() if one.completion.kept}
         earlier = {source: by_frame(frame_states(db, source)) for source in sources}

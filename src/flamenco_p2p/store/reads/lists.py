@@ -40,7 +40,7 @@ LISTS, TASKS = queries("lists"), queries("tasks")
 
 
 class JobOrder(StrEnum):
-    """The order of a job list. `priority`: the order in which jobs are rendered."""
+    """The order of a job list. `PRIORITY` is the order in which jobs are rendered."""
 
     OLDEST = "oldest"
     NEWEST = "newest"
@@ -48,10 +48,10 @@ class JobOrder(StrEnum):
 
 
 class JobQuery(Struct, frozen=True, kw_only=True):
-    """Which jobs are wanted; None or an empty value selects all.
+    """A filter for jobs. A field that is None or empty selects all jobs.
 
-    `search`: text in name, submitter, comment, note or metadata. `deleted`: the deleted
-    jobs instead of all others. `after`: a job of the same list.
+    `search` is looked for in the name, submitter, comment, note and metadata. With `deleted`, the
+    deleted jobs are listed instead of all others. `after` is the last job of the previous page.
     """
 
     statuses: tuple[JobStatus, ...] = ()
@@ -66,10 +66,11 @@ class JobQuery(Struct, frozen=True, kw_only=True):
 
 
 class TaskQuery(Struct, frozen=True, kw_only=True):
-    """Which tasks of a job are wanted; None or an empty value selects all.
+    """A filter for the tasks of a job. A field that is None or empty selects all tasks.
 
-    `worker`: the one that has or had the task last. `after`: a task's number. `newest`: only
-    so many, those that changed last, and in this order.
+    `worker` selects the tasks that this worker has, or had last. `after` is the number of the last
+    task of the previous page. `newest` limits the list to so many of the most recently changed
+    tasks, and sorts it by the time of change.
     """
 
     statuses: tuple[TaskStatus, ...] = ()
@@ -108,9 +109,10 @@ class Lists(Reads):
     def job_ids(
         self, db: sqlite3.Connection, query: JobQuery, titled: Collection[JobId] = ()
     ) -> tuple[list[JobId], int]:
-        """Return a page and the total. Raises `Refused` if the job before the page is gone.
+        """Return the ids of one page of matching jobs, and the total number of matches.
 
-        `titled`: jobs that the search finds by their version, which is not stored.
+        `titled` has the jobs whose title with its version matches the search, since titles are not
+        stored. Raises `Refused` if the job before the page no longer exists.
         """
         statuses = msgspec.json.encode(query.statuses).decode() if query.statuses else None
         parameters = {
@@ -139,13 +141,16 @@ class Lists(Reads):
 
     @query
     def jobs(self, db: sqlite3.Connection, ids: Sequence[JobId]) -> list[Job]:
-        """Return those of these jobs that still exist, in this order."""
+        """Return the jobs with these ids in the same order, leaving out those that are gone."""
         rows = (JobRow.load_complete(db, job) for job in ids)
         return [row.record(db) for row in rows if row is not None]
 
     @query
     def sets_changed_since(self, db: sqlite3.Connection, since_ms: int) -> list[list[Job]]:
-        """Return the jobs of each such set of several, oldest first, with the deleted ones."""
+        """Return the jobs of each set that has changed since `since_ms` and has several jobs.
+
+        The jobs of a set are sorted oldest first, and include deleted ones.
+        """
         sets = _sets(db, "jobs_of_changed_sets", since_ms).values()
         return [jobs for jobs in sets if (member := jobs[0].spec.in_set) and member.size > 1]
 
@@ -156,7 +161,7 @@ class Lists(Reads):
 
     @query
     def shot_versions(self, db: sqlite3.Connection) -> list[ShotVersion]:
-        """Return all jobs, also deleted ones, the oldest first."""
+        """Return the shot and version of every job, including deleted jobs, oldest first."""
         name = "shot_versions" if level_of(db) >= VERSION_NUMBERS else "counted_shot_versions"
         return [ShotVersion(*row) for row in db.execute(LISTS[name])]
 
@@ -168,7 +173,7 @@ class Lists(Reads):
     def unchanged_since(
         self, db: sqlite3.Connection, last_ms: int, *, with_unended: bool
     ) -> list[JobId]:
-        """Return the jobs that have not changed since then and are not to be deleted yet."""
+        """Return the jobs that have not changed since `last_ms` and are not marked for deletion."""
         rows = db.execute(LISTS["updated_jobs"], (last_ms,)).fetchall()
         return [JobId(id_) for id_, status in rows if with_unended or status in ENDED_STATUSES]
 
@@ -255,7 +260,7 @@ def _matches_text(text: str, name: str, metadata: bytes, *more: str) -> bool:
 
 
 def _conditions(statuses: Collection[TaskStatus], job: JobStatus) -> list[int]:
-    """Return the conditions, as lists.sql computes them, of tasks with these statuses."""
+    """Return the codes by which `sql/lists.sql` selects the tasks that have these statuses."""
     return [
         4 * state + 2 * leased + failed for state, leased, failed in task_states_for(statuses, job)
     ]
@@ -279,7 +284,10 @@ class TaskSummaries(Reads):
     def page(
         self, db: sqlite3.Connection, job: JobId, *, after: int = 0, limit: int, since: int = -1
     ) -> list[TaskCell]:
-        """Return a page of tasks in order; `since`: only those changed after that log entry."""
+        """Return a page of a job's tasks, in the order of their numbers.
+
+        With `since`, only the tasks that have changed after that log index are returned.
+        """
         row = JobRow.load(db, job)
         return (
             [] if row is None else _with_shown_tasks(db, row, _cells(db, row, after, limit, since))
@@ -321,7 +329,7 @@ def _cell(
 
 
 def _with_shown_tasks(db: sqlite3.Connection, job: JobRow, cells: list[TaskCell]) -> list[TaskCell]:
-    """Add to cells which task is shown for each frame that they share with other tasks."""
+    """Note in the cells which task stands for each frame that several tasks render."""
     if not cells or not (shared := _shared_frames(db, job.id, job.n_total)):
         return cells
 
@@ -343,17 +351,23 @@ def _with_shown_tasks(db: sqlite3.Connection, job: JobRow, cells: list[TaskCell]
 
 @lru_cache(16)
 def _shared_frames(db: sqlite3.Connection, job: JobId, _task_count: int) -> dict[int, list[int]]:
-    """Return a job's `shared_frames`. This reads all tasks, so it is kept until tasks are added."""
+    """Return the frames of a job that several tasks render, each with the numbers of these tasks.
+
+    This reads all tasks, so the answer is cached until `_task_count` changes.
+    """
     return shared_frames(with_roles(db, LISTS["frames_of_tasks"], (job,)))
 
 
 def known_ids(db: sqlite3.Connection, ids: Sequence[bytes]) -> list[bytes]:
-    """Return those ids of jobs, workers and tags that the farm has, or has deleted."""
+    """Return which of these ids belong to a job, worker or tag of the farm, even a deleted one."""
     return [one for one in ids if db.execute(LISTS["is_known"], (one,)).fetchone()]
 
 
 def whole_tasks(db: sqlite3.Connection, job: Job, after: int, limit: int) -> list[MovedTask]:
-    """Return a page of a job's tasks with their commands and dependencies; none is running."""
+    """Return a page of a job's tasks with their commands and dependencies, for an export.
+
+    Running tasks are reported as if no worker had them.
+    """
     rows = db.execute(LISTS["whole_tasks"], (job.id, after, limit)).fetchall()
     waits_for: dict[int, list[int]] = defaultdict(list)
     last = rows[-1][0] if rows else after

@@ -21,7 +21,11 @@ FILES, TASKS = queries("files"), queries("tasks")
 class VideoReads(Reads):
     @query
     def of_job(self, db: sqlite3.Connection, job: Job, *, in_any_state: bool = False) -> JobVideos:
-        """Only a completed job is searched unless `in_any_state`: views are requested often."""
+        """Return which videos a job has, and the state of its final video.
+
+        Views call this often, so the tasks of a job that is not completed are searched only with
+        `in_any_state`.
+        """
         if level_of(db) < FINAL_VIDEOS:
             return JobVideos()
         no = FINAL_VIDEO_TASK
@@ -41,7 +45,11 @@ class VideoReads(Reads):
     def replaced_in_shared_folder(
         self, db: sqlite3.Connection, job: JobId
     ) -> tuple[JobId, str, list[int]] | None:
-        """Return the newest job that has replaced frames of this one, its name, and the frames."""
+        """Return the newest other job that has overwritten frames of `job` in a shared folder.
+
+        The result has that job's id, its name and the overwritten frames. It is None if there is no
+        such job.
+        """
         own = [*frame_states(db, job)]
         for other, name in db.execute(FILES["sharing_output"], (job,)).fetchall():
             if frames := replaced_frames(own, frame_states(db, other)):
