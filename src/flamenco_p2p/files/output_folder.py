@@ -174,7 +174,7 @@ class DeliveredFile(NamedTuple):
     backup: Path | None = None
 
 
-class _Rights(NamedTuple):
+class _ReplaceableFiles(NamedTuple):
     """Describes the files that a result may replace although the records do not list them.
 
     The fields are the parameters `earlier` and `overwrites_until_ms` of `deliver_file`.
@@ -214,7 +214,7 @@ def deliver_file(
     repeated after these errors and after a crash. The file's name is durable after `flush_folders`.
     """
     names = name_candidates(folder, path, platform)
-    rights = None if earlier is None else _Rights(earlier, overwrites_until_ms)
+    rights = None if earlier is None else _ReplaceableFiles(earlier, overwrites_until_ms)
     for name in names:
         try:
             with _on_disk(disk, folder, name):
@@ -253,7 +253,7 @@ def _deliver_as(
     source: str,
     records: DeliveryRecords,
     disk: Path | None,
-    rights: _Rights | None,
+    rights: _ReplaceableFiles | None,
 ) -> DeliveredFile:
     parent, _, name = path.rpartition("/")
     subfolder = _make_subfolder(folder, parent)

@@ -143,7 +143,7 @@ class FarmState:
         """
         self.db.execute("BEGIN IMMEDIATE")
         try:
-            outcomes, base, hlc = self._apply_entries(entries, to_check=True)
+            outcomes, base, hlc = self._apply_entries(entries, stop_for_hash=True)
             save_metadata(self.db, base, self.base)
             self.db.execute(FARM["set_meta"], ("last_hlc", hlc))
             self.db.execute("COMMIT")
@@ -162,7 +162,7 @@ class FarmState:
         """
         self.db.execute("BEGIN IMMEDIATE")
         try:
-            self._apply_entries(entries, to_check=False)
+            self._apply_entries(entries, stop_for_hash=False)
             yield self.db
         finally:
             self._roll_back()
@@ -173,7 +173,7 @@ class FarmState:
             self.db.execute("ROLLBACK")
 
     def _apply_entries(
-        self, entries: Sequence[Entry], *, to_check: bool
+        self, entries: Sequence[Entry], *, stop_for_hash: bool
     ) -> tuple[dict[int, list[DecisionResult]], SnapshotMetadata, int]:
         outcomes: dict[int, list[DecisionResult]] = {}
         base, hlc = self.base, self.last_hlc
@@ -188,7 +188,7 @@ class FarmState:
             outcomes[entry.index] = [self._apply_decision(entry, node, one) for one in envelopes]
             hlc = max([hlc, *(envelope.hlc for envelope in envelopes)])
             base = apply_to_metadata(base, entry)
-            if to_check and self._work.hash_requested:
+            if stop_for_hash and self._work.hash_requested:
                 break
         self._work.finish_transaction()
         return outcomes, base, hlc

@@ -34,7 +34,7 @@ from flamenco_p2p.store.schema import JOB_TABLES, MERGE_IN_PROGRESS, TABLES
 
 FARM, FILES, JOBS, MERGE, TASKS = map(queries, ("farm", "files", "jobs", "merge", "tasks"))
 
-_OF_JOBS: Final = JOB_TABLES | {COMPLETED_JOBS}
+_JOB_SECTIONS: Final = JOB_TABLES | {COMPLETED_JOBS}
 _SAME_MERGE_MS: Final = 5 * 60_000
 _KEEP_TIMESTAMP: Final = 0  # Passed as a time of change, this leaves a task's own time as it is.
 
@@ -93,7 +93,7 @@ class _Merge:
 
     def follows_earlier_rows(self, tables: dict[str, list[Row]]) -> bool:
         """Return whether each job and task to which the rows refer is stored or in this payload."""
-        ids = {row["job_id"] for table in _OF_JOBS for row in tables.get(table, ())}
+        ids = {row["job_id"] for table in _JOB_SECTIONS for row in tables.get(table, ())}
         self._removed_jobs = {
             job for job in ids if self._db.execute(JOBS["is_removed"], (job,)).fetchone()
         }
@@ -120,7 +120,7 @@ class _Merge:
         return all(self._db.execute(MERGE["task_state"], key).fetchone() for key in ends)
 
     def merge_table(self, table: str, rows: list[Row]) -> None:
-        if table in _OF_JOBS:
+        if table in _JOB_SECTIONS:
             rows = [row for row in rows if row["job_id"] not in self._removed_jobs]
             self._jobs.update(row["job_id"] for row in rows)
         if table in self._affected:

@@ -117,8 +117,8 @@ class Reader:
         self._path = path
         self._reader_lock = reader_lock or ReaderLock()
         self._knows_writer = reader_lock is not None
-        self._kept: dict[Hashable, Any] = {}
-        self._kept_version: int | None = None
+        self._cache: dict[Hashable, Any] = {}
+        self._cache_version: int | None = None
         self._repair = repair
         self._on_invalid_data = on_invalid_data
         self._connections: list[sqlite3.Connection] = []
@@ -151,19 +151,19 @@ class Reader:
         version = self._reader_lock.version if self._knows_writer else None
         if version is None:
             return await self.ask(question)
-        if version != self._kept_version:
-            self._kept, self._kept_version = {}, version
+        if version != self._cache_version:
+            self._cache, self._cache_version = {}, version
         # If the tables change during the query, a new cache replaces this one, so an outdated
         # answer is never reused.
-        kept = self._kept
+        cache = self._cache
         answer: T
-        if key in kept:
-            kept[key] = answer = kept.pop(key)
+        if key in cache:
+            cache[key] = answer = cache.pop(key)
             await asyncio.sleep(0)  # Callers rely on a query to let other asyncio tasks run.
         else:
-            kept[key] = answer = await self.ask(question)
-        if len(kept) > MAX_KEPT_ANSWERS:
-            del kept[next(iter(kept))]  # The first key is the least recently used one.
+            cache[key] = answer = await self.ask(question)
+        if len(cache) > MAX_KEPT_ANSWERS:
+            del cache[next(iter(cache))]  # The first key is the least recently used one.
         return copy(answer)
 
     async def _replacement_for(self, error: Exception) -> FarmError | None:

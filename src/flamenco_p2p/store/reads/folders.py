@@ -23,7 +23,7 @@ from flamenco_p2p.store.reads.frames import frame_states
 
 FILES, TASKS = queries("files"), queries("tasks")
 
-_TRIALS = (TaskRole.TEST, TaskRole.PROBE, TaskRole.SLICE)
+_INTERIM_ROLES = (TaskRole.TEST, TaskRole.PROBE, TaskRole.SLICE)
 
 
 class PlacedFile(Struct, frozen=True, gc=False):
@@ -75,7 +75,7 @@ def _files(db: sqlite3.Connection, job: JobId, first: int, last: int) -> list[Pl
         shared[no, epoch].append((path, None))
     found: dict[str, PlacedFile] = {}
     for state in oldest_first(frame_states(db, job, first, last)):
-        if not (state.is_undelivered or state.role in _TRIALS):
+        if not (state.is_undelivered or state.role in _INTERIM_ROLES):
             files = copied[state.task, state.attempt] or shared[state.task, state.epoch]
             files = files or _shared_video(db, job, state)
             found |= {one.path: one for one in _of_task(db, job, state, files)}
